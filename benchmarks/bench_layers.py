@@ -20,10 +20,15 @@ from benchmarks.workload import Aggregates, calm_collector
 
 from landed.log.limits import Limits
 from landed.log.protocol import codec
-from landed.log.protocol.connection import NEED_DATA, ClientConnection, Received, ServerConnection
+from landed.log.protocol.connection import (
+    ClientConnection,
+    ReceivedPlain,
+    ServerConnection,
+)
 from landed.log.protocol.frames import HEADER_SIZE
-from landed.log.protocol.messages import Operation
+from landed.log.protocol.messages import Probe
 from landed.log.rules import Answer, Appended, Request, Write
+from landed.log.rules.writes import PlainWrite
 from landed.log.server.pipeline import RequestPipeline
 from landed.log.server.shared import Shared
 from landed.log.storage.ask import ask_all
@@ -37,7 +42,7 @@ AGGREGATES: Final = 100_000
 GROUP: Final = 1024
 PER_READ: Final = 16
 GROUPS: Final = 64
-"""In one round: heads are written in passs, and a round has to hold more than one."""
+"""In one round: heads are written in passes, and a round has to hold more than one."""
 
 LAYERS: Final = (
     ("socket", "one receive and one send for 16 frames, over the loopback"),
@@ -115,9 +120,12 @@ class Agreeing:
     identity = None
     position = 0
     is_stopped = False
+    _landed = Appended((7,))
 
-    def submit(self, _request: Request, done: OnAnswer, /) -> None:
-        done(Appended((7,)))
+    def submit(self, _request: Request | PlainWrite, done: OnAnswer, /) -> None:
+        done(self._landed)
+
+    submit_plain = submit
 
 
 async def _opened(plan: Plan, count: int) -> Way:
@@ -172,20 +180,22 @@ class Way:
         client = ClientConnection(Limits())
         frames = [client.request(write, bytes(16)) for write in writes]
         reads = [b"".join(frames[at : at + PER_READ]) for at in range(0, GROUP, PER_READ)]
-        bodies = [frame[HEADER_SIZE:] for frame in frames]
+        bodies = [bytearray(frame[HEADER_SIZE:]) for frame in frames]
         server = ServerConnection(Limits())
-        taken: list[Received] = []
+        server.receive(
+            client.request(Probe(), None)
+        )  # the first request of a connection goes the long way
+        server.next_request()
+        taken: list[ReceivedPlain] = []
         answers: list[bytes] = []
 
         def take() -> None:
             for read in reads:
                 server.receive(read)
-                while (received := server.next_request()) is not NEED_DATA:
-                    assert isinstance(received, Received)
-                    taken.append(received)
+                taken.extend(server.plain_writes(PER_READ, len(read)))
 
         landed = Appended((7,))
-        decode = _timed(lambda: [codec.decode_request(Operation.WRITE, body) for body in bodies])
+        decode = _timed(lambda: [codec.read_plain_write(body) for body in bodies])
         frame = _timed(take)
         reply = _timed(lambda: answers.extend([server.answer(one, landed) for one in taken]))
         line = _timed(lambda: _through_a_line(reads))

@@ -118,9 +118,9 @@ class Report:
     def show(self) -> None:
         """Print the table."""
         table = Table(show_edge=False, pad_edge=False, header_style="bold")
-        table.add_column("", max_width=46)
+        table.add_column("", min_width=24, max_width=46)
         for title in ("measured", "against", "ratio", "rounds", "target"):
-            table.add_column(title, justify="right", no_wrap=True)
+            table.add_column(title, justify="right", no_wrap=title != "measured")
         table.add_column("")
         previous = self.figures[0].bench if self.figures else ""
         for figure in self.figures:

@@ -106,6 +106,13 @@ def _beside_a_foreign_writer(seed: int) -> RunPlan:
     )
 
 
+def _on_one_slow_aggregate(seed: int) -> RunPlan:
+    """Both random writers at one aggregate, while flushes take long: their changes meet in flight."""
+    plan = _two_replicas(seed)
+    faults = replace(plan.faults, executor_s=(0.05, 0.2))
+    return replace(plan, writer_keys=plan.writer_keys[:1], acts_max=30, pause_s=0.05, faults=faults)
+
+
 def _ground(name: str, draw: Draw) -> Ground:
     return Ground(name, partial(_look, draw), partial(_shorten, draw))
 
@@ -237,3 +244,4 @@ def _is_told(entry: TimelineEntry) -> bool:
 FLEET: Final = _ground("fleet", _two_replicas)
 FILE: Final = _ground("fleet on a file", _on_a_file)
 BESIDE: Final = _ground("beside a foreign writer", _beside_a_foreign_writer)
+CROWDED: Final = _ground("two writers at one aggregate", _on_one_slow_aggregate)

@@ -6,6 +6,8 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, Final
 
+from msgspec.structs import replace
+
 from landed.log.rules import ANY, SequenceInFlight, SequenceTaken, VersionConflict
 from landed.log.storage.group_commit import uncommitted, writer
 from landed.log.storage.group_commit.uncommitted import UncommittedState
@@ -155,7 +157,7 @@ def sequences_not_raised(swap: Swap) -> None:
     publish = UncommittedState.publish
 
     def lowered(self: UncommittedState, group: Any) -> None:
-        group.staged = [staged._replace(highest_seq=0) for staged in group.staged]
+        group.staged = [replace(staged, highest_seq=0) for staged in group.staged]
         publish(self, group)
 
     swap(UncommittedState, "publish", lowered)

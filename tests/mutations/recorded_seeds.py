@@ -81,7 +81,7 @@ SEEDS: Final[dict[str, int]] = {
     "signature-not-compared": 1,
     "taken-is-believed": 311,
     "timeout-is-failure": 0,
-    "trim-told-in-flight": 1573,
+    "trim-told-in-flight": 9,
     "trimmed-is-shown": 15,
     "type-not-compared": 0,
     "unknown-is-not-sent": 67,

@@ -6,6 +6,8 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, Final
 
+from msgspec.structs import replace
+
 from landed.log.rules import Lifecycle, Trimmed
 from landed.log.rules import judge as judge_module
 from landed.log.storage.group_commit import writer
@@ -16,7 +18,7 @@ from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import Stored
 from landed.log.storage.memory import MemoryStore
 from landed.log.storage.sqlite.store import SqliteStore
-from tests.mutations.hunt_in_fleets import FILE, FLEET
+from tests.mutations.hunt_in_fleets import CROWDED, FILE, FLEET
 from tests.mutations.mutation import Half, Mutation, Swap, mutation
 
 _rule: Final = partial(mutation, Half.LOG, ground=FLEET)
@@ -38,7 +40,7 @@ def floor_moves_down(swap: Swap) -> None:
 
         def head(self, key: Any) -> Any:
             head = self._uncommitted.head(key)
-            return head._replace(first_version=0) if head.lifecycle is Lifecycle.LIVE else head
+            return replace(head, first_version=0) if head.lifecycle is Lifecycle.LIVE else head
 
     def sinking(trim: Any, uncommitted: Any, **rest: Any) -> Any:
         return judge(trim, Sunk(uncommitted), **rest)
@@ -50,6 +52,7 @@ def floor_moves_down(swap: Swap) -> None:
     rule="A trim is acknowledged when its floor is durable, also one that changes nothing",
     patch="a trim to a floor that is in flight is answered at once",
     caught_by=_AT_ONCE,
+    ground=CROWDED,
 )
 def trim_told_in_flight(swap: Swap) -> None:
     swap(GroupCommitWriter, "_leave", lambda self, trim, done: done(Trimmed()))
@@ -65,7 +68,7 @@ def trimmed_is_shown(swap: Swap) -> None:
 
     def without_first_version(self: UncommittedState, key: Any) -> Any:
         head = visible(self, key)
-        return head._replace(first_version=1) if head.lifecycle is Lifecycle.LIVE else head
+        return replace(head, first_version=1) if head.lifecycle is Lifecycle.LIVE else head
 
     swap(UncommittedState, "visible", without_first_version)
 
@@ -98,7 +101,7 @@ def life_begins_anew(swap: Swap) -> None:
     appended = swap.sound(judge_module, "_appended")
 
     def anew(head: Any, *rest: Any) -> Any:
-        return appended(head._replace(allow_continuation=False), *rest)
+        return appended(replace(head, allow_continuation=False), *rest)
 
     swap(judge_module, "_appended", anew)
 
@@ -112,7 +115,7 @@ def closed_is_opened(swap: Swap) -> None:
     existence = swap.sound(judge_module, "_check_existence")
 
     def opening(part: Any, head: Any) -> Any:
-        return existence(part, head._replace(allow_recreate=True))
+        return existence(part, replace(head, allow_recreate=True))
 
     swap(judge_module, "_check_existence", opening)
 
@@ -135,7 +138,7 @@ def old_life_is_shown(swap: Swap) -> None:
 
     def reading(self: MemoryStore, asked: Any, head: Any, budget: int) -> Any:
         lifecycle = self._generations.get((asked.key, head.generation), {})
-        return read(self, asked, head._replace(version=max([head.version, *lifecycle])), budget)
+        return read(self, asked, replace(head, version=max([head.version, *lifecycle])), budget)
 
     swap(MemoryStore, "_take", one_life)
     swap(MemoryStore, "read", reading)
@@ -194,7 +197,7 @@ def _looked_up_without(swap: Swap, **lost: Any) -> None:
 
     def lossy(self: SqliteStore, keys: Any, pairs: Any) -> Stored:
         stored = load(self, keys, pairs)
-        heads = {key: head._replace(**lost) for key, head in stored.heads.items()}
+        heads = {key: replace(head, **lost) for key, head in stored.heads.items()}
         return stored._replace(heads=heads)
 
     swap(SqliteStore, "load", lossy)

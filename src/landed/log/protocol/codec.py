@@ -32,6 +32,7 @@ from landed.log.protocol.messages import (
 from landed.log.protocol.msgpack_reader import Cursor, MalformedBodyError
 from landed.log.protocol.packing import Correlation, Decoded
 from landed.log.rules import Deleted, Details, Event, Trimmed, VersionConflict
+from landed.log.rules.writes import PlainEvent, PlainWrite
 
 _encode: Final = msgspec.msgpack.Encoder(uuid_format="bytes").encode
 
@@ -77,7 +78,7 @@ class _Reader:
 _EVENTS: Final = _Reader(fields.EVENTS)
 
 
-encode_events: Final[Callable[[Sequence[Event]], bytes]] = _encode
+encode_events: Final[Callable[[Sequence[PlainEvent]], bytes]] = _encode
 """Write events as one MessagePack array, the form in which they travel."""
 
 
@@ -144,6 +145,31 @@ def _read_write(body: bytes) -> Decoded:
     if len(body) > MANY_BYTES:
         _check_events(body)
     return _WRITE.read(body)
+
+
+_PLAIN_WRITE: Final[Callable[[bytearray], Any]] = msgspec.msgpack.Decoder(
+    fields.PlainWriteRequest
+).decode
+
+
+def read_plain_write(body: bytearray) -> tuple[PlainWrite, Correlation] | None:
+    """Read the commonest write, in the form that we would write ourselves; None for any other body."""
+    try:
+        raw = _PLAIN_WRITE(body)
+    except msgspec.DecodeError:
+        return None
+    correlation, client, user_id, parts = raw
+    if _encode(raw) != body:
+        return None
+    ids, ((event,), may_create, version, is_enforced) = parts.popitem()
+    if not is_enforced:
+        return None
+    client_id = packing.client_id_of(client)
+    return PlainWrite(b"".join(ids), client_id, user_id, version, may_create, event), correlation
+
+
+encode_appended: Final[Callable[[tuple[Correlation, int]], bytes]] = _encode
+"""Write the body that answers such a write, from correlation id and version."""
 
 
 class _AnswerForm(NamedTuple):

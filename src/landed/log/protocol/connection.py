@@ -11,15 +11,19 @@ from collections.abc import Callable, Mapping
 from enum import Enum
 from typing import Final, Literal, NamedTuple
 
+from msgspec import Struct
+
 from landed.log.limits import AGGREGATES_MAX, EVENTS_MAX, Limits
 from landed.log.protocol import codec
 from landed.log.protocol.compression import decompressor
 from landed.log.protocol.frames import (
     ANSWER_TYPES,
     ANSWERS_VARIABLE,
+    CLIENT_VERSIONS,
     CONFLICT_TYPES,
     ERROR_TYPE,
     FIXED_BODY_MAX,
+    HEADER,
     HEADER_SIZE,
     PROTOCOL_ERROR_TYPE,
     REQUESTS_FIXED,
@@ -40,7 +44,8 @@ from landed.log.protocol.messages import (
 from landed.log.protocol.msgpack_reader import MalformedBodyError
 from landed.log.protocol.refusals import answer_of, failure_from, failure_of, text_for
 from landed.log.protocol.versions import OURS, VERSIONS, ProtocolVersion
-from landed.log.rules import Unknown, VersionConflict, Write
+from landed.log.rules import Appended, Unknown, VersionConflict, Write
+from landed.log.rules.writes import PlainWrite
 from landed.shared.errors import LocalProtocolError, RemoteProtocolError, RequestTooLargeError
 
 
@@ -66,6 +71,8 @@ class ConnectionState(Enum):
 
 
 _IDENTIFY: Final = Operation.IDENTIFY  # an enumeration's members are looked up slowly
+_WRITE: Final = Operation.WRITE
+_OPEN: Final = ConnectionState.OPEN
 _BROKEN: Final = ConnectionState.BROKEN
 _ALWAYS: Final = frozenset(Operation) - {Operation.IDENTIFY}  # who is calling is said first
 NEXT_STATE: Final[Mapping[ConnectionState, Mapping[Operation, ConnectionState]]] = {
@@ -89,6 +96,16 @@ class Received(NamedTuple):
     """Bytes of the frame, header included."""
     version: ProtocolVersion = OURS
     """In which it is answered too."""
+
+
+class ReceivedPlain(Struct, frozen=True, gc=False):
+    """A whole request that is the commonest write; the fields mean what those of ``Received`` do."""
+
+    request: PlainWrite
+    correlation: bytes | None
+    operation: Operation
+    size: int
+    version: ProtocolVersion
 
 
 class ProtocolViolation(NamedTuple):
@@ -137,6 +154,34 @@ class ServerConnection:
         """Forget what was received and not taken."""
         self._buffer.clear()
 
+    def plain_writes(self, count_max: int, size_max: int) -> list[ReceivedPlain]:
+        """Take the commonest writes that come next, in one pass; frames of up to ``size_max`` bytes.
+
+        It stops before any other frame, right or wrong: that one is for ``next_request``.
+        """
+        found: list[ReceivedPlain] = []
+        version = self._version
+        number = version.number
+        if self._state is not _OPEN or number not in CLIENT_VERSIONS:  # those in MessagePack
+            return found
+        data, start = self._buffer.rest(), 0
+        while len(found) < count_max and (body_at := start + HEADER_SIZE) <= len(data):
+            header = HEADER.unpack_from(data, start)
+            length = header[2]
+            size, end = HEADER_SIZE + length, body_at + length
+            if (
+                header != (number, _WRITE, length, length, 0)
+                or size > size_max
+                or length > self.request_max
+                or end > len(data)
+                or (read := codec.read_plain_write(data[body_at:end])) is None
+            ):
+                break
+            found.append(ReceivedPlain(read[0], read[1], _WRITE, size, version))
+            start = end
+        del data[:start]
+        return found
+
     def next_request(self) -> Received | Literal[NeedData.NEED_DATA] | ProtocolViolation:
         """Take the next request in arrival order. After a Violation it stays a Violation."""
         if self._violation is not None:
@@ -177,9 +222,12 @@ class ServerConnection:
             return self._violated(f"{operation.name}: {error}", version.not_understood)
         return _new(Received, (request, correlation, operation, HEADER_SIZE + length, version))
 
-    def answer(self, received: Received, answer: WireAnswer | Failure) -> bytes:
+    def answer(self, received: Received | ReceivedPlain, answer: WireAnswer | Failure) -> bytes:
         """Make the whole frame that answers a request. Answers go out in request order."""
-        _request, correlation, operation, _size, version = received
+        correlation, operation, version = received.correlation, received.operation, received.version
+        if type(received) is ReceivedPlain and type(answer) is Appended:
+            told = codec.encode_appended((correlation, answer.versions[0]))
+            return HEADER.pack(version.number, ANSWER_TYPES[_WRITE], len(told), len(told), 0) + told
         body = version.encode_answer(answer, correlation)
         if body is None:
             if version.encode_conflict is not None and isinstance(answer, VersionConflict):

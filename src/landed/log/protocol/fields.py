@@ -212,6 +212,15 @@ WRITE_REQUEST: Final = struct(
     ("writes", map_of(KEY, WRITE_PART)),
 )
 
+_PlainEvent = tuple[
+    events.U64, events.U64, _FastIdBytes | None, events.U64, events.U64, events.U64, bytes, events.Iv | None
+]  # fmt: skip
+_PlainPart = tuple[tuple[_PlainEvent], bool, events.U64 | None, bool]
+_PlainKey = tuple[_FastIdBytes, _FastIdBytes, _FastIdBytes]
+_OnePart = Annotated[dict[_PlainKey, _PlainPart], Meta(min_length=1, max_length=1)]
+PlainWriteRequest = tuple[_FastIdBytes | None, _FastIdBytes, UUID | None, _OnePart]
+"""A ``WRITE_REQUEST`` of one event, for the fast reader alone."""
+
 TRIM_REQUEST: Final = struct(
     "TrimStartRequest",
     CORRELATION,

@@ -133,9 +133,15 @@ class FrameBuffer:
             return None
         body = memoryview(data)[start:end].tobytes()
         self._start = end
-        if length > _LARGE_BYTES:
+        if length > _LARGE_BYTES or end == len(data):
             self._compact()  # the next look may be long in coming
         return body
+
+    def rest(self) -> bytearray:
+        """What was not taken yet. Who takes many frames at once deletes them from its front."""
+        if self._start:
+            self._compact()
+        return self._data
 
     def clear(self) -> None:
         """Drop everything; the stream's position is lost."""

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from enum import IntEnum
-from typing import Final, NamedTuple
+from typing import Final
 from uuid import UUID
+
+from msgspec import Struct
 
 from landed.shared.ids import ClientId, UserId
 
@@ -16,8 +18,12 @@ class Lifecycle(IntEnum):
     DELETED = 2
 
 
-class Head(NamedTuple):
-    """An aggregate in one line. Replaced, never changed."""
+class Head(Struct, frozen=True, gc=False):
+    """An aggregate in one line. Replaced, never changed.
+
+    A struct, as all that is made for each write: it is made and read in C, and the collector of cycles
+    need not look through a hundred thousand of them.
+    """
 
     lifecycle: Lifecycle
     generation: int

@@ -9,6 +9,8 @@ from __future__ import annotations
 
 from typing import NamedTuple, Protocol
 
+from msgspec.structs import replace
+
 from landed.log.rules.answers import (
     AggregateClosed,
     AggregateMissing,
@@ -155,7 +157,8 @@ def judge_delete(delete: Delete, state: KnownState, *, now_ms: int) -> AdmittedC
             conflict = VersionConflict(part.key, part.expected_version, head.version)
             return _with_others(conflict, delete.parts, state)
         # Version and event_seq stay as they are: a later recreate may continue them (rule D4).
-        deleted = head._replace(
+        deleted = replace(
+            head,
             lifecycle=Lifecycle.DELETED,
             allow_recreate=part.allow_recreate,
             allow_continuation=part.allow_continuation,
@@ -176,7 +179,8 @@ def judge_trim(trim: Trim, state: KnownState, *, now_ms: int) -> AdmittedChanges
         return ()
     if trim.keep_from > head.version:
         return TrimBeyondEnd(trim.keep_from, head.version)
-    trimmed = head._replace(
+    trimmed = replace(
+        head,
         first_version=trim.keep_from,
         last_ms=now_ms,
         last_client=trim.client_id,

@@ -6,9 +6,11 @@ from collections.abc import Iterable
 from typing import Final, NamedTuple
 from uuid import UUID
 
+from msgspec import Struct
+
 from landed.log.rules.events import U64, Event
 from landed.log.rules.reads import FeedRead, GetDetails, Read
-from landed.shared.ids import AggregateKey, ClientId, UserId
+from landed.shared.ids import AggregateKey, ClientId, EventId, UserId
 
 ANY: Final = None
 """The expected version of a writer that does not care. It must be said: there is no default."""
@@ -61,6 +63,37 @@ class Write(NamedTuple):
         return cls(ClientId(client_id), (part,), None if user_id is None else UserId(user_id))
 
 
+PlainEvent = tuple[int, int, EventId | bytes | None, int, int, int, bytes, bytes | None]
+"""The fields of an ``Event``; its id may still be the 16 bytes that it is on the wire and on the disk."""
+
+
+class PlainWrite(Struct, frozen=True, gc=False):
+    """The commonest write, one event to one aggregate under an enforced sequence, as plain values.
+
+    It means what ``as_write`` returns, whose seven objects take longer to make than to judge.
+    """
+
+    packed_key: bytes
+    client_id: ClientId
+    user_id: UserId | None
+    expected_version: int | None
+    allow_create: bool
+    event: PlainEvent
+
+    @property
+    def key(self) -> AggregateKey:
+        return AggregateKey.from_packed(self.packed_key)
+
+    def as_write(self) -> Write:
+        """The same write in the form that every write can have."""
+        client_seq, event_seq, event_id = self.event[:3]
+        if isinstance(event_id, bytes):
+            event_id = EventId(UUID(bytes=event_id))
+        event = Event(client_seq, event_seq, event_id, *self.event[3:])
+        part = Part(self.key, (event,), self.expected_version, self.allow_create, True)
+        return Write(self.client_id, (part,), self.user_id)
+
+
 class Trim(NamedTuple):
     """Make every version below ``keep_from`` of one aggregate unreadable (rule T1)."""
 
@@ -90,3 +123,8 @@ class Delete(NamedTuple):
 
 Mutation = Write | Trim | Delete
 Request = Mutation | Read | GetDetails | FeedRead
+
+
+def keys_of(change: Mutation) -> list[AggregateKey]:
+    """The aggregates that a change names."""
+    return [change.key] if isinstance(change, Trim) else [part.key for part in change.parts]

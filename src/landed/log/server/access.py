@@ -38,6 +38,7 @@ from landed.log.protocol.messages import (
     WatchChanges,
 )
 from landed.log.rules import Delete, FeedRead, Trim, Write
+from landed.log.rules.writes import PlainWrite
 from landed.shared.errors import ConfigurationError
 from landed.shared.ids import ClientId
 
@@ -76,7 +77,7 @@ class Caller(NamedTuple):
 
     def refusal_of(self, request: Any) -> Failure | None:
         """What a request is answered with instead of being carried out; None if it may be."""
-        if isinstance(request, Write | Trim | Delete):
+        if isinstance(request, (PlainWrite, Write, Trim, Delete)):
             if not self.may_write:
                 return Failure(NOT_ALLOWED, {"detail": f"{self.name} may only read"})
             if self.client_id is not None and request.client_id != self.client_id:

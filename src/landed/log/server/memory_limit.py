@@ -51,7 +51,8 @@ class Admission:
         """Let go of the bytes of answered requests, and wake those who wait if there is room."""
         self._running -= size
         self.held -= size
-        self._wake()
+        if self._waiting:
+            self._wake()
 
     def dropped(self, size: int) -> None:
         """Let go of bytes that never became a request."""

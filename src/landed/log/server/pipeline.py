@@ -9,9 +9,18 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from functools import partial
-from typing import Final, cast
+from math import ceil
+from typing import Final
 
-from landed.log.protocol.connection import NEED_DATA, ProtocolViolation, Received, ServerConnection
+from msgspec import Struct
+
+from landed.log.protocol.connection import (
+    NEED_DATA,
+    ProtocolViolation,
+    Received,
+    ReceivedPlain,
+    ServerConnection,
+)
 from landed.log.protocol.messages import (
     MUTATIONS,
     Changes,
@@ -49,21 +58,18 @@ TURN_S: Final = 0.005
 """After requests that cost so much, others have their turn."""
 
 
-class PipelinedRequest:
+class PipelinedRequest(Struct, eq=False):
     """A request and, once there is one, its answer."""
 
-    __slots__ = ("_pipeline", "answer", "received")
-
-    def __init__(self, line: RequestPipeline, received: Received) -> None:
-        self._pipeline = line
-        self.received = received
-        self.answer: WireAnswer | Failure | None = None
+    pipeline: RequestPipeline
+    received: Received | ReceivedPlain
+    answer: WireAnswer | Failure | None = None
 
     def done(self, answer: WireAnswer | Failure) -> None:
         """Take the answer. A later one, of a feed that was cut short, is not looked at."""
         if self.answer is None:
             self.answer = answer
-            line = self._pipeline
+            line = self.pipeline
             line.running -= 1
             line.is_alone = False
             if type(answer) is Unknown:
@@ -122,7 +128,7 @@ class RequestPipeline:
     """Bytes received that no request was made of yet."""
     watcher: Watcher | None
     """Tells what changed from now on, in answer to ``watched``. Then the client only listens."""
-    watched: Received
+    watched: Received | ReceivedPlain
     is_detached: bool
     """Nobody takes the answers: only what changes the log is still carried out."""
 
@@ -182,56 +188,83 @@ class RequestPipeline:
             if self.unmade:
                 self._violated(ProtocolViolation("a client that watches only listens", None, 0))
             return 0
-        exchanges, next_request = self.exchanges, self._wire.next_request
-        shared = self._shared
-        submit, admission, requests = (
-            shared.engine.submit,
-            shared.admission,
-            shared.counters.requests,
-        )
         while not self.is_alone and self.violation is None and self.owed_s < TURN_S:
-            cost_s = 0.0
-            received = self._held
-            if received is None:
-                if len(exchanges) >= self._requests_max:
+            if self._held is not None:
+                if self.running:
                     break
-                message = next_request()
-                if message is NEED_DATA:
-                    break
-                if type(message) is not Received:
-                    self._violated(cast("ProtocolViolation", message))
-                    break
-                received = message
-                taken += 1
-                self.unmade -= received.size
-                admission.started(received.size)
-                requests[received.operation] += 1
-                if self.caller is not None:
-                    self.owed_s += REQUEST_S
-                if received.size > WEIGHED_BYTES:
-                    cost_s = _cost_s(received)
-                    if cost_s > LIGHT_S or self.caller is not None:
-                        self.owed_s += cost_s
-                if shared.access is not None and (told := self._told(shared.access, received)):
-                    exchange = PipelinedRequest(self, received)
-                    exchanges.append(exchange)
-                    self.running += 1
-                    exchange.done(told)
-                    continue
-            if received.operation is _WRITE:
-                self._held = None
-                exchange = PipelinedRequest(self, received)
-                exchanges.append(exchange)
-                self.running += 1
-                done = exchange.done if cost_s < TURN_S else self._weighed(exchange, cost_s)
-                submit(cast("Write", received.request), done)
-            elif self.running:
-                self._held = received
+                held, self._held = self._held, None
+                self._start(held)
+                continue
+            room = self._requests_max - len(self.exchanges)
+            if room <= 0 or not self.unmade:
                 break
-            else:
-                self._held = None
-                self._start(received)
+            count = self._take_plain_writes(room) or self._take_one()
+            if not count:
+                break
+            taken += count
         return taken
+
+    def _take_plain_writes(self, room: int) -> int:
+        """Start the commonest writes that come next, and keep the books once for all. Returns how many."""
+        shared, caller = self._shared, self.caller
+        if caller is not None:
+            room = min(room, ceil((TURN_S - self.owed_s) / REQUEST_S))
+        elif shared.access is not None:
+            return 0
+        writes = self._wire.plain_writes(room, WEIGHED_BYTES)
+        size = 0
+        for received in writes:
+            size += received.size
+        self.unmade -= size
+        shared.admission.started(size)
+        shared.counters.requests[_WRITE] += len(writes)
+        for received in writes:
+            exchange = PipelinedRequest(self, received)
+            self.exchanges.append(exchange)
+            self.running += 1
+            if caller is not None:
+                self.owed_s += REQUEST_S
+                if (refusal := caller.refusal_of(received.request)) is not None:
+                    record(shared.note, caller.name, received.request.as_write(), refusal)
+                    exchange.done(refusal)
+                    continue
+            shared.engine.submit_plain(received.request, exchange.done)
+        return len(writes)
+
+    def _take_one(self) -> int:
+        """Start the next request, whatever it is, or hold it until it may run alone. Returns 0 if there is none."""
+        shared, received = self._shared, self._wire.next_request()
+        if received is NEED_DATA:
+            return 0
+        if isinstance(received, ProtocolViolation):
+            self._violated(received)
+            return 0
+        self.unmade -= received.size
+        shared.admission.started(received.size)
+        shared.counters.requests[received.operation] += 1
+        cost_s = _cost_s(received) if received.size > WEIGHED_BYTES else 0.0
+        if self.caller is not None:
+            self.owed_s += REQUEST_S + cost_s
+        elif cost_s > LIGHT_S:
+            self.owed_s += cost_s
+        if shared.access is not None and (told := self._told(shared.access, received)):
+            self._begin(received).done(told)
+        elif isinstance(received.request, Write):
+            exchange = self._begin(received)
+            done = exchange.done if cost_s < TURN_S else self._weighed(exchange, cost_s)
+            shared.engine.submit(received.request, done)
+        elif self.running:
+            self._held = received
+        else:
+            self._start(received)
+        return 1
+
+    def _begin(self, received: Received) -> PipelinedRequest:
+        """Give a request its place among the answers."""
+        exchange = PipelinedRequest(self, received)
+        self.exchanges.append(exchange)
+        self.running += 1
+        return exchange
 
     def in_doubt(self) -> None:
         """Take note that one outcome is unknown: perhaps all are."""
@@ -305,9 +338,7 @@ class RequestPipeline:
         if self.is_detached and operation not in MUTATIONS:
             shared.admission.finished(size)
             return
-        exchange = PipelinedRequest(self, received)
-        self.exchanges.append(exchange)
-        self.running += 1
+        exchange = self._begin(received)
         self.is_alone = True
         if isinstance(request, WatchChanges):
             self._watch(exchange, request)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from landed.log.rules import Head
+from landed.shared.ids import AggregateKey
 
 
 class AggregateState:
@@ -20,10 +21,14 @@ class AggregateState:
         "ahead_seq",
         "client",
         "highest_seq",
+        "key",
         "row",
+        "used_in",
         "visible",
     )
 
+    key: AggregateKey
+    """One object, however many requests have named it."""
     visible: Head
     """What readers may see: everything durable."""
     accepted: Head
@@ -39,10 +44,14 @@ class AggregateState:
     row: Any
     """For the store alone, on the committing thread: the aggregate's row as the last commit left it;
     None if it is to be looked up."""
+    used_in: int
+    """After which lookup it was last moved to the end of the cache; -1: never."""
 
-    def __init__(self, head: Head) -> None:
+    def __init__(self, key: AggregateKey, head: Head) -> None:
+        self.key = key
         self.visible = self.accepted = head
         self.ahead_client = self.client = None
         self.ahead_seq = 0
         self.highest_seq = 0
         self.row = None
+        self.used_in = -1

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from functools import partial
 
 from landed.log.rules import Answer, Request
 from landed.log.storage.interface import Engine
@@ -34,16 +35,15 @@ def ask_all(engine: Engine, requests: Sequence[Request]) -> asyncio.Future[list[
     answers: list[Answer | None] = [None] * len(requests)
     missing = len(requests)
 
+    def done(at: int, answer: Answer) -> None:
+        nonlocal missing
+        answers[at] = answer
+        missing -= 1
+        if not missing and not future.done():
+            future.set_result([answer for answer in answers if answer is not None])
+
     for at, request in enumerate(requests):
-
-        def done(answer: Answer, at: int = at) -> None:
-            nonlocal missing
-            answers[at] = answer
-            missing -= 1
-            if not missing and not future.done():
-                future.set_result([answer for answer in answers if answer is not None])
-
-        engine.submit(request, done)
+        engine.submit(request, partial(done, at))
     if not requests:
         future.set_result([])
     return future

@@ -6,6 +6,9 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple, Protocol
 from uuid import UUID
 
+from msgspec import Struct
+
+from landed.log.protocol.codec import decode_events, encode_events
 from landed.log.rules import (
     AggregateMissing,
     Answer,
@@ -21,6 +24,7 @@ from landed.log.rules import (
     Read,
     Request,
 )
+from landed.log.rules.writes import PlainWrite
 from landed.log.storage.aggregate_state import AggregateState
 from landed.shared.ids import AggregateKey, ClientId
 
@@ -66,11 +70,14 @@ class Engine(Protocol):
         to its end even if nobody waits for it any more (rule W20).
         """
 
+    def submit_plain(self, write: PlainWrite, done: OnAnswer, /) -> None:
+        """Do what ``submit(write.as_write(), done)`` does; an engine may know a shorter way."""
+
     async def close(self) -> None:
         """Finish what was submitted, then let go of the file. Idempotent."""
 
 
-class Staged(NamedTuple):
+class Staged(Struct, frozen=True, gc=False):
     """One aggregate's part of an admitted change, numbered and ready to be stored."""
 
     key: AggregateKey
@@ -79,8 +86,8 @@ class Staged(NamedTuple):
     """Position in the feed, rising within a group and over groups, never reused."""
     head: Head
     """The head after the change."""
-    events: tuple[Event, ...] | None
-    """What is appended, numbered; None for trims and deletes."""
+    appended: tuple[Event, ...] | bytes | None
+    """Events, numbered; or a single one, encoded already; None for trims and deletes."""
     highest_seq: int
     """The highest client_seq of the batch; 0 where the change does not touch the pair's highest
     sequence.
@@ -98,12 +105,22 @@ class Staged(NamedTuple):
         return self.head.last_client
 
     @property
+    def events(self) -> tuple[Event, ...] | None:
+        """What is appended, as it is read."""
+        return decode_events(self.appended) if isinstance(self.appended, bytes) else self.appended
+
+    @property
+    def body(self) -> bytes | None:
+        """What is appended, as it is stored."""
+        return encode_events(self.appended) if isinstance(self.appended, tuple) else self.appended
+
+    @property
     def batch(self) -> Batch | None:
         """The batch as it will be read; None for trims and deletes. Made anew each time."""
-        if self.events is None:
+        if (events := self.events) is None:
             return None
         head = self.head
-        return Batch(head.version, head.last_client, head.last_user, head.last_ms, self.events)
+        return Batch(head.version, head.last_client, head.last_user, head.last_ms, events)
 
 
 class Stored(NamedTuple):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from uuid import UUID
 
 import pytest
+from msgspec.structs import replace
 
 from landed.log.rules import (
     ANY,
@@ -43,7 +44,7 @@ CLIENT = ClientId(UUID(int=7))
 USER = UserId(UUID(int=8))
 
 LIVE = Head(Lifecycle.LIVE, 1, 5, 9, 2, False, False, 100, CLIENT, None)
-DELETED = LIVE._replace(lifecycle=Lifecycle.DELETED, allow_recreate=True)
+DELETED = replace(LIVE, lifecycle=Lifecycle.DELETED, allow_recreate=True)
 
 
 class Uncommitted:
@@ -107,7 +108,7 @@ def test_existence_comes_before_the_expected_version() -> None:
 
 
 def test_a_deleted_aggregate_is_closed_or_must_be_created_again() -> None:
-    final = DELETED._replace(allow_recreate=False, allow_continuation=True)
+    final = replace(DELETED, allow_recreate=False, allow_continuation=True)
     for create in (True, False):
         assert judge(part(1, create=create), uncommitted=Uncommitted(final)) == AggregateClosed(KEY)
     assert judge(part(1, create=False), uncommitted=Uncommitted(DELETED)) == AggregateMissing(KEY)
@@ -217,7 +218,7 @@ def test_a_write_is_one_version_and_a_number_for_each_event() -> None:
 
 def test_a_recreate_that_goes_on_continues_the_numbers_and_not_the_first_version() -> None:
     head = head_of(
-        judge(part(1), uncommitted=Uncommitted(DELETED._replace(allow_continuation=True)))
+        judge(part(1), uncommitted=Uncommitted(replace(DELETED, allow_continuation=True)))
     )
     assert head == Head(Lifecycle.LIVE, 2, 6, 10, 6, False, False, 500, CLIENT, USER)
 
@@ -283,7 +284,7 @@ def test_a_trim_raises_the_first_version_up_to_the_newest_version() -> None:
     for keep_from in (0, 1, 2):
         assert trim(keep_from, LIVE) == ()
     for keep_from in (3, 4, 5):
-        expected = LIVE._replace(first_version=keep_from, last_ms=500, last_user=USER)
+        expected = replace(LIVE, first_version=keep_from, last_ms=500, last_user=USER)
         assert head_of(trim(keep_from, LIVE)) == expected
     for keep_from in (6, 99):
         assert trim(keep_from, LIVE) == TrimBeyondEnd(keep_from, 5)

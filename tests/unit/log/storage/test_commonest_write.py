@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from itertools import product
 
-from landed.log.rules import ANY, Event, Head, Lifecycle, Part, Trim, Write
+from msgspec.structs import replace
+
+from landed.log.rules import ANY, Event, Head, Lifecycle, Trim
 from landed.log.rules.judge import judge_trim, judge_write
+from landed.log.rules.writes import PlainWrite
 from landed.log.storage.group_commit.group import Group
 from landed.log.storage.group_commit.uncommitted import UncommittedState
 from landed.log.storage.interface import Stored
@@ -15,9 +18,9 @@ NEWEST = Head(Lifecycle.LIVE, 1, 5, 9, 2, False, False, 100, A, None)
 JUMP_MAX, VALUE_MAX = 100, 1000
 
 
-def write(seq: int, expected: int | None = ANY, *, client=A, enforce=True, major=1) -> Write:
+def write(seq: int, expected: int | None = ANY, *, client=A, create=True, major=1) -> PlainWrite:
     event = Event.new(major, b"x", client_seq=seq, event_id=None)
-    return Write(client, (Part(key(1), (event,), expected, True, enforce),))
+    return PlainWrite(key(1).packed, client, None, expected, create, event)
 
 
 def known(head: Head) -> UncommittedState:
@@ -34,10 +37,10 @@ def test_the_short_way_takes_no_write_that_the_rules_refuse_and_makes_the_same_h
     taken = 0
     heads = (
         NEWEST,
-        NEWEST._replace(lifecycle=Lifecycle.DELETED, allow_recreate=True),
-        NEWEST._replace(lifecycle=Lifecycle.DELETED),
+        replace(NEWEST, lifecycle=Lifecycle.DELETED, allow_recreate=True),
+        replace(NEWEST, lifecycle=Lifecycle.DELETED),
     )
-    for head, in_flight, trims, seq, expected, client, enforce, major in product(
+    for head, in_flight, trims, seq, expected, client, create, major in product(
         heads,
         (None, 21, 30),
         (False, True),
@@ -49,15 +52,15 @@ def test_the_short_way_takes_no_write_that_the_rules_refuse_and_makes_the_same_h
     ):
         uncommitted = known(head)
         if in_flight is not None:
-            uncommitted.accept_next(write(in_flight), 200, 1, VALUE_MAX, JUMP_MAX)
+            uncommitted.accept_plain(write(in_flight), 200, 1, VALUE_MAX, JUMP_MAX)
         if trims:
             steps = judge_trim(Trim(key(1), 3, B), uncommitted, now_ms=201)
             if type(steps) is tuple:
                 uncommitted.accept(steps, None)
-        asked = write(seq, expected, client=client, enforce=enforce, major=major)
-        judged = judge_write(asked, uncommitted, now_ms=300, seq_jump_max=JUMP_MAX)
+        asked = write(seq, expected, client=client, create=create, major=major)
+        judged = judge_write(asked.as_write(), uncommitted, now_ms=300, seq_jump_max=JUMP_MAX)
         before = uncommitted.head(key(1))
-        staged = uncommitted.accept_next(asked, 300, 2, VALUE_MAX, JUMP_MAX)
+        staged = uncommitted.accept_plain(asked, 300, 2, VALUE_MAX, JUMP_MAX)
         if staged is None:
             assert uncommitted.head(key(1)) is before
             continue
@@ -65,7 +68,5 @@ def test_the_short_way_takes_no_write_that_the_rules_refuse_and_makes_the_same_h
         assert judged == ((key(1), staged.head, staged.highest_seq),)
         assert uncommitted.head(key(1)) is staged.head
         assert uncommitted.in_flight(key(1), A) == seq
-        assert staged.events == (
-            asked.parts[0].events[0]._replace(event_seq=staged.head.event_seq),
-        )
+        assert staged.events == (asked.event._replace(event_seq=staged.head.event_seq),)
     assert taken, "the commonest write takes it"

@@ -6,6 +6,7 @@ from dataclasses import replace
 from uuid import UUID
 
 import pytest
+from msgspec import structs
 
 from landed.log.limits import Limits
 from landed.log.rules import (
@@ -65,10 +66,10 @@ async def test_a_point_lookup_passes_other_batches_for_nothing() -> None:
 
 async def test_a_read_is_bounded_by_the_head_it_is_given() -> None:
     store = await filled(9)
-    head = store._heads[key(1)]._replace(version=5, first_version=4)
+    head = structs.replace(store._heads[key(1)], version=5, first_version=4)
     page = store.read(Read(key(1), ReadFilters(1)), head, 1_000_000)
     assert [batch.version for batch in page.batches] == [4, 5]
-    other_life = head._replace(generation=2)
+    other_life = structs.replace(head, generation=2)
     assert store.read(Read(key(1)), other_life, 1_000_000) == AggregateMissing(key(1))
 
 

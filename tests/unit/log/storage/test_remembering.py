@@ -5,6 +5,7 @@ from __future__ import annotations
 from uuid import UUID
 
 import pytest
+from msgspec.structs import replace
 
 from landed.log.rules import Event, Lifecycle, Write
 from landed.log.rules.judge import AggregateChange
@@ -63,8 +64,8 @@ def test_the_highest_sequence_in_flight_is_known_when_sequences_fall_and_a_group
     client = ClientId(UUID(int=7))
     groups = [Group(), Group(), Group()]
     for version, (group, seq) in enumerate(zip(groups, (10, 5, 7), strict=True), start=1):
-        head = uncommitted.head(key(1))._replace(
-            lifecycle=Lifecycle.LIVE, version=version, last_client=client
+        head = replace(
+            uncommitted.head(key(1)), lifecycle=Lifecycle.LIVE, version=version, last_client=client
         )
         steps = (AggregateChange(key(1), head, seq),)
         uncommitted.begin(group)
@@ -83,7 +84,7 @@ def test_a_head_with_a_change_in_flight_is_not_dropped():
     uncommitted.learn([key(1)], [], Stored({}, {}))
     head = uncommitted.visible(key(1))
     group = Group()
-    newer = head._replace(lifecycle=Lifecycle.LIVE, version=1)
+    newer = replace(head, lifecycle=Lifecycle.LIVE, version=1)
     steps = (AggregateChange(key(1), newer, 1),)
     uncommitted.begin(group)
     group.add_write(write_by(7), steps, uncommitted.accept(steps, None), 0)

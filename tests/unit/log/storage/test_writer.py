@@ -7,6 +7,7 @@ from dataclasses import replace
 from random import Random
 
 import pytest
+from msgspec import structs
 
 from landed.log.limits import Limits, with_settings
 from landed.log.rules import (
@@ -423,9 +424,9 @@ async def test_a_page_that_was_being_reclaimed_is_decided_again() -> None:
     store.read = cut_short  # type: ignore[method-assign]
     answer = ask(writer, Read(key(1)))
     writer._reads.reclaiming()
-    writer._uncommitted._states[key(1).packed].visible = writer._uncommitted.visible(
-        key(1)
-    )._replace(first_version=3)
+    writer._uncommitted._states[key(1).packed].visible = structs.replace(
+        writer._uncommitted.visible(key(1)), first_version=3
+    )
     assert await answer == BelowFirstVersion(1, 3)
     answer = ask(writer, Read(key(1), ReadFilters(3)))
     writer._reads.reclaiming()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from landed.log.limits import Limits
 from landed.log.rules import (
@@ -138,7 +139,7 @@ async def test_a_life_that_reads_back_something_else_is_noticed(disk: Disk, monk
 
     def lossy(self, keys, pairs):
         stored = load(self, keys, pairs)
-        heads = {one: head._replace(first_version=1) for one, head in stored.heads.items()}
+        heads = {one: replace(head, first_version=1) for one, head in stored.heads.items()}
         return Stored(heads, {})
 
     later = await born(disk)

@@ -9,7 +9,6 @@ from landed.log.limits import EVENTS_MAX, Limits
 from landed.log.protocol.codec import encode_request
 from landed.log.rules import (
     Answer,
-    Appended,
     Delete,
     Event,
     FeedKind,
@@ -26,9 +25,9 @@ from landed.log.storage.interface import OnAnswer, Staged
 WriterOfAggregate = tuple[bytes, int]
 """A packed aggregate key and a client id as a number: builtins, because they hash in C."""
 
-_EVENT_OVERHEAD: Final = 64
+EVENT_OVERHEAD: Final = 64
 """What an event costs besides its payload, in memory and on disk, about."""
-_MANY_EVENTS: Final = _EVENT_OVERHEAD * EVENTS_MAX
+_MANY_EVENTS: Final = EVENT_OVERHEAD * EVENTS_MAX
 """What more than ``EVENTS_MAX`` take at least."""
 
 _WRITTEN: Final = FeedKind.WRITTEN  # an enumeration's members are looked up slowly
@@ -66,22 +65,11 @@ class Group:
         """
         seqs = self._seqs
         for staged in self.staged[self._gathered :]:
-            if staged.events is not None:
+            if staged.appended is not None:
                 one = (staged.key.packed, staged.client_id.int)
                 seqs[one] = max(seqs.get(one, 0), staged.highest_seq)
         self._gathered = len(self.staged)
         return seqs.get(pair)
-
-    def add_next(self, staged: Staged, done: OnAnswer) -> int:
-        """Take in a write of one event that is staged already, and its answer; return its size."""
-        _, _, _, head, events, _, _ = staged
-        assert events is not None
-        size = len(events[0].value) + _EVENT_OVERHEAD
-        self.bytes += size
-        self.staged.append(staged)
-        # Past the constructor: one for every write.
-        self.answers.append((done, _new(Appended, ((head.version,),))))
-        return size
 
     def add_write(
         self,
@@ -95,12 +83,13 @@ class Group:
         if len(steps) < len(parts):
             parts = tuple([part for part in parts if part.events])  # the others only guard
         for part, step, state in zip(parts, steps, states, strict=True):
-            key, head, highest_seq = step
+            _, head, highest_seq = step
             position += 1
             events = part.events
             numbered = _numbered(events, head.event_seq - len(events))
-            staged = (key, _WRITTEN, position, head, numbered, highest_seq, state)
-            self.staged.append(_new(Staged, staged))
+            self.staged.append(
+                Staged(state.key, _WRITTEN, position, head, numbered, highest_seq, state)
+            )
             self.bytes += size_of(events)
         return position
 
@@ -117,15 +106,15 @@ class Group:
         for step, state in zip(steps, states, strict=True):
             position += 1
             self.staged.append(Staged(step.key, kind, position, step.head, None, 0, state))
-            self.bytes += _EVENT_OVERHEAD
+            self.bytes += EVENT_OVERHEAD
         return position
 
 
 def size_of(events: Sequence[Event]) -> int:
     """Bytes that events take, about; for bounds on memory and on the length of a flush."""
     if len(events) == 1:
-        return len(events[0].value) + _EVENT_OVERHEAD
-    return sum([len(event.value) for event in events]) + _EVENT_OVERHEAD * len(events)
+        return len(events[0].value) + EVENT_OVERHEAD
+    return sum([len(event.value) for event in events]) + EVENT_OVERHEAD * len(events)
 
 
 def _numbered(events: tuple[Event, ...], event_seq: int) -> tuple[Event, ...]:
@@ -140,7 +129,7 @@ def _numbered(events: tuple[Event, ...], event_seq: int) -> tuple[Event, ...]:
 
 def largest_value(limits: Limits) -> int:
     """The largest payload of a single event with which no write can be ``too_large``."""
-    return limits.max_request_size // 3 - _EVENT_OVERHEAD
+    return limits.max_request_size // 3 - EVENT_OVERHEAD
 
 
 def too_large(change: Mutation, limits: Limits) -> TooLarge | None:
@@ -164,4 +153,4 @@ def size_of_change(change: Mutation) -> int:
     """The same of a whole request."""
     if isinstance(change, Write):
         return sum(size_of(part.events) for part in change.parts)
-    return _EVENT_OVERHEAD
+    return EVENT_OVERHEAD

@@ -29,10 +29,12 @@ class RecentEntries:
         """Of each group, and their bytes."""
         self._after = position
         self._bytes = 0
+        self._is_followed = False
+        """Until then nothing is kept: to let go of entries later costs writers more than to do so at once."""
 
     def add(self, group: Group) -> None:
         """Take in a group that is visible now."""
-        if group.has_ends:
+        if group.has_ends or not self._is_followed:
             self._groups.clear()
             self._bytes = 0
             self._after = group.staged[-1].position
@@ -47,6 +49,7 @@ class RecentEntries:
 
     def page(self, read: FeedRead) -> FeedPage | None:
         """Entries after a position; None if they are not all here."""
+        self._is_followed = True
         if read.after < self._after:
             return None
         newer: list[Sequence[Staged]] = []

@@ -10,18 +10,22 @@ from collections import deque
 from collections.abc import Iterable
 from typing import Final
 
+from landed.log.protocol.codec import encode_events
 from landed.log.rules import (
     NEVER,
+    AggregateClosed,
+    AggregateMissing,
     Delete,
-    Event,
     FeedKind,
     Head,
     Lifecycle,
     Mutation,
+    Refusal,
     Trim,
-    Write,
+    TrimBeyondEnd,
 )
 from landed.log.rules.judge import AdmittedChanges, judge_numbers
+from landed.log.rules.writes import PlainWrite, keys_of
 from landed.log.storage.aggregate_state import AggregateState
 from landed.log.storage.group_commit.group import Group, WriterOfAggregate
 from landed.log.storage.group_commit.lru import cut
@@ -31,8 +35,6 @@ from landed.shared.ids import AggregateKey, ClientId
 # An enumeration's members are looked up slowly.
 _LIVE: Final = Lifecycle.LIVE
 _WRITTEN: Final = FeedKind.WRITTEN
-
-_new = tuple.__new__
 
 
 class CacheMiss(Exception):  # noqa: N818  # a signal between two modules, not an error
@@ -56,6 +58,7 @@ class UncommittedState:
         self._sequences: dict[WriterOfAggregate, int] = {}
         self._flying: deque[Group] = deque()
         """Groups with accepted changes that are not visible yet, in order."""
+        self._lookups = 0
         self._heads_max = heads_max
         self._sequences_max = sequences_max
         self._published: list[Group] | None = None
@@ -97,10 +100,10 @@ class UncommittedState:
 
     def visible(self, key: AggregateKey) -> Head:
         """The head readers may see. Raises CacheMiss."""
-        state = self._states.pop(key.packed, None)
+        state = self._states.get(key.packed)
         if state is None:
             raise CacheMiss
-        self._states[key.packed] = state
+        self._use(state)
         return state.visible
 
     def is_ahead(self, key: AggregateKey) -> bool:
@@ -108,77 +111,79 @@ class UncommittedState:
         state = self._states.get(key.packed)
         return state is not None and state.accepted is not state.visible
 
+    def may_withdraw(self, refusal: Refusal, change: Mutation) -> bool:
+        """Say whether a refusal could become untrue if what is in flight is rolled back.
+
+        A version conflict stands all the same: the loser appended nothing either way (rule W19).
+        """
+        may_change = isinstance(refusal, AggregateClosed | AggregateMissing | TrimBeyondEnd)
+        return may_change and any(map(self.is_ahead, keys_of(change)))
+
     # --- changes
 
     def begin(self, group: Group) -> None:
         """Take note of a group: what is accepted from now on is added to it."""
         self._flying.append(group)
 
-    def accept_next(
-        self, write: Write, now_ms: int, position: int, value_max: int, seq_jump_max: int
+    def accept_plain(
+        self, write: PlainWrite, now_ms: int, position: int, value_max: int, seq_jump_max: int
     ) -> Staged | None:
-        """Judge the commonest write and put it ahead in one step, on plain values.
+        """Judge the commonest write and put it ahead in one step.
 
-        That is one event to a living aggregate, by the client that wrote to it last and made all
-        that is in flight there. Any other write, and one that is refused, is left to
+        It goes to a living aggregate, from the client that wrote to it last and made all that is
+        in flight there. Any other write, and one that is refused, is left to
         ``judge_write``: then the answer is None, and nothing has changed.
 
         Args:
-            write: any write.
             now_ms: server time to stamp, milliseconds since 1970.
             position: in the feed, to be taken if the write is admitted.
             value_max: bytes of the largest payload that needs no look at the request's size.
             seq_jump_max: as for ``judge_write``.
         """
-        client_id, parts, user_id = write
-        if len(parts) != 1:
-            return None
-        key, events, expected_version, _, is_enforced = parts[0]
-        if len(events) != 1 or not is_enforced:
-            return None
-        packed = key.packed
-        state = self._states.pop(packed, None)
+        state = self._states.get(write.packed_key)
         if state is None:
             return None
-        self._states[packed] = state
-        before, client = state.accepted, client_id.int
-        lifecycle, generation, version, event_seq, first_version, _, _, _, last_client, _ = before
-        if lifecycle is not _LIVE or state.client != client or last_client.int != client:
+        before, client = state.accepted, write.client_id.int
+        version, last_client = before.version, before.last_client
+        if before.lifecycle is not _LIVE or state.client != client or last_client.int != client:
             return None
         in_flight = None
         if before is not state.visible:
             if state.ahead_client != client:
                 return None
             in_flight = state.ahead_seq
-        seq, _, event_id, event_ms, type_major, type_minor, value, iv = events[0]
+        seq, _, event_id, event_ms, type_major, type_minor, value, iv = write.event
         if type_major == 0 or len(value) > value_max:
             return None
-        taken = state.highest_seq
+        key, taken = state.key, state.highest_seq
         refusal = judge_numbers(
-            key, expected_version, version, seq, seq, taken, in_flight, seq_jump_max
+            key, write.expected_version, version, seq, seq, taken, in_flight, seq_jump_max
         )
         if refusal is not None:
             return None
-        event_seq += 1
-        # Past the constructors, which take three times as long.
-        event = _new(Event, (seq, event_seq, event_id, event_ms, type_major, type_minor, value, iv))
-        newest = (
+        event_seq = before.event_seq + 1
+        event = (seq, event_seq, event_id, event_ms, type_major, type_minor, value, iv)
+        try:
+            body = encode_events((event,))
+        except (TypeError, OverflowError):
+            return None  # the store says what is wrong with it
+        self._use(state)
+        head = Head(
             _LIVE,
-            generation,
+            before.generation,
             version + 1,
             event_seq,
-            first_version,
+            before.first_version,
             False,
             False,
             now_ms,
             last_client,
-            user_id,
+            write.user_id,
         )
-        head = _new(Head, newest)
         state.accepted = head
         state.ahead_client = client
         state.ahead_seq = seq
-        return _new(Staged, (key, _WRITTEN, position, head, (event,), seq, state))
+        return Staged(key, _WRITTEN, position, head, body, seq, state)
 
     def accept(self, steps: AdmittedChanges, client_id: ClientId | None) -> list[AggregateState]:
         """Put admitted steps ahead, which are added to the newest group next; return whose.
@@ -186,12 +191,10 @@ class UncommittedState:
         ``client_id``: of a write, else None.
         """
         client = None if client_id is None else client_id.int
-        states = self._states
         found = []
         for key, head, highest_seq in steps:
-            packed = key.packed
-            state = states.pop(packed)
-            states[packed] = state
+            state = self._states[key.packed]
+            self._use(state)
             if state.accepted is state.visible:
                 state.ahead_client = client
             elif state.ahead_client != client or highest_seq < state.ahead_seq:
@@ -206,11 +209,12 @@ class UncommittedState:
         self._flying.popleft()
         if self._published is not None:
             self._published.append(group)
-        for key, _, _, head, events, highest_seq, state in group.staged:
-            if events is not None:
+        for staged in group.staged:
+            state, head, highest_seq = staged.state, staged.head, staged.highest_seq
+            if staged.appended is not None:
                 client_id = head.last_client
                 if state.client != client_id.int:
-                    self._raise_other(state, key, client_id, highest_seq)
+                    self._raise_other(state, staged.key, client_id, highest_seq)
                 elif highest_seq > state.highest_seq:
                     state.highest_seq = highest_seq
             state.visible = head
@@ -263,6 +267,12 @@ class UncommittedState:
                     pairs.append((part.key, request.client_id))
         return keys, pairs
 
+    def _use(self, state: AggregateState) -> None:
+        """Move an aggregate away from eviction. Once after each lookup will do: only lookups fill the cache."""
+        if state.used_in != self._lookups:
+            state.used_in = self._lookups
+            self._states[state.key.packed] = self._states.pop(state.key.packed)
+
     def _is_warm(self, key: AggregateKey) -> bool:
         return key.packed in self._states
 
@@ -287,8 +297,9 @@ class UncommittedState:
         highest sequence may rise meanwhile, since writes that do not enforce their sequence do
         without it: hence the higher of what was found and what was published.
         """
+        self._lookups += 1
         for key in keys:
-            self._states[key.packed] = AggregateState(stored.heads.get(key, NEVER))
+            self._states[key.packed] = AggregateState(key, stored.heads.get(key, NEVER))
         published = self._published or ()
         for key, client_id in pairs:
             pair = (key.packed, client_id.int)

@@ -16,8 +16,6 @@ from typing import Final, cast
 
 from landed.log.limits import Limits
 from landed.log.rules import (
-    AggregateClosed,
-    AggregateMissing,
     Answer,
     Appended,
     Busy,
@@ -29,15 +27,15 @@ from landed.log.rules import (
     Refusal,
     Request,
     Trim,
-    TrimBeyondEnd,
     Trimmed,
     Unknown,
     Write,
 )
 from landed.log.rules.judge import AdmittedChanges, judge_delete, judge_trim, judge_write
 from landed.log.rules.shards import misrouted
+from landed.log.rules.writes import PlainWrite, keys_of
 from landed.log.storage.group_commit.flush_gate import FlushGate
-from landed.log.storage.group_commit.group import Group, largest_value, too_large
+from landed.log.storage.group_commit.group import EVENT_OVERHEAD, Group, largest_value, too_large
 from landed.log.storage.group_commit.interned import ClientIdCache
 from landed.log.storage.group_commit.loader import CacheLoader, Damaged
 from landed.log.storage.group_commit.reads import LogReader
@@ -50,9 +48,8 @@ from landed.shared.clock import Clock, ServerTime, WallMs
 from landed.shared.errors import StorageError
 from landed.shared.instrumentation import Note, forget
 
-_MAY_BE_WITHDRAWN: Final = (AggregateClosed, AggregateMissing, TrimBeyondEnd)
-"""Refusals that could become untrue if what they rest on is rolled back. A version conflict is
-answered at once all the same: the loser appended nothing either way (rule W19)."""
+_VALUE: Final = 6  # of an event's fields
+_new = tuple.__new__  # past the constructor: one answer for every write
 
 
 class GroupCommitWriter:
@@ -156,14 +153,24 @@ class GroupCommitWriter:
 
     def submit(self, request: Request, done: OnAnswer, /) -> None:
         """Take a request; call ``done`` exactly once with its answer. See ``Engine.submit``."""
+        if type(request) is Write and len(request.parts) == 1:
+            key, events, version, may_create, is_enforced = request.parts[0]
+            if len(events) == 1 and is_enforced:
+                client_id, user_id = request.client_id, request.user_id
+                plain = PlainWrite(key.packed, client_id, user_id, version, may_create, events[0])
+                if self._stage_plain(plain, done):
+                    return
         if self._stopped is not None or self._closed is not None:
             done(self._stopped or Busy())
-        elif type(request) is Write and self._append_next(request, done):
-            pass
         elif isinstance(request, (Write, Trim, Delete)):
             self._submit_change(request, done)
         else:
             self._reads.submit(request, done)
+
+    def submit_plain(self, write: PlainWrite, done: OnAnswer, /) -> None:
+        """See ``Engine.submit_plain``."""
+        if not self._stage_plain(write, done):
+            self.submit(write.as_write(), done)
 
     async def close(self) -> None:
         """Finish what was submitted, then let go of the store. Idempotent."""
@@ -210,21 +217,24 @@ class GroupCommitWriter:
                 return
         self._wait(WaitingChange(change, done, is_again=False))
 
-    def _append_next(self, write: Write, done: OnAnswer) -> bool:
-        """Judge and stage the commonest write in one step; say whether it was one."""
+    def _stage_plain(self, write: PlainWrite, done: OnAnswer) -> bool:
+        """Judge and stage a write in one step; False if it has to go the long way."""
         arrivals = self._arrivals
-        if arrivals.waiting or arrivals.is_full():
+        if self._stopped or self._closed or arrivals.waiting or arrivals.is_full():
             return False
         if self._forming is None:
             self._now_ms = self._time.stamp()
-        position = self._position + 1
-        staged = self._uncommitted.accept_next(
-            write, self._now_ms, position, self._value_max, self._jump_max
+        staged = self._uncommitted.accept_plain(
+            write, self._now_ms, self._position + 1, self._value_max, self._jump_max
         )
         if staged is None:
             return False
-        self._position = position
-        size = self._open_group().add_next(staged, done)
+        self._position = staged.position
+        size = len(write.event[_VALUE]) + EVENT_OVERHEAD
+        group = self._open_group()
+        group.staged.append(staged)
+        group.answers.append((done, _new(Appended, ((staged.head.version,),))))
+        group.bytes += size
         arrivals.count += 1
         arrivals.bytes += size
         if not self._is_flushing:
@@ -265,7 +275,7 @@ class GroupCommitWriter:
     def _refuse(
         self, change: Mutation, refusal: Refusal, done: OnAnswer, *, is_again: bool
     ) -> None:
-        if not is_again and isinstance(refusal, _MAY_BE_WITHDRAWN) and self._is_ahead(change):
+        if not is_again and self._uncommitted.may_withdraw(refusal, change):
             self._arrivals.put_off(change, done, self._groups[-1])
         else:
             done(refusal)
@@ -277,11 +287,6 @@ class GroupCommitWriter:
             done(Trimmed())
         else:
             self._arrivals.put_off(trim, done, self._groups[-1])
-
-    def _is_ahead(self, change: Mutation) -> bool:
-        if isinstance(change, Trim):
-            return self._uncommitted.is_ahead(change.key)
-        return any(self._uncommitted.is_ahead(part.key) for part in change.parts)
 
     def _judge_again(self, groups: Iterable[Group]) -> None:
         for group in groups:
@@ -306,8 +311,7 @@ class GroupCommitWriter:
         """Tell the requests that need what is damaged; sending it again would not help (rule C12)."""
         refused: list[tuple[OnAnswer, Answer]] = []
         for arrival in self._arrivals.take_all():
-            change = arrival.change
-            keys = [change.key] if isinstance(change, Trim) else [part.key for part in change.parts]
+            keys = keys_of(arrival.change)
             error = next((damaged[key] for key in keys if key in damaged), None)
             if error is None:
                 self._arrivals.wait(arrival)

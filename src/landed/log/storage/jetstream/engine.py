@@ -15,6 +15,7 @@ from typing import Final, TypeVar
 
 from landed.log.limits import Limits
 from landed.log.rules import Answer, Appended, NotLeader, Request, Unknown
+from landed.log.rules.writes import PlainWrite
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import LogIdentity, OnAnswer
 from landed.log.storage.jetstream.address import StreamAddress
@@ -122,6 +123,10 @@ class JetStreamEngine:
             elif not may_answer(answer, store.committed_s, awake_s(), self._address.lease_s):
                 answer = NotLeader(None)
         done(answer)
+
+    def submit_plain(self, write: PlainWrite, done: OnAnswer, /) -> None:
+        """See ``Engine.submit_plain``."""
+        self.submit(write.as_write(), done)
 
     async def close(self) -> None:
         """Finish what was submitted, step down, and let go of the file. Idempotent."""

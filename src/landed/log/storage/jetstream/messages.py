@@ -8,7 +8,7 @@ from uuid import UUID
 
 import msgspec
 
-from landed.log.protocol.codec import decode_events, encode_events
+from landed.log.protocol.codec import decode_events
 from landed.log.rules import FeedKind, Head, Lifecycle
 from landed.log.storage.aggregate_state import AggregateState
 from landed.log.storage.interface import Staged
@@ -83,10 +83,10 @@ def rows_of(group: Sequence[Staged]) -> tuple[ChangeRow, ...]:
 
 
 def _row(staged: Staged) -> ChangeRow:
-    key, kind, _, head, events, highest_seq, _ = staged
+    head = staged.head
     return ChangeRow(
-        key.packed,
-        int(kind),
+        staged.key.packed,
+        int(staged.kind),
         int(head.lifecycle),
         head.generation,
         head.version,
@@ -97,8 +97,8 @@ def _row(staged: Staged) -> ChangeRow:
         head.last_ms,
         head.last_client.bytes,
         None if head.last_user is None else head.last_user.bytes,
-        highest_seq,
-        None if events is None else encode_events(events),
+        staged.highest_seq,
+        staged.body,
     )
 
 

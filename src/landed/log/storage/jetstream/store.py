@@ -262,7 +262,7 @@ class JetStreamStore:
             states.clear()
         state = states.get(key)
         if state is None:
-            state = states[key] = AggregateState(NEVER)
+            state = states[key] = AggregateState(AggregateKey.from_packed(key), NEVER)
         return state
 
     # --- writing

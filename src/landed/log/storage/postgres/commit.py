@@ -18,6 +18,7 @@ import psycopg
 
 from landed.log.limits import Limits
 from landed.log.rules import Busy, FeedKind, Head
+from landed.log.rules.writes import keys_of
 from landed.log.storage.group_commit.flush_gate import FlushGate
 from landed.log.storage.group_commit.waiting import WaitingChange
 from landed.log.storage.interface import LogIdentity, Stored
@@ -29,7 +30,6 @@ from landed.log.storage.postgres.judge_group import (
     Judged,
     Pairs,
     judge,
-    keys_of,
     pairs_of,
 )
 from landed.log.storage.postgres.pages import NEWEST

@@ -28,6 +28,7 @@ from landed.log.rules import (
 )
 from landed.log.rules.judge import judge_write
 from landed.log.rules.shards import misrouted
+from landed.log.rules.writes import PlainWrite
 from landed.log.storage.group_commit.flush_gate import FlushGate
 from landed.log.storage.group_commit.group import size_of_change, too_large
 from landed.log.storage.group_commit.reclaim import Reclaimer
@@ -162,6 +163,10 @@ class PostgresEngine:
             self._wake()
         else:
             self._readers.submit(request, done)
+
+    def submit_plain(self, write: PlainWrite, done: OnAnswer, /) -> None:
+        """See ``Engine.submit_plain``."""
+        self.submit(write.as_write(), done)
 
     async def close(self) -> None:
         """Finish what was submitted, then let go of the connections. Idempotent.

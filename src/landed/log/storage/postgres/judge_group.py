@@ -4,32 +4,27 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from enum import Enum
-from typing import Final, NamedTuple, cast
+from typing import NamedTuple, cast
 
 from landed.log.limits import Limits
 from landed.log.rules import (
-    AggregateClosed,
-    AggregateMissing,
     Answer,
     Appended,
     Deleted,
     Mutation,
     Refusal,
     Trim,
-    TrimBeyondEnd,
     Trimmed,
     Write,
 )
 from landed.log.rules.judge import AdmittedChanges, judge_delete, judge_trim, judge_write
+from landed.log.rules.writes import keys_of
 from landed.log.storage.group_commit.group import Group
 from landed.log.storage.group_commit.uncommitted import UncommittedState
 from landed.log.storage.group_commit.waiting import WaitingChange
 from landed.log.storage.interface import Stored
 from landed.shared.clock import ServerTime
 from landed.shared.ids import AggregateKey, ClientId
-
-_MAY_BE_WITHDRAWN: Final = (AggregateClosed, AggregateMissing, TrimBeyondEnd)
-"""Refusals that become untrue if the change they rest on is rolled back (rule W19)."""
 
 Pairs = list[tuple[AggregateKey, ClientId]]
 
@@ -58,11 +53,6 @@ class Judged(NamedTuple):
     """With everything admitted ahead."""
     group: Group
     """What is to be written; empty if nothing was admitted."""
-
-
-def keys_of(change: Mutation) -> list[AggregateKey]:
-    """The aggregates that a change names."""
-    return [change.key] if isinstance(change, Trim) else [part.key for part in change.parts]
 
 
 def pairs_of(changes: Iterable[Mutation]) -> Pairs:
@@ -118,15 +108,17 @@ def judge(
         else:
             result = judge_delete(change, uncommitted, now_ms=now_ms)
         if type(result) is not tuple:
-            leans = isinstance(result, _MAY_BE_WITHDRAWN) and _is_ahead(change, uncommitted)
+            refusal = cast("Refusal", result)
+            leans = uncommitted.may_withdraw(refusal, change)
             fate = AnswerWhen.LEANING if leans else AnswerWhen.REFUSED
-            verdicts.append(ChangeVerdict(arrival, cast("Refusal", result), fate))
+            verdicts.append(ChangeVerdict(arrival, refusal, fate))
             continue
         steps = cast("AdmittedChanges", result)
         if not steps:
             # A trim without effect: its first version may be that of a trim of this very group (C5,
             # T3).
-            fate = AnswerWhen.LEANING if _is_ahead(change, uncommitted) else AnswerWhen.REFUSED
+            leans = uncommitted.is_ahead(cast("Trim", change).key)
+            fate = AnswerWhen.LEANING if leans else AnswerWhen.REFUSED
             verdicts.append(ChangeVerdict(arrival, Trimmed(), fate))
             continue
         answer: Answer
@@ -140,7 +132,3 @@ def judge(
             answer = Trimmed() if isinstance(change, Trim) else Deleted()
         verdicts.append(ChangeVerdict(arrival, answer, AnswerWhen.ADMITTED))
     return Judged(verdicts, uncommitted, group)
-
-
-def _is_ahead(change: Mutation, uncommitted: UncommittedState) -> bool:
-    return any(uncommitted.is_ahead(key) for key in keys_of(change))

@@ -6,6 +6,8 @@ import sqlite3
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from landed.log.protocol.codec import encode_events
 from landed.log.rules import NEVER, FeedKind
 from landed.log.storage.interface import Staged
@@ -34,8 +36,6 @@ UPSERT_SEQUENCE: Final = (
 INSERT_ANCHOR: Final = "INSERT OR REPLACE INTO anchors VALUES (?, ?, ?, ?)"
 INSERT_DEAD: Final = "INSERT INTO dead VALUES (?, ?, ?, ?, ?)"
 UPDATE_META: Final = "UPDATE meta SET value = ?, row_check = ? WHERE name = ?"
-
-_new = tuple.__new__  # past the constructor, on the hot path
 
 
 class GroupRows:
@@ -156,15 +156,16 @@ class Appender:
         """Yield the entries of a group, and add to ``draft`` what else it changes."""
         heads = draft.heads
         for staged in group:
-            key, _, position, head, events, highest, state = staged
+            key, head, events, state = staged.key, staged.head, staged.appended, staged.state
             row: HeadRow = state.row or self._find(staged, draft)
             if events is None:
-                heads[key.packed] = state.row = row._replace(head=head)
+                heads[key.packed] = state.row = replace(row, head=head)
                 yield self._end(staged, row, draft)
                 continue
-            _, generation, version, event_seq, _, _, _, server_ms, client_id, user_id = head
-            number, _, _, previous, last_writer, highest_seq = row
-            client = column_of(client_id.int)
+            position, highest = staged.position, staged.highest_seq
+            generation, version, user_id = head.generation, head.version, head.last_user
+            number, last_writer, highest_seq = row.number, row.last_writer, row.highest_seq
+            client = column_of(head.last_client.int)
             if version % ANCHOR_EVERY == 0:
                 draft.anchors.append((number, generation, version, position))
             if highest:
@@ -175,9 +176,14 @@ class Appender:
                     last_writer = client
                 elif highest > highest_seq:
                     highest_seq = highest
-            row = _new(HeadRow, (number, key, head, position, last_writer, highest_seq))
-            heads[key.packed] = state.row = row
-            count = len(events)
+            heads[key.packed] = state.row = HeadRow(
+                number, key, head, position, last_writer, highest_seq
+            )
+            if isinstance(events, bytes):
+                body, count, lowest = events, 1, highest
+            else:
+                body, count = encode_events(events), len(events)
+                lowest = min([event.client_seq for event in events])
             yield (
                 position,
                 number,
@@ -185,15 +191,15 @@ class Appender:
                 0,
                 generation,
                 version,
-                event_seq,
+                head.event_seq,
                 count,
-                previous,
+                row.last_position,
                 client,
                 None if user_id is None else column_of(user_id.int),
-                server_ms,
-                highest if count == 1 else min([event.client_seq for event in events]),
+                head.last_ms,
+                lowest,
                 highest,
-                encode_events(events),
+                body,
             )
 
     def _find(self, staged: Staged, draft: GroupRows) -> HeadRow:
@@ -202,7 +208,7 @@ class Appender:
         known = self._dirty.rows.get(key)
         if known is not None:
             return known
-        if staged.events is not None and head.generation == head.version == 1:
+        if staged.appended is not None and head.generation == head.version == 1:
             # The rules have just begun its first life, so it is not looked for a second time.
             draft.created[key] = None
             number = self._numbers_used + len(draft.created)
@@ -229,7 +235,7 @@ class Appender:
     def _end(self, staged: Staged, row: HeadRow, draft: GroupRows) -> Drafted:
         """A trim or a delete: an entry of its own, and a range of batches that are dead now."""
         head = staged.head
-        number, _, _, last_position, _, _ = row
+        number, last_position = row.number, row.last_position
         is_trim = staged.kind is FeedKind.TRIMMED
         below = head.first_version if is_trim else head.version + 1
         draft.dead.append((staged.position, number, head.generation, below, last_position))

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections import ChainMap
 from collections.abc import Mapping
-from operator import itemgetter
+from operator import attrgetter
 from typing import Final, NamedTuple
 
 from landed.log.storage.sqlite.format.heads import HeadRow
@@ -21,7 +21,7 @@ SLICE: Final = 256
 neighbours share a page, and no commit takes much longer than the others. Never more than a quarter
 of what may be dirty, so that a pass has slices at any size."""
 
-_NUMBER: Final = itemgetter(HeadRow._fields.index("number"))
+_NUMBER: Final = attrgetter("number")
 
 
 class DirtyHeadBatch(NamedTuple):

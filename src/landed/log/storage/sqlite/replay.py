@@ -19,12 +19,11 @@ NEWEST_ENTRIES: Final = 256
 """Entries looked at, whatever the size of the log: some milliseconds. The rest is checked when it
 is read, and all of it by ``landed log verify``."""
 
-# An enumeration's members are looked up slowly, and constructors cost as much as what they make.
+# An enumeration's members are looked up slowly.
 _WRITTEN: Final = int(FeedKind.WRITTEN)
 _TRIMMED: Final = int(FeedKind.TRIMMED)
 _LIVE: Final = Lifecycle.LIVE
 _DELETED: Final = Lifecycle.DELETED
-_new = tuple.__new__
 
 FindHighestSeq = Callable[[int, bytes], int]
 """A pair's highest sequence in the table of highest sequences, by the aggregate's number and the client."""
@@ -62,8 +61,9 @@ def after(row: HeadRow, entry: PackedEntry, find_highest_seq: FindHighestSeq) ->
 
     What the rules decided when the entry was written is not decided again, it stands in the entry.
     """
-    number, key, head, last_position, client, highest_seq = row
-    _, before, version, _, first_version, _, _, _, _, _ = head
+    number, last_position = row.number, row.last_position
+    client, highest_seq = row.last_writer, row.highest_seq
+    before, version, first_version = row.head.generation, row.head.version, row.head.first_version
     # Whole and at once: as many as a kill leaves are told before a log is open.
     position, _, kind, flags, generation, at, event_seq, _, _, writer, user, ms, _, seq, _, _ = (
         entry
@@ -84,7 +84,7 @@ def after(row: HeadRow, entry: PackedEntry, find_highest_seq: FindHighestSeq) ->
         first_version = at
     else:
         version, lifecycle = at, _DELETED
-    made = (
+    head = Head(
         lifecycle,
         generation,
         version,
@@ -96,7 +96,7 @@ def after(row: HeadRow, entry: PackedEntry, find_highest_seq: FindHighestSeq) ->
         ClientId(id_of(writer)),
         None if user is None else UserId(id_of(user)),
     )
-    return _new(HeadRow, (number, key, _new(Head, made), last_position, client, highest_seq))
+    return HeadRow(number, row.key, head, last_position, client, highest_seq)
 
 
 def check_newest(connection: sqlite3.Connection, dirty: Mapping[bytes, HeadRow]) -> tuple[int, int]:

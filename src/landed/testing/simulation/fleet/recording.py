@@ -26,6 +26,7 @@ from landed.log.rules import (
     Unknown,
     Write,
 )
+from landed.log.rules.writes import PlainWrite
 from landed.log.storage.interface import Engine, LogIdentity, OnAnswer
 from landed.shared.ids import AggregateKey
 from landed.testing.simulation.disk.faulty_store import SimStore
@@ -186,9 +187,14 @@ class WatchedEngine:
         return self._engine.is_stopped
 
     def submit(self, request: Request, done: OnAnswer, /) -> None:
+        self._engine.submit(request, self._watched(request, done))
+
+    def submit_plain(self, write: PlainWrite, done: OnAnswer, /) -> None:
+        self._engine.submit_plain(write, self._watched(write.as_write(), done))
+
+    def _watched(self, request: Request, done: OnAnswer) -> OnAnswer:
         if self._store.is_dead:
-            self._engine.submit(request, done)
-            return
+            return done
         if isinstance(request, Write):
             event_id = request.parts[0].events[0].event_id
             self._history.note(
@@ -205,7 +211,7 @@ class WatchedEngine:
                 self._note("engine.busy", parts=parts_of(request), event_id=event_id)
             done(self._as_told(answer))
 
-        self._engine.submit(request, checked)
+        return checked
 
     def _as_told(self, answer: Answer) -> Answer:
         """Now and then what landed is told as unknown, as by a server that gave a flush up."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from operator import attrgetter
 from uuid import UUID
 
 import pytest
@@ -83,6 +84,7 @@ async def test_a_group_is_the_same_when_it_is_read_from_its_message() -> None:
     await trial.ask(delete(key(1), recreate=True, go_on=True))
     await trial.land(write(key(1), 9))
     for data, group in zip(store.messages, store.groups, strict=True):
-        read = group_of(decode(data), lambda _key: AggregateState(NEVER))
-        assert [staged[:-1] for staged in read] == [staged[:-1] for staged in group]
+        read = group_of(decode(data), lambda _key: AggregateState(key(1), NEVER))
+        told = attrgetter("key", "kind", "position", "head", "events", "highest_seq")
+        assert list(map(told, read)) == list(map(told, group))
     await trial.close()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sqlite3
-from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import replace
@@ -60,9 +59,7 @@ class LogFile:
         self.now_ms = max(NOW_MS, self.last_ms)
         self._heads: dict[AggregateKey, Head] = {}
         self._sequences: dict[tuple[AggregateKey, ClientId], int] = {}
-        self._states: defaultdict[AggregateKey, AggregateState] = defaultdict(
-            lambda: AggregateState(NEVER)
-        )
+        self._states: dict[AggregateKey, AggregateState] = {}
 
     # --- the uncommitted state, for the rules
 
@@ -88,7 +85,9 @@ class LogFile:
         if isinstance(change, Write):
             steps = judge_write(change, self, now_ms=now_ms, seq_jump_max=0)
             assert isinstance(steps, tuple)
-            states = [self._states[step.key] for step in steps]
+            states = [
+                self._states.setdefault(step.key, AggregateState(step.key, NEVER)) for step in steps
+            ]
             self.position = group.add_write(change, steps, states, self.position)
         else:
             steps = (
@@ -97,7 +96,9 @@ class LogFile:
                 else judge_delete(change, self, now_ms=now_ms)
             )
             assert isinstance(steps, tuple)
-            states = [self._states[step.key] for step in steps]
+            states = [
+                self._states.setdefault(step.key, AggregateState(step.key, NEVER)) for step in steps
+            ]
             self.position = group.add_other(change, steps, states, self.position)
         for step in steps:
             self._heads[step.key] = step.head

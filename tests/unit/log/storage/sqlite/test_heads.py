@@ -6,6 +6,7 @@ from contextlib import closing
 from uuid import UUID
 
 import pytest
+from msgspec.structs import replace
 
 from landed.log.rules import NEVER, Head, Lifecycle
 from landed.log.storage.sqlite.format.heads import HeadRow, create_heads, write_heads
@@ -57,7 +58,7 @@ def test_a_head_that_is_written_back_leaves_its_neighbours_as_they_are(
     create_heads(file, written)
     (states,) = file.execute("SELECT states FROM heads WHERE chunk = 1").fetchone()
     file.execute("UPDATE heads SET states = ? WHERE chunk = 1", (states[:-1] + b"?",))
-    changed = [row._replace(highest_seq=7) for row in written[::9]]
+    changed = [replace(row, highest_seq=7) for row in written[::9]]
     write_heads(file, changed)
     expected = {row.number: row for row in [*written, *changed]}
     with pytest.raises(StorageDamagedError, match="aggregate number 71 "):

@@ -10,9 +10,11 @@ from __future__ import annotations
 
 import sqlite3
 import struct
-from collections.abc import Iterable, Sequence
-from typing import Any, Final, NamedTuple
+from collections.abc import Sequence
+from typing import Any, Final
 from zlib import crc32
+
+from msgspec import Struct
 
 from landed.log.rules import Head, Lifecycle
 from landed.log.storage.sqlite.format.rows import MALFORMED, column_of, damaged, id_of
@@ -24,15 +26,14 @@ _STATE: Final = struct.Struct(">4B7Q16s16s16s")
 """Lifecycle and three flags: allow_recreate and allow_continuation, whether there is a user, and a
 writer. Generation, version, event_seq, first_version, last_ms, the position of the newest batch, and
 the highest sequence of the pair that wrote last. Client and user of the newest record, and that writer."""
-_CHECK_BYTES: Final = 4
-_SLOT_BYTES: Final = _STATE.size + _CHECK_BYTES
+_SLOT: Final = struct.Struct(f">{_STATE.size}sI")
+_SLOT_BYTES: Final = _SLOT.size
 _SLOTS: Final = (PAGE_BYTES - 40) // _SLOT_BYTES
 """Heads of a row: what fits a page besides the headers of the page and the row."""
 _CHUNK_BYTES: Final = _SLOTS * _SLOT_BYTES
 
 _LIVES: Final = tuple(Lifecycle)  # by number
 _NOBODY: Final = bytes(16)
-_new = tuple.__new__  # past the constructor, where a row each is made
 
 HEADS: Final = f"aggregates LEFT JOIN heads ON chunk = number / {_SLOTS}"
 """Where ``HEAD_COLUMNS`` are selected from. A head whose row is gone is found to be damaged."""
@@ -44,7 +45,7 @@ _STATES: Final = "SELECT states FROM heads WHERE chunk = ?"
 _REPLACE: Final = "REPLACE INTO heads VALUES (?, ?)"
 
 
-class HeadRow(NamedTuple):
+class HeadRow(Struct, frozen=True, gc=False):
     """An aggregate's head with what the file keeps beside it."""
 
     number: int
@@ -57,38 +58,27 @@ class HeadRow(NamedTuple):
     highest_seq: int
 
 
-def state_of(row: HeadRow) -> bytes:
-    """Make what stands in a head's slot."""
-    number, key, head, last_position, last_writer, highest_seq = row
-    (
-        lifecycle,
-        generation,
-        version,
-        event_seq,
-        first_version,
-        allow_recreate,
-        allow_continuation,
-        last_ms,
-        last_client,
-        last_user,
-    ) = head
+def state_of(row: HeadRow) -> tuple[bytes, int]:
+    """Make what stands in a head's slot: its state, and the checksum."""
+    head, writer = row.head, row.last_writer
+    user = head.last_user
     state = _STATE.pack(
-        lifecycle,
-        allow_recreate + 2 * allow_continuation,
-        last_user is not None,
-        last_writer is not None,
-        generation,
-        version,
-        event_seq,
-        first_version,
-        last_ms,
-        last_position,
-        highest_seq,
-        column_of(last_client.int),
-        _NOBODY if last_user is None else column_of(last_user.int),
-        last_writer or _NOBODY,
+        head.lifecycle,
+        head.allow_recreate + 2 * head.allow_continuation,
+        user is not None,
+        writer is not None,
+        head.generation,
+        head.version,
+        head.event_seq,
+        head.first_version,
+        head.last_ms,
+        row.last_position,
+        row.highest_seq,
+        column_of(head.last_client.int),
+        _NOBODY if user is None else column_of(user.int),
+        writer or _NOBODY,
     )
-    return state + _check_of(number, key.packed, state)
+    return state, _check_of(row.number, row.key.packed, state)
 
 
 def head_of(row: Sequence[Any]) -> HeadRow:
@@ -99,8 +89,8 @@ def head_of(row: Sequence[Any]) -> HeadRow:
     """
     number, key, slot = row
     try:
-        state = slot[:-_CHECK_BYTES]
-        if _check_of(number, key, state) != slot[-_CHECK_BYTES:]:
+        state, check = _SLOT.unpack(slot)
+        if _check_of(number, key, state) != check:
             raise StorageDamagedError(damaged(f"the head of aggregate number {number}"))
         (
             lifecycle,
@@ -118,7 +108,7 @@ def head_of(row: Sequence[Any]) -> HeadRow:
             user,
             writer,
         ) = _STATE.unpack(state)
-        fields = (
+        head = Head(
             _LIVES[lifecycle],
             generation,
             version,
@@ -130,21 +120,20 @@ def head_of(row: Sequence[Any]) -> HeadRow:
             ClientId(id_of(client)),
             UserId(id_of(user)) if has_user else None,
         )
-        made = (
+        return HeadRow(
             number,
             AggregateKey.from_packed(key),
-            _new(Head, fields),
+            head,
             last_position,
             writer if has_writer else None,
             highest_seq,
         )
-        return _new(HeadRow, made)
     except MALFORMED:
         raise StorageDamagedError(damaged(f"the head of aggregate number {number}")) from None
 
 
-def _check_of(number: int, key: bytes, state: bytes) -> bytes:
-    return crc32(state, crc32(key, number)).to_bytes(_CHECK_BYTES)
+def _check_of(number: int, key: bytes, state: bytes) -> int:
+    return crc32(state, crc32(key, number))
 
 
 def create_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> None:
@@ -153,18 +142,17 @@ def create_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> Non
     write_heads(connection, rows)
 
 
-def write_heads(connection: sqlite3.Connection, rows: Iterable[HeadRow]) -> None:
+def write_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> None:
     """Put heads in their slots, in the transaction that is open; their numbers rise."""
     changed: list[tuple[int, bytearray]] = []
     newest, states = -1, bytearray()
     for row in rows:
-        chunk, slot = divmod(row[0], _SLOTS)
-        if chunk != newest:
+        if (chunk := row.number // _SLOTS) != newest:
             newest = chunk
             found = connection.execute(_STATES, (chunk,)).fetchone()
             # What is missing is found to be damaged when it is read.
             states = bytearray((found[0] if found else b"").ljust(_CHUNK_BYTES, b"\0"))
             changed.append((chunk, states))
-        at = slot * _SLOT_BYTES
-        states[at : at + _SLOT_BYTES] = state_of(row)
+        state, check = state_of(row)
+        _SLOT.pack_into(states, row.number % _SLOTS * _SLOT_BYTES, state, check)
     connection.executemany(_REPLACE, changed)

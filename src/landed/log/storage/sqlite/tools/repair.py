@@ -9,6 +9,8 @@ from os import PathLike
 from pathlib import Path
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from landed.log.rules import Lifecycle
 from landed.log.storage.sqlite.append import (
     UPDATE_META,
@@ -116,7 +118,7 @@ def lower_sequence(
             )
         with Transaction(connection):
             if is_last:
-                changed = row._replace(last_writer=client if to else None, highest_seq=to)
+                changed = replace(row, last_writer=client if to else None, highest_seq=to)
                 write_heads(connection, [changed])
             # In the table too where the head names the pair: an older highest sequence of it may
             # stand there.

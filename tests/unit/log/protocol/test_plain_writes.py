@@ -1,0 +1,87 @@
+"""The commonest writes are read in one pass, and mean there what they mean to the reader of all requests."""
+
+from __future__ import annotations
+
+from itertools import product
+from uuid import UUID
+
+import pytest
+
+from landed.log.limits import Limits
+from landed.log.protocol.connection import ClientConnection, Received, ServerConnection
+from landed.log.protocol.frames import HEADER_SIZE, frame
+from landed.log.protocol.messages import Identify, Operation, Probe
+from landed.log.rules import Appended, Busy, Event, VersionConflict, Write
+from landed.testing.conformance.trial import A, B, key
+
+LIMITS = Limits()
+BARE = Event.new(1, b"", client_seq=1, event_id=None)
+FULL = Event(2**40, 3, UUID(int=5), 300, 2, 7, b"value", bytes(12))
+WRITES = (
+    Write.to(key(1), [BARE], client_id=A, expected_version=None, allow_create=False),
+    Write.to(key(2), [FULL], client_id=A, expected_version=4, user_id=B),
+)
+
+
+def frame_of(request, version: int = 3) -> bytes:
+    return ClientConnection(LIMITS, version).request(request, bytes(range(16)))
+
+
+def opened(data: bytes, version: int = 3) -> ServerConnection:
+    server = ServerConnection(LIMITS)
+    server.receive(frame_of(Identify(), version) + data)
+    assert isinstance(server.next_request(), Received)
+    return server
+
+
+@pytest.mark.parametrize(("write", "version"), list(product(WRITES, (3, 5))))
+def test_it_is_the_same_write_and_gets_the_same_answers_byte_for_byte(write, version):
+    server = opened(2 * frame_of(write, version), version)
+    (plain,), whole = server.plain_writes(1, 1024), server.next_request()
+    assert (plain.request.as_write(), plain.size) == (write, whole.size)
+    for answer in (Appended((1,)), Appended((2**33,)), Busy(), VersionConflict(key(1), 4, 5)):
+        assert server.answer(plain, answer) == server.answer(whole, answer)
+
+
+@pytest.mark.parametrize("write", WRITES)
+def test_with_any_bit_flipped_a_frame_is_left_alone_or_read_as_everywhere(write):
+    sound, counts = frame_of(write), set()
+    for at, bit in product(range(len(sound)), range(8)):
+        data = bytearray(sound)
+        data[at] ^= 1 << bit
+        server = opened(data)
+        taken = server.plain_writes(9, 1024)
+        counts.add(len(taken))
+        assert server.unread == (0 if taken else len(data))
+        for plain in taken:
+            whole = opened(data).next_request()
+            assert (plain.request.as_write(), plain.correlation) == whole[:2]
+            assert plain.version is whole.version
+    assert counts == {0, 1}
+
+
+def test_the_pass_stops_before_whatever_else_comes():
+    plain = frame_of(WRITES[0])
+    long_id = plain[HEADER_SIZE:].replace(b"\xc4\x10", b"\xc5\x00\x10", 1)
+    for other in (
+        frame_of(Probe()),
+        frame_of(Write(A, WRITES[0].parts + WRITES[1].parts)),
+        frame_of(Write.to(key(1), [BARE, FULL], client_id=A, expected_version=0)),
+        frame_of(
+            Write.to(key(1), [BARE._replace(value=bytes(1024))], client_id=A, expected_version=0)
+        ),
+        frame(Operation.WRITE, long_id),
+        plain[:-1],
+    ):
+        server = opened(2 * plain + other)
+        assert len(server.plain_writes(9, 1024)) == 2
+        assert server.unread == len(other)
+
+
+def test_it_is_no_way_around_what_a_connection_must_keep_to():
+    fresh = ServerConnection(LIMITS)
+    fresh.receive(frame_of(WRITES[0]))
+    assert fresh.plain_writes(9, 1024) == [], "the first request says what may follow"
+    bounded = opened(frame_of(WRITES[0]))
+    bounded.request_max = 10
+    assert bounded.plain_writes(9, 1024) == []
