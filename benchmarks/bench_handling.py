@@ -17,15 +17,23 @@ from benchmarks import bench_handling_claims as claims
 from benchmarks.bench_handling_hand import ByHand
 from benchmarks.bench_handling_ours import Measured, durability_of
 from benchmarks.bench_handling_peers import Dbos, Peer, PgQueuer, Procrastinate
+from benchmarks.bench_handling_rows import SameRows
 from benchmarks.report import Figure, Plan, Report, interleaved, micros, per_s, ratios
 
 from tests.support import postgres
 
 _AT_ONCE: Final = 64
-_FAR: Final = {"by hand": 0.5, "DBOS": 10.0, "procrastinate": 3.0, "pgqueuer": 0.4}
+_FAR: Final = {
+    "same rows": 0.5,
+    "by hand": 0.5,
+    "DBOS": 10.0,
+    "procrastinate": 3.0,
+    "pgqueuer": 0.4,
+}
 """How many effects for one of their jobs: the targets."""
 _WORDS: Final = {
-    "by hand": "the same rows by hand",
+    "same rows": "the same rows by hand",
+    "by hand": "as many rows by hand, in narrow tables",
     "DBOS": "DBOS one-step workflows",
     "procrastinate": "procrastinate jobs",
     "pgqueuer": "pgqueuer jobs, batches of 100",
@@ -107,6 +115,21 @@ def _measure(
         for subject, found in rates.items():
             _add_rate(report, f"{subject}, {where}", found)
         _beside_peers(plan, report, where, measured, events, peers)
+        _alone(plan, report, where, measured)
+
+
+def _alone(plan: Plan, report: Report, where: str, measured: Measured) -> None:
+    """How long a worker that has nothing else to do keeps one event waiting."""
+    times = [measured.lone_effect_s() for _ in range(plan.rounds)]
+    report.add(
+        Figure(
+            bench="handling",
+            subject=f"one event alone, from its receipt to the call of its effect, {where}",
+            rounds=tuple(seconds * 1000 for seconds in times),
+            unit="ms",
+            measured=micros(times),
+        )
+    )
 
 
 def _beside_peers(
@@ -118,14 +141,15 @@ def _beside_peers(
     peers: Mapping[str, Callable[[], Peer]],
 ) -> None:
     """Effects, and each peer's jobs, in one interleaved run."""
-    started: dict[str, Peer] = {}
+    started: dict[str, Peer] = {"same rows": SameRows(measured)}
     for name, start in peers.items():
         if name != "by hand" and find_spec(name.lower()) is None:
             report.console.print(f"handling: {name} is not installed: not measured")
             continue
         started[name] = start()
-    measured.effects(events)  # what handlers cost is known from here on, as in a worker that runs
+    measured.drain()  # what was received before: each side begins with an empty queue
     jobs = {
+        "same rows": events,
         "by hand": events,
         "DBOS": events // 25,
         "procrastinate": events // 10,

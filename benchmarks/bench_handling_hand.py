@@ -1,8 +1,8 @@
 """From an event to the end of a call, as one would write it by hand with SQLAlchemy Core.
 
-The same rows in the same transactions, each for a hundred: work leased, so that another worker leaves it alone; the
+As many rows in as many transactions, each for a hundred: work leased, so that another worker leaves it alone; the
 event done, its call asked for and why; the attempt on record before the call; the answer kept. Nothing decides, and
-nothing finds again what fell down in between.
+nothing finds again what fell down in between. Its tables are as narrow as can be, with one index between them.
 """
 
 from __future__ import annotations

@@ -6,6 +6,7 @@ import asyncio
 import base64
 import hashlib
 import hmac
+import statistics
 import time
 from collections.abc import Mapping
 from itertools import count
@@ -82,6 +83,7 @@ class Measured:
 
         @act.send
         async def send(call: Call) -> AttemptAnswer:
+            self._called_at = time.perf_counter()
             return call.answer("200", result=b"ok")
 
         ledger.destination("out", InstantSink())
@@ -108,6 +110,29 @@ class Measured:
         """Effects per second: handled, recorded, begun, sent, ended."""
         self.keep(events)
         return asyncio.run(self._drained(events, ("handle", "effect", "rescue"), "attempt.ended"))
+
+    def drain(self) -> None:
+        """Do whatever waits, not timed."""
+        asyncio.run(self.ledger.worker(queues=("handle", "effect")).run_until_idle())
+
+    def lone_effect_s(self) -> float:
+        """Seconds from keeping an event to the call of its effect, by a worker that rests; the median of ten."""
+
+        async def measured() -> float:
+            worker, times = self.ledger.worker(), []
+            running = asyncio.create_task(worker.run())
+            for _ in range(10):
+                await asyncio.sleep(0.1)
+                self._called_at, began = 0.0, time.perf_counter()
+                await asyncio.to_thread(self.keep, 1)
+                while not self._called_at:  # noqa: ASYNC110
+                    await asyncio.sleep(0.02)
+                times.append(self._called_at - began)
+            worker.stop()
+            await running
+            return statistics.median(times)
+
+        return asyncio.run(measured())
 
     def publisher(self, rows: int) -> float:
         """Publications handed on per second, to a sink that takes them at once."""

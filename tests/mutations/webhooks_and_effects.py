@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any, Final
 from uuid import UUID
 
+from msgspec import structs
 from sqlalchemy import func, update
 
 from landed.effects.database import tables
@@ -196,7 +197,7 @@ def effect_of_an_event(swap: Swap) -> None:
 
     def bound(db: Any, intent: Any, **rest: Any) -> Any:
         key = f"{intent.effect_key}/{intent.cause.id}"
-        return request(db, replace(intent, effect_key=key), **rest)
+        return request(db, structs.replace(intent, effect_key=key), **rest)
 
     swap(effects, "request", bound)
 

@@ -101,7 +101,7 @@ def fingerprint_raw(data: bytes) -> Fingerprint:
 
 def join_parts(parts: Iterable[bytes]) -> bytes:
     """Join parts so that different lists never give the same bytes: each behind its length."""
-    return b"".join(len(part).to_bytes(8, "big") + part for part in parts)
+    return b"".join([len(part).to_bytes(8, "big") + part for part in parts])
 
 
 def digest_parts(*parts: bytes) -> bytes:

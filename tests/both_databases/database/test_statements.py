@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from msgspec import structs
 from sqlalchemy import create_engine, event, insert, select, text, update
 
 from landed.effects.database import metadata
@@ -163,7 +164,7 @@ def _attempt(c):
         ),
     )
     success = Success(b"ok", "r", "200")
-    told = replace(worker_lives.DELAYS, settled_handlers=("paid",))
+    told = structs.replace(worker_lives.DELAYS, settled_handlers=("paid",))
     c.path("attempt ends in success", end("a", success))
     c.path("attempt ends in success, one settlement handler", end("b", success, told))
     c.path("attempt ends in doubt", end("c", Ambiguous("reset")))
@@ -301,7 +302,7 @@ def plans(db, work):
 
 _WALKS = re.compile(
     r"Seq Scan on (landed_(?:receipts|outbox|effects|effect_causes|quarantine|reviews|schedule))"
-    r"|SCAN (landed_(?:receipts|outbox|effects|effect_causes|quarantine|reviews|schedule)|other|older)"
+    r"|SCAN (?:main\.)?(landed_(?:receipts|outbox|effects|effect_causes|quarantine|reviews|schedule)|other|older)"
     r"(?! USING INDEX)"
 )
 _TIMED = {
@@ -318,6 +319,7 @@ _TIMED = {
             worker="w",
         )
     ),
+    "several": lambda ledger_context: lambda conn: _send_several(ledger_context.on(conn)),
     "supersede": lambda ledger_context: (
         lambda conn: settle.after_move(
             ledger_context.on(conn),
@@ -348,6 +350,14 @@ _TIMED = {
         lambda conn: evidence.proof_of(conn, _doubted(ledger_context.on(conn)), ("paid",))
     ),
 }
+
+
+def _send_several(db):
+    ids = [effects.request(db, worker_lives.intent(key)).effect_id for key in "xyz"]
+    asked = [(effect, worker_lives.REPLAYS) for effect in effect_view.views(db.conn, ids)]
+    rest = worker_lives.REPLAYS, Success(b"ok"), worker_lives.DELAYS, 1
+    begun = beginning.begin_all(db, asked, worker="w")
+    ending.end_all(db, [ending.AnsweredAttempt(one.effect, *rest) for one in begun])
 
 
 def _doubted(db):

@@ -37,8 +37,6 @@ def seen(acme, ids):
 
 
 async def test_several_are_begun_and_ended_by_the_statements_of_one(ledger_db):
-    """Counted on PostgreSQL; SQLite, which has no round trips, runs some of them once a row."""
-
     async def send(call):
         return call.answer("200", result=b"ok")
 
@@ -48,12 +46,10 @@ async def test_several_are_begun_and_ended_by_the_statements_of_one(ledger_db):
         with worker_lives.statements(ledger_db.engine) as ran:
             assert await acme.executor.run_once() == MANY
         assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
-        if ledger_db.is_postgres:
-            words = [statement.split()[0] for statement in ran]
-            assert words.count("WITH") == 1, "the claim"
-            assert words.count("UPDATE") == 3, "begun, attempts closed, effects moved"
-            assert words.count("INSERT") == 1
-            assert words.count("DELETE") == 1
+        words = [statement.split()[0] for statement in ran]
+        assert words.count("WITH") + words.count("UPDATE") == 4, "claimed, begun, closed, moved"
+        assert words.count("INSERT") == 1
+        assert words.count("DELETE") == 1
 
 
 async def test_one_that_may_not_be_begun_hinders_no_other(ledger_db):

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import replace
 
 import pytest
+from msgspec import structs
 from sqlalchemy import select, text, update
 from sqlalchemy.exc import DBAPIError
 
@@ -199,7 +199,7 @@ def test_what_is_newest_at_one_recipient_says_nothing_at_another(ledger_db):
 
     def _asked(recipient, version):
         intent = worker_lives.intent(recipient, order=ordered(version, OrderPolicy.LATEST_WINS))
-        intent = replace(intent, recipient=recipient)
+        intent = structs.replace(intent, recipient=recipient)
         return ledger_db.transact(
             lambda conn: effects.request(ledger_context.on(conn), intent)
         ).effect_id
@@ -437,7 +437,7 @@ def test_what_is_written_together_reaches_the_database_as_it_was(ledger_db):
         requested = [
             effects.request(
                 ledger_db.on(conn),
-                replace(worker_lives.intent(key), payload=body),
+                structs.replace(worker_lives.intent(key), payload=body),
                 gathered=gathered,
             )
             for key, body in asked.items()

@@ -9,6 +9,7 @@ from collections import deque
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 from sqlalchemy import func, select
 
 from landed.effects.database.tables import effects as effect_rows
@@ -417,7 +418,7 @@ async def test_a_recipient_that_hangs_keeps_no_other_queue_waiting(ledger_db, du
         ]
         running = [asyncio.ensure_future(queue.run(life)) for queue in queues]
         await _until(lambda: _sending(ledger_db) == 4)
-        intent = replace(worker_lives.intent("q", contract=contract), recipient="quick")
+        intent = structs.replace(worker_lives.intent("q", contract=contract), recipient="quick")
         effect_id = ledger_db.transact(
             lambda conn: (
                 effects.request(acme.worker_context.ledger_context.on(conn), intent).effect_id

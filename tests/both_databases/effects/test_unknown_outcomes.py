@@ -6,6 +6,7 @@ from dataclasses import replace
 from uuid import uuid4
 
 import pytest
+from msgspec import structs
 from sqlalchemy import select, update
 
 from landed.effects.database.session import transact
@@ -238,7 +239,7 @@ def test_a_proof_against_a_settled_effect_is_an_incident_and_the_state_stands(le
 
 def test_cancelling_what_was_never_begun_takes_place_at_once(ledger_db):
     asked = ask(ledger_db)
-    delays = replace(worker_lives.DELAYS, settled_handlers=("paid",))
+    delays = structs.replace(worker_lives.DELAYS, settled_handlers=("paid",))
     done = ledger_db.transact(
         lambda conn: effect_actions.cancel(
             ledger_db.on(conn),

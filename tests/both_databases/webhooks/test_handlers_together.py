@@ -12,8 +12,9 @@ import pytest
 from sqlalchemy import insert, select, text
 from sqlalchemy.exc import IntegrityError
 
+from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.tables import effect_causes, effects, outbox, schedule
-from landed.webhooks.handling import durations
+from landed.webhooks.handling import durations, running
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.declarations import QUICK, Charge, Shop, bill_row, bills, shop
 from tests.both_databases.worker_lives import together
@@ -23,6 +24,7 @@ from tests.both_databases.worker_lives import together
 def everything_is_quick(monkeypatch):
     """What a handler takes on a busy machine decides nothing here."""
     monkeypatch.setattr(durations, "GROUP_S", 1_000.0)
+    monkeypatch.setattr(durations.HandlerDurations, "is_worth_sharing", lambda *_: True)
 
 
 class Recorded:
@@ -203,6 +205,21 @@ def test_what_a_slow_handler_does_is_not_shared(ledger_db: LedgerDb, monkeypatch
     with shop(ledger_db, lambda tx, event: bill_and_charge(made, tx, event)) as made:
         facts = handled(made, ["i0", "i1", "i2"])
         assert (facts.commits, facts.outcomes) == (3, {"done": 3})
+
+
+@pytest.mark.parametrize(("handler_ms", "commits_on_postgres"), [(1, 1), (50, 3)])
+def test_where_handlers_run_side_by_side_only_those_share_that_cost_less_than_a_transaction(
+    ledger_db: LedgerDb, monkeypatch, handler_ms, commits_on_postgres
+):
+    """Guards against handlers of 50 ms that wait for each other, and so are slower than those of 200."""
+    monkeypatch.undo()
+    spent_ms, finish = [0], running.finish
+    monkeypatch.setattr(LedgerDatabase, "monotonic_ms", lambda _: sum(spent_ms))
+    monkeypatch.setattr(running, "finish", lambda *given: spent_ms.append(5) or finish(*given))
+    with shop(ledger_db, lambda tx, event: spent_ms.append(handler_ms)) as made:
+        facts = handled(made, ["i0", "i1", "i2"])
+        assert facts.outcomes == {"done": 3}
+        assert facts.commits == (commits_on_postgres if ledger_db.is_postgres else 1)
 
 
 def test_two_agents_that_hold_the_same_group_handle_it_once(ledger_db: LedgerDb):

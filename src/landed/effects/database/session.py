@@ -224,7 +224,12 @@ def open_engine(url: str, *, pool_size: int = 5) -> Engine:
     )
     try:
         engine = create_engine(
-            url, pool_size=pool_size, max_overflow=pool_size, connect_args=options
+            url,
+            pool_size=pool_size,
+            max_overflow=pool_size,
+            connect_args=options,
+            # SQLite forgets the pages that a connection has cached whenever another one commits.
+            pool_use_lifo=url.startswith("sqlite:"),
         )
     except (ArgumentError, ValueError):
         # Neither the text nor the reason is shown: a password may stand in it.

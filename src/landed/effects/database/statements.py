@@ -4,18 +4,16 @@ Building a statement costs several times what running it costs, so the statement
 effect are built here, at their first use, and kept.
 
 ``Prepared`` is one statement with values. ``Each`` is one statement for many rows, each with guards of
-its own: PostgreSQL is handed all rows at once, as one JSON document that the statement reads like a
-table, because the driver takes several times as long to write the same as arrays; SQLite, which is never
-further away than a function call, runs the statement once a row, and several rows are handed to the driver
-by hand: SQLAlchemy takes ten times as long around such a statement as SQLite takes for it.
+its own. The database is handed all rows at once, as one JSON document that the statement reads like a
+table: PostgreSQL's driver takes several times as long to write the same as arrays, and SQLite would make
+its temporary tables for every ``IN`` and ``RETURNING`` anew for each row.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from operator import itemgetter
-from typing import Any, Final, NamedTuple
+from itertools import count
+from typing import Any, Final
 from uuid import UUID
 
 import msgspec
@@ -29,22 +27,21 @@ from sqlalchemy import (
     Dialect,
     Executable,
     LargeBinary,
-    Row,
     Text,
-    Uuid,
     any_,
     bindparam,
     cast,
     column,
     func,
+    literal_column,
     select,
     text,
 )
 from sqlalchemy.dialects import postgresql, sqlite
-from sqlalchemy.exc import DBAPIError
 from sqlalchemy.sql.schema import Table
 from sqlalchemy.types import TypeEngine, UserDefinedType
 
+from landed.effects.database.id_type import Id
 from landed.effects.database.payload_type import PAYLOAD, PAYLOAD_TEXT
 from landed.effects.database.session import (
     DATABASE_CLOCK,
@@ -53,7 +50,7 @@ from landed.effects.database.session import (
 )
 from landed.shared.payload_keys import held
 
-ID: Final = Uuid()
+ID: Final = Id()
 TEXT: Final = Text()
 NUMBER: Final = BigInteger()
 BYTES: Final = LargeBinary()
@@ -79,6 +76,7 @@ Values = Mapping[str, Any]
 Insert = postgresql.Insert | sqlite.Insert
 _AT: Final = "at_us"
 _ROWS: Final = "its_rows"
+_BLOBS: Final = "its_blobs"
 
 
 class StatementParts:
@@ -100,6 +98,8 @@ class StatementParts:
             columns = (column(name, kind) for name, kind in types.items())
             table = rows.table_valued(*columns, name="each").render_derived(with_types=True)
             self._columns = {name: table.c[name] for name in types}
+        elif is_each:
+            self._columns = _columns_on_sqlite(types)
 
     def __getitem__(self, name: str) -> Any:
         """A value, or each row's value."""
@@ -109,7 +109,8 @@ class StatementParts:
         """A column is one of the ids that are given as a list under this name."""
         if self.is_postgres:
             return element == any_(bindparam(f"its_{name}", type_=_IDS))
-        return element.in_(bindparam(f"its_{name}", type_=ID, expanding=True))
+        ids = func.json_each(bindparam(f"its_{name}", type_=TEXT)).table_valued("value")
+        return element.in_(select(ids.c.value))
 
     def insert(self, table: Table, **values: Any) -> Insert:
         """Insert the values that have the names of columns, and these; add what a conflict does."""
@@ -119,6 +120,41 @@ class StatementParts:
         source = select(*columns.values()).where(text("1 = 1"))
         insert: Insert = postgresql.insert(table) if self.is_postgres else sqlite.insert(table)
         return insert.from_select(list(columns), source)
+
+
+def _columns_on_sqlite(types: Mapping[str, TypeEngine[Any]]) -> dict[str, ColumnElement[Any]]:
+    """Read what ``_rows_for_sqlite`` writes."""
+    rows = func.json_each(bindparam(_ROWS, type_=TEXT)).table_valued("value")
+    # With an OFFSET SQLite cuts each row out of the document once, and not for each of its values.
+    row = select(rows.c.value).offset(literal_column("0")).subquery("each").c.value
+    paths = (literal_column(f"'$[{place}]'", TEXT) for place in count())
+    blobs = bindparam(_BLOBS, type_=BYTES)
+    columns: dict[str, ColumnElement[Any]] = {}
+    for name, kind in types.items():
+        value = func.json_extract(row, next(paths), type_=kind)
+        if kind is BYTES or kind is PAYLOAD:
+            value = func.substr(blobs, value, func.json_extract(row, next(paths)), type_=kind)
+        columns[name] = value
+    return columns
+
+
+def _rows_for_sqlite(
+    rows: Sequence[Values], types: Mapping[str, TypeEngine[Any]]
+) -> dict[str, Any]:
+    """Rows as JSON arrays. JSON has no bytes: they lie beside it, and a row says where and how many."""
+    blobs = bytearray(1)  # of an empty one, ``substr`` is NULL
+    columns: list[Sequence[Any]] = []
+    for name, kind in types.items():
+        values = _stored([row[name] for row in rows], kind)
+        if kind is BYTES or kind is PAYLOAD:
+            starts = []
+            for value in values:
+                starts.append(len(blobs) + 1)
+                blobs += value or b""
+            columns += starts, [None if value is None else len(value) for value in values]
+        else:
+            columns.append(values)
+    return {_ROWS: _ENCODER.encode(list(zip(*columns, strict=True))).decode(), _BLOBS: blobs}
 
 
 Build = Callable[[StatementParts], Executable]
@@ -131,62 +167,57 @@ class Prepared:
         types: its values by name, apart from lists that ``among`` takes.
     """
 
-    _is_each = False
-
     def __init__(self, build: Build, **types: TypeEngine[Any]) -> None:
         self._build = build
         self._types = types
-        self._built: dict[bool, Executable] = {}
+        self._built: dict[tuple[bool, bool], Executable] = {}
 
     def execute(self, db: LedgerConnection | Connection, **values: Any) -> CursorResult[Any]:
         """Run it. A connection alone will do where it does not ask for the time."""
         conn, context = (db.conn, db.context) if isinstance(db, LedgerConnection) else (db, None)
-        # asyncpg writes arrays by itself, and takes no text for one.
-        lists_text = is_postgres(conn.dialect) and conn.dialect.driver != "asyncpg"
         given = {
-            f"its_{name}": _ids_text(value) if lists_text and isinstance(value, list) else value
+            f"its_{name}": _ids_for(conn.dialect, value) if isinstance(value, list) else value
             for name, value in values.items()
         }
         if context is not None and not is_postgres(conn.dialect):
             given[_AT] = context.now_us()
         return conn.execute(self._statement(conn), given)
 
-    def _statement(self, conn: Connection) -> Executable:
-        dialect = is_postgres(conn.dialect)
-        if dialect not in self._built:
-            shape = StatementParts(self._types, is_postgres=dialect, is_each=self._is_each)
+    def _statement(self, conn: Connection, *, is_each: bool = False) -> Executable:
+        form = is_postgres(conn.dialect), is_each
+        if form not in self._built:
+            shape = StatementParts(self._types, is_postgres=form[0], is_each=is_each)
             # Without the option, an INSERT does not say how many rows it wrote.
-            self._built[dialect] = self._build(shape).execution_options(preserve_rowcount=True)
-        return self._built[dialect]
+            self._built[form] = self._build(shape).execution_options(preserve_rowcount=True)
+        return self._built[form]
 
 
-def _ids_text(ids: Sequence[UUID]) -> str:
-    """Ids as PostgreSQL writes an array of them: nothing in them needs quotes."""
-    return f"{{{','.join(map(str, ids))}}}"
+def _ids_for(dialect: Dialect, ids: list[UUID]) -> str | list[UUID]:
+    """Ids as ``among`` takes them: an array of JSON, or as PostgreSQL writes one."""
+    if dialect.driver == "asyncpg":  # writes arrays by itself, and takes no text for one
+        return ids
+    listed = _ENCODER.encode(ids).decode()
+    return f"{{{listed[1:-1]}}}" if is_postgres(dialect) else listed
 
 
-def _rows_text(rows: Sequence[Values], types: Mapping[str, TypeEngine[Any]]) -> str:
+def _rows_for_postgres(
+    rows: Sequence[Values], types: Mapping[str, TypeEngine[Any]]
+) -> dict[str, Any]:
     """Rows as a JSON document that ``json_to_recordset`` reads; bytes as PostgreSQL writes them."""
-    are_bytes = [name for name, kind in types.items() if kind is BYTES]
-    payloads = [name for name, kind in types.items() if kind is PAYLOAD]
-    texts = [name for name, kind in types.items() if kind is PAYLOAD_TEXT]
-    if payloads or texts:
-        rows = [{**row, **_protected(row, payloads, texts)} for row in rows]
-        are_bytes += payloads
-    if are_bytes:
-        rows = [{**row, **_bytes_text(row, are_bytes)} for row in rows]
-    return _ENCODER.encode(rows).decode()
+    written = [dict(row) for row in rows]
+    for name, kind in types.items():
+        if kind is BYTES or kind is PAYLOAD or kind is PAYLOAD_TEXT:
+            for row, value in zip(written, _stored([row[name] for row in rows], kind), strict=True):
+                row[name] = value if value is None or kind is PAYLOAD_TEXT else f"\\x{value.hex()}"
+    return {_ROWS: _ENCODER.encode(written).decode()}
 
 
-def _protected(row: Values, payloads: Sequence[str], texts: Sequence[str]) -> dict[str, object]:
+def _stored(values: list[Any], kind: TypeEngine[Any]) -> list[Any]:
     """What the type of a column does where SQLAlchemy binds each value by itself."""
-    keys = held()
-    found: dict[str, object] = {n: keys.protect(row[n]) for n in payloads if row[n] is not None}
-    return found | {n: keys.protect_text(row[n]) for n in texts if row[n] is not None}
-
-
-def _bytes_text(row: Values, names: Sequence[str]) -> dict[str, str]:
-    return {name: f"\\x{row[name].hex()}" for name in names if row[name] is not None}
+    if kind is not PAYLOAD and kind is not PAYLOAD_TEXT:
+        return values
+    protect = held().protect if kind is PAYLOAD else held().protect_text
+    return [None if value is None else protect(value) for value in values]
 
 
 def _plain(value: object) -> object:
@@ -200,81 +231,7 @@ def _plain(value: object) -> object:
             raise TypeError(f"{type(value).__name__} cannot be given to the database")
 
 
-class _Driven:
-    """A statement for SQLite, run for many rows by its driver alone."""
-
-    def __init__(self, statement: Any, dialect: Dialect, example: Mapping[str, Any]) -> None:
-        compiled = statement.compile(dialect=dialect, column_keys=list(example))
-        kinds = {name: bind.type.dialect_impl(dialect) for name, bind in compiled.binds.items()}
-        writers = [
-            (position, kinds[name].bind_processor(dialect))
-            for position, name in enumerate(compiled.positiontup)
-        ]
-        self._text = compiled.string
-        self._fixed = {
-            name: compiled.params[name] for name in compiled.positiontup if name not in example
-        }
-        self._get = itemgetter(*compiled.positiontup)
-        self._writers = [(position, writer) for position, writer in writers if writer is not None]
-        columns = statement.exported_columns
-        self._row: Any = NamedTuple("Row", [(column.name, Any) for column in columns])  # type: ignore[misc]  # as many as it returns
-        readers = [
-            (position, column.type.dialect_impl(dialect).result_processor(dialect, None))
-            for position, column in enumerate(columns)
-        ]
-        self._readers = [(position, reader) for position, reader in readers if reader is not None]
-
-    def run(self, conn: Connection, given: Sequence[Mapping[str, Any]]) -> int:
-        """Run it for every row; returns how many were written.
-
-        Raises:
-            DBAPIError: as SQLAlchemy does; values are not shown.
-        """
-        with self._cursor(conn) as cursor:
-            cursor.executemany(self._text, map(self._values, given))
-            return int(cursor.rowcount)
-
-    def returned(self, conn: Connection, given: Sequence[Mapping[str, Any]]) -> list[Row[Any]]:
-        """Run it for every row; returns what it returned, in their order.
-
-        Raises:
-            DBAPIError: as SQLAlchemy does; values are not shown.
-        """
-        found: list[Any] = []
-        with self._cursor(conn) as cursor:
-            for one in given:
-                cursor.execute(self._text, self._values(one))
-                found += cursor.fetchall()
-        return [self._read(row) for row in found]
-
-    @contextmanager
-    def _cursor(self, conn: Connection) -> Iterator[Any]:
-        error = conn.dialect.loaded_dbapi.Error
-        cursor = conn.connection.cursor()
-        try:
-            yield cursor
-        except error as e:
-            raise DBAPIError.instance(
-                self._text, None, e, error, hide_parameters=True, dialect=conn.dialect
-            ) from e
-        finally:
-            cursor.close()
-
-    def _values(self, one: Mapping[str, Any]) -> list[Any]:
-        values = list(self._get({**self._fixed, **one}))
-        for position, writer in self._writers:
-            values[position] = writer(values[position])
-        return values
-
-    def _read(self, row: Sequence[Any]) -> Row[Any]:
-        values = list(row)
-        for position, reader in self._readers:
-            values[position] = reader(values[position])
-        read: Row[Any] = self._row._make(values)
-        return read
-
-
-_ENCODER: Final = msgspec.json.Encoder(enc_hook=_plain)
+_ENCODER: Final = msgspec.json.Encoder(enc_hook=_plain, uuid_format="hex")  # as SQLite keeps ids
 
 
 class Each(Prepared):
@@ -284,39 +241,24 @@ class Each(Prepared):
         types: what every row brings along, by name.
     """
 
-    _is_each = True
-    _by_driver: _Driven | None = None
-
     def run(self, db: LedgerConnection, rows: Sequence[Values]) -> int:
         """Run it for all rows; returns how many were written."""
-        if not rows:
-            return 0
-        given = self._given(db, rows)
-        written = db.conn.execute(self._statement(db.conn), given[0]).rowcount
-        if len(given) > 1:
-            written += self._driven(db.conn, given[0]).run(db.conn, given[1:])
-        return written
+        return sum(result.rowcount for result in self._results(db, rows))
 
-    def returned(self, db: LedgerConnection, rows: Sequence[Values]) -> list[Row[Any]]:
+    def returned(self, db: LedgerConnection, rows: Sequence[Values]) -> list[Any]:
         """Run it for all rows; returns what it returned of those it wrote, in no order."""
+        return [row for result in self._results(db, rows) for row in result.all()]
+
+    def _results(self, db: LedgerConnection, rows: Sequence[Values]) -> Iterator[CursorResult[Any]]:
         if not rows:
-            return []
-        given = self._given(db, rows)
-        found = list(db.conn.execute(self._statement(db.conn), given[0]).all())
-        if len(given) > 1:
-            found += self._driven(db.conn, given[0]).returned(db.conn, given[1:])
-        return found
-
-    def _driven(self, conn: Connection, example: Mapping[str, Any]) -> _Driven:
-        """For the second row and later ones; the first shows the statement to SQLAlchemy's listeners."""
-        if self._by_driver is None:
-            self._by_driver = _Driven(self._statement(conn), conn.dialect, example)
-        return self._by_driver
-
-    def _given(self, db: LedgerConnection, rows: Sequence[Values]) -> list[dict[str, Any]]:
-        """What it is run with: all rows at once, or one after the other."""
+            return
         if is_postgres(db.conn.dialect):
-            return [{_ROWS: _rows_text(rows, self._types)}]
-        now_us = db.context.now_us()
-        names = [(f"its_{name}", name) for name in self._types]
-        return [{_AT: now_us, **{its: row[name] for its, name in names}} for row in rows]
+            given = _rows_for_postgres(rows, self._types)
+        else:
+            given = {} if len(rows) == 1 else _rows_for_sqlite(rows, self._types)
+            # One row is quicker without JSON; and SQLite would cut a text in it short at a NUL.
+            if not given or "\\u0000" in given[_ROWS]:
+                yield from (self.execute(db, **row) for row in rows)
+                return
+            given[_AT] = db.context.now_us()
+        yield db.conn.execute(self._statement(db.conn, is_each=True), given)

@@ -50,7 +50,7 @@ class WorkerRun:
         self._stopping = asyncio.Event()
         self._woken = asyncio.Event()
         self._nudge: asyncio.TimerHandle | None = None
-        self._hurried = -NUDGE_S
+        self._hurried: dict[str, float] = {}
 
     @property
     def is_stopping(self) -> bool:
@@ -71,13 +71,13 @@ class WorkerRun:
         """This moment: set by the next wake-up."""
         return self._woken
 
-    def hurry(self) -> None:
-        """Something was committed elsewhere: wake at once, but not for each of many."""
+    def hurry(self, by: str = "") -> None:
+        """Something was committed, by this agent or elsewhere: wake at once, but not for each of many."""
         now = asyncio.get_running_loop().time()
-        if now - self._hurried < NUDGE_S:
+        if now - self._hurried.get(by, -NUDGE_S) < NUDGE_S:
             self.nudge()
             return
-        self._hurried = now
+        self._hurried[by] = now
         self.wake()
 
     def nudge(self) -> None:
@@ -251,7 +251,12 @@ class QueueAgent(ABC, Generic[W]):
 
         def _done(task: asyncio.Future[None]) -> None:
             del running[task]
-            worker_run.nudge()
+            if running:
+                worker_run.nudge()
+            else:
+                worker_run.hurry(
+                    self.name
+                )  # nothing more is coming that the next queue could wait for
 
         try:
             while not worker_run.is_stopping:

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from itertools import takewhile
+from operator import itemgetter
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
 from sqlalchemy import (
     ColumnElement,
     Connection,
-    Row,
     Update,
     and_,
     case,
@@ -113,10 +113,10 @@ def claim(
     claimed = _CLAIM.execute(
         db, queue=queue, owner=owner, token=token, limit=limit, lease_us=lease_us
     )
-    rows: Sequence[Row[tuple[UUID, str, str, UUID, int, int, int]]] = claimed.all()
+    rows: list[Any] = sorted(claimed.all(), key=itemgetter(0))
     claims = [
-        Claim(row.work_id, row.queue, row.kind, row.subject_id, row.claims, token, row.lost)
-        for row in sorted(rows, key=lambda row: row.ready_at)
+        Claim(work_id, queue, kind, subject_id, count, token, lost)
+        for _, work_id, kind, subject_id, count, lost in rows
     ]
     return _kept_apart(db.conn, claims, is_idle=is_idle)
 
@@ -176,12 +176,11 @@ def _claiming(shape: StatementParts) -> Update:
             lost=_LOST,
         )
         .returning(
+            schedule.c.ready_at,
             schedule.c.work_id,
-            schedule.c.queue,
             schedule.c.kind,
             schedule.c.subject_id,
             schedule.c.claims,
-            schedule.c.ready_at,
             schedule.c.lost,
         )
     )

@@ -6,10 +6,11 @@ Several begin in one transaction, by the same statements as one.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, Final, NamedTuple
+from typing import Final, NamedTuple
+from uuid import UUID
 
+from msgspec import Struct
 from sqlalchemy import (
-    Row,
     Update,
     and_,
     exists,
@@ -61,6 +62,17 @@ class AttemptNotBegun(NamedTuple):
     """It has moved meanwhile, is held, waits for an older one, or may not be sent. Drop it."""
 
     effect: EffectView | None
+
+
+class _Opened(Struct, frozen=True):
+    """The columns of an effect that the database decides when an attempt begins."""
+
+    effect_id: UUID
+    attempt_no: int
+    first_begun_at: int
+    last_begun_at: int
+    key_known_since: int
+    send_deadline: int
 
 
 def begin(
@@ -135,10 +147,11 @@ def begin_all(
     ]
 
 
-def _open(db: LedgerConnection, rows: Sequence[Values]) -> Sequence[Row[Any]]:
+def _open(db: LedgerConnection, rows: Sequence[Values]) -> list[_Opened]:
     """Move effects to ``sending``; those whose guard no longer holds are left alone."""
     # In one order everywhere, or two workers that meet could wait for each other.
-    return _OPEN.returned(db, sorted(rows, key=lambda row: str(row["effect_id"])))
+    in_order = sorted(rows, key=lambda row: row["effect_id"].int)
+    return [_Opened(*row) for row in _OPEN.returned(db, in_order)]
 
 
 def _opening(each: StatementParts) -> Update:
@@ -175,14 +188,7 @@ def _opening(each: StatementParts) -> Update:
             key_known_since=func.coalesce(effects.c.key_known_since, each.at),
             send_deadline=each.at + each["timeout_us"],
         )
-        .returning(
-            effects.c.effect_id,
-            effects.c.attempt_no,
-            effects.c.first_begun_at,
-            effects.c.last_begun_at,
-            effects.c.key_known_since,
-            effects.c.send_deadline,
-        )
+        .returning(*(effects.c[name] for name in _Opened.__struct_fields__))
     )
 
 

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
+from msgspec import Struct
 from sqlalchemy import (
     Connection,
     event,
@@ -60,8 +60,7 @@ def reconcile_queue(recipient: str) -> str:
     return f"reconcile:{recipient}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Cause:
+class Cause(Struct, frozen=True, kw_only=True):
     """What asked for an effect: a receipt, a local change, or an operator."""
 
     kind: str
@@ -70,8 +69,7 @@ class Cause:
     origin: str = "live"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class EffectRequest:
+class EffectRequest(Struct, frozen=True, kw_only=True):
     """What is asked for. The payload bytes are what will be sent, for ever."""
 
     recipient: str

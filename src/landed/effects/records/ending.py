@@ -191,7 +191,7 @@ def _close(db: LedgerConnection, answered: Sequence[AnsweredAttempt]) -> set[tup
         }
         for one in answered
     ]
-    return {(row.effect_id, row.attempt_no) for row in _CLOSE.returned(db, rows)}
+    return {(effect_id, number) for effect_id, number in _CLOSE.returned(db, rows)}
 
 
 def _closing(each: StatementParts) -> Update:
@@ -285,7 +285,7 @@ def _move(db: LedgerConnection, answered: Sequence[AnsweredAttempt]) -> dict[UUI
         }
         for one, target in ((one, targets[one.effect.effect_id]) for one in answered)
     ]
-    written = {row.effect_id for row in _MOVE.returned(db, rows)}
+    written = {effect_id for (effect_id,) in _MOVE.returned(db, rows)}
     moved = {effect_id: targets[effect_id].to for effect_id in targets if effect_id in written}
     settle.after_moves(
         db,

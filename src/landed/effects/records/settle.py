@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import Final, NamedTuple
 from uuid import UUID
 
+from msgspec import Struct
 from sqlalchemy import Connection, func, select, update
 
 from landed.effects.database.receiving_time import ingest_us
@@ -35,8 +35,7 @@ DOUBT: Final = "doubt"
 """The review of an effect of which nothing but a person can say what became."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Delays:
+class Delays(Struct, frozen=True, kw_only=True):
     """When to come again, microseconds; and which handlers are told of settlements."""
 
     retry_us: int = 1_000_000

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from msgspec import Struct
 
 from landed.effects.rules.answers import (
     Abandoned,
@@ -23,8 +23,7 @@ from landed.effects.rules.states import Certainty, EffectReason, EffectState
 from landed.effects.rules.transitions import EffectSituation, Happening
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Doubt:
+class Doubt(Struct, frozen=True, kw_only=True):
     """The attempts of one effect, as far as its doubt goes. Times are microseconds since 1970."""
 
     state: EffectState

@@ -10,6 +10,8 @@ from enum import Enum
 from types import MappingProxyType
 from typing import Final
 
+from msgspec import Struct
+
 from landed.effects.rules.states import TERMINAL, EffectState
 
 
@@ -68,8 +70,7 @@ class Verdict:
     to: EffectState
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class EffectSituation:
+class EffectSituation(Struct, frozen=True, kw_only=True):
     """What the table needs to know of an effect besides what happened."""
 
     state: EffectState

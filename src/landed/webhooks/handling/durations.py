@@ -18,7 +18,10 @@ _NEW_WEIGHT: Final = 0.3
 class HandlerDurations:
     """What handlers took lately, in seconds, by their name."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, is_serial: bool) -> None:
+        """``is_serial``: handlings run one after the other also if each has a transaction of its own."""
+        self._is_serial = is_serial
+        self._transaction_s: float | None = None
         self._seconds: dict[str, float] = {}
         self._meets_known: set[str] = set()
 
@@ -26,6 +29,18 @@ class HandlerDurations:
         """A handler was run."""
         before = self._seconds.get(job.handler.name, seconds)
         self._seconds[job.handler.name] = before + (seconds - before) * _NEW_WEIGHT
+
+    def add_transaction(self, seconds: float, *, is_shared: bool) -> None:
+        """A transaction took so long besides its handlers. A shared one only shows that no more is needed."""
+        before = seconds if self._transaction_s is None else self._transaction_s
+        if is_shared:
+            self._transaction_s = min(before, seconds)
+        else:
+            self._transaction_s = before + (seconds - before) * _NEW_WEIGHT
+
+    def is_worth_sharing(self, cost_s: float) -> bool:
+        """Whether a handler costs less than its transaction: a slower one gains more beside others than behind them."""
+        return self._is_serial or cost_s < (self._transaction_s or 0.0)
 
     def forget(self, job: Job) -> None:
         """A handler failed: what it takes is unknown, so that its next handling is one by itself."""
@@ -47,7 +62,8 @@ class HandlerDurations:
     def grouped(self, jobs: Sequence[Job]) -> list[Sequence[Job]]:
         """Put together what is quick, in the order given.
 
-        Alone stays what was tried before, what writes in a session of the program, and whatever belongs to a handler of unknown cost.
+        Alone stays what was tried before, what writes in a session of the program, and whatever belongs to a slow
+        handler or to one of unknown cost.
         """
         groups: list[Sequence[Job]] = []
         open_: list[Job] = []
@@ -55,7 +71,13 @@ class HandlerDurations:
         for job in jobs:
             cost_s = self._seconds.get(job.handler.name)
             is_alone = isinstance(job.handler.function, InSession)
-            if is_alone or cost_s is None or job.row.tries or job.claim.claims > 1:
+            if (
+                is_alone
+                or cost_s is None
+                or job.row.tries
+                or job.claim.claims > 1
+                or not self.is_worth_sharing(cost_s)
+            ):
                 groups.append([job])
                 continue
             if not open_ or cost_s > left_s or len(open_) >= GROUP_MAX:

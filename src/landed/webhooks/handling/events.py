@@ -6,7 +6,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 from uuid import UUID
 
-from sqlalchemy import Connection, Row, select
+from msgspec import Struct
+from sqlalchemy import Connection, select
 
 from landed.effects.database.statements import Prepared
 from landed.effects.database.tables import payloads, receipts
@@ -19,24 +20,41 @@ from landed.webhooks.deliveries.classify import QuarantinedEvent, read_data
 from landed.webhooks.deliveries.producers import Producer
 
 
-def stored_rows(conn: Connection, receipt_ids: Sequence[UUID]) -> Mapping[UUID, Row[Any]]:
+class StoredEvent(Struct, frozen=True):
+    """The columns of a receipt that a handler is told of, and its payload."""
+
+    receipt_id: UUID
+    namespace: str
+    source: str
+    event_id: str
+    type: str
+    schema_version: str | None
+    subject: str | None
+    received_at: int
+    occurred_at: int | None
+    origin: str
+    transport_ref: str | None
+    body: Any
+
+
+def stored_rows(conn: Connection, receipt_ids: Sequence[UUID]) -> Mapping[UUID, StoredEvent]:
     """Receipts with their payloads, in one statement."""
     if not receipt_ids:
         return {}
-    rows = _STORED.execute(conn, ids=list(set(receipt_ids))).all()
-    return {row.receipt_id: row for row in rows}
+    rows: Sequence[Any] = _STORED.execute(conn, ids=list(set(receipt_ids))).all()
+    return {row[0]: StoredEvent(*row) for row in rows}
 
 
 _STORED: Final = Prepared(
     lambda shape: (
-        select(receipts, payloads.c.body)
+        select(*(receipts.c[name] for name in StoredEvent.__struct_fields__[:-1]), payloads.c.body)
         .outerjoin(payloads, payloads.c.receipt_id == receipts.c.receipt_id)
         .where(shape.among(receipts.c.receipt_id, "ids"))
     )
 )
 
 
-def event_of(row: Row[Any], registry: Registry) -> ReceivedEvent[Any]:
+def event_of(row: StoredEvent, registry: Registry) -> ReceivedEvent[Any]:
     """The event of a receipt, its data read by the check of today.
 
     ``data`` is None if its producer's payloads are not kept.
@@ -81,7 +99,7 @@ def settlement_of(effect: EffectView) -> Settlement:
     )
 
 
-def _data(row: Row[Any], producer: Producer) -> object:
+def _data(row: StoredEvent, producer: Producer) -> object:
     declared = producer.types.get(row.type)
     if declared is None or row.schema_version not in declared.versions:
         raise ConfigurationError(

@@ -25,7 +25,7 @@ from landed.shared.instrumentation import Note, forget
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.handling.durations import GROUP_MAX, HandlerDurations
 from landed.webhooks.handling.failed_jobs import FailedJobs
-from landed.webhooks.handling.in_session import HandlerError
+from landed.webhooks.handling.in_session import HandlerError, InSession
 from landed.webhooks.handling.jobs import Job, load
 from landed.webhooks.handling.running import HandlerRunner
 from landed.webhooks.handling.settings import HandlingSettings
@@ -55,10 +55,10 @@ class HandlerAgent(QueueAgent[Sequence[Job]]):
         self._registry = registry
         self._owner = owner
         self._leases = Leases(database, lease_s=self._settings.takeover_s)
-        self._durations = HandlerDurations()
         self._runner = HandlerRunner(database, registry, limit_s=self._settings.limit_s, note=note)
         self._failed = FailedJobs(database, settings=self._settings, chance=chance, note=note)
         is_sqlite = database.engine.dialect.name == "sqlite"
+        self._durations = HandlerDurations(is_serial=is_sqlite)
         self._at_once = asyncio.Semaphore(1 if is_sqlite else self._settings.concurrency)
         # One group at a time: two of them could wait for each other's rows.
         self._together = asyncio.Lock()
@@ -128,6 +128,7 @@ class HandlerAgent(QueueAgent[Sequence[Job]]):
     async def _is_handled_together(self, jobs: Sequence[Job]) -> bool:
         """Handle several in one transaction; False if nothing of it was kept, or nobody knows."""
         async with self._together:
+            started_ms = self._database.monotonic_ms()
             try:
                 is_gathering = self._durations.may_gather(jobs)
                 handled = await self._runner.run(jobs, is_gathering=is_gathering, tries_max=1)
@@ -138,8 +139,7 @@ class HandlerAgent(QueueAgent[Sequence[Job]]):
             except (TimeoutError, HandlerError, LandedError, SQLAlchemyError) as e:
                 self._note("handling.split", {"jobs": len(jobs), "why": type(e).__name__})
                 return False
-        for job in jobs:
-            self._ended(job, handled)
+        self._ended(jobs, handled, started_ms)
         return True
 
     # --- Alone ----------------------------------------------------------------------------------
@@ -172,17 +172,24 @@ class HandlerAgent(QueueAgent[Sequence[Job]]):
         except SQLAlchemyError as e:
             outcome = await self._failed.refused(job, e)
         else:
-            self._ended(job, handled)
+            self._ended([job], handled, started_ms)
             return
         seconds = (self._database.monotonic_ms() - started_ms) / 1000
         self._durations.forget(job)
         self._note_ended(job, outcome, seconds)
 
-    def _ended(self, job: Job, handled: Mapping[UUID, float]) -> None:
-        seconds = handled.get(job.row.outbox_id)
-        if seconds is not None:
-            self._durations.add(job, seconds)
-        self._note_ended(job, "done_before" if seconds is None else "done", seconds or 0.0)
+    def _ended(self, jobs: Sequence[Job], handled: Mapping[UUID, float], started_ms: float) -> None:
+        """Take note of a transaction that has committed."""
+        if not isinstance(
+            jobs[0].handler.function, InSession
+        ):  # its time includes the transaction's
+            took_s = (self._database.monotonic_ms() - started_ms) / 1000 - sum(handled.values())
+            self._durations.add_transaction(took_s, is_shared=len(jobs) > 1)
+        for job in jobs:
+            seconds = handled.get(job.row.outbox_id)
+            if seconds is not None:
+                self._durations.add(job, seconds)
+            self._note_ended(job, "done_before" if seconds is None else "done", seconds or 0.0)
 
     def _note_ended(self, job: Job, outcome: str, seconds: float) -> None:
         self._note(

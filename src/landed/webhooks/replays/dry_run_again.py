@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any, NamedTuple
 from uuid import UUID
 
-from sqlalchemy import Connection, Row, select
+from sqlalchemy import Connection, select
 from sqlalchemy.orm import Session
 
 from landed.effects.database.session import read, transact
@@ -17,7 +17,7 @@ from landed.effects.declaring.events import ReceivedEvent
 from landed.effects.records import effects
 from landed.effects.transactions.tx import Tx
 from landed.webhooks.declaring.registry import Handler
-from landed.webhooks.handling.events import event_of, stored_rows
+from landed.webhooks.handling.events import StoredEvent, event_of, stored_rows
 from landed.webhooks.handling.in_session import InSession, try_in_session
 from landed.webhooks.records import runs
 from landed.webhooks.replays.again import HandledEvents, chosen_handlers
@@ -99,5 +99,5 @@ class DryRun:
         )
 
 
-def _stored(receipt_id: UUID, conn: Connection) -> Mapping[UUID, Row[Any]]:
+def _stored(receipt_id: UUID, conn: Connection) -> Mapping[UUID, StoredEvent]:
     return stored_rows(conn, [receipt_id])

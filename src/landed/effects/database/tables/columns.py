@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from sqlalchemy import BigInteger, Boolean, Column, LargeBinary, MetaData, Text, Uuid, text
+from sqlalchemy import BigInteger, Boolean, Column, LargeBinary, MetaData, Text, text
 
 from landed.effects.database.ddl import prepare_refusals
+from landed.effects.database.id_type import Id
 from landed.effects.database.payload_type import PAYLOAD, PAYLOAD_TEXT
 from landed.effects.database.schema import SCHEMA
 
@@ -21,7 +22,7 @@ def only(where: str) -> dict[str, Any]:
 
 def uuid(name: str, *, nullable: bool = False, primary_key: bool = False) -> Column[object]:
     """An id."""
-    return Column(name, Uuid, nullable=nullable, primary_key=primary_key)
+    return Column(name, Id, nullable=nullable, primary_key=primary_key)
 
 
 def string(name: str, *, nullable: bool = False, default: str | None = None) -> Column[object]:

@@ -1,0 +1,38 @@
+"""Rows that share one statement are stored as each would be by itself."""
+
+from __future__ import annotations
+
+from uuid import UUID
+
+import pytest
+from sqlalchemy import Column, MetaData, Table, select
+
+from landed.effects.database.payload_type import PAYLOAD
+from landed.effects.database.statements import BYTES, FLAG, ID, NUMBER, TEXT, Each
+
+KINDS = {"id": ID, "word": TEXT, "number": NUMBER, "flag": FLAG, "blob": BYTES, "body": PAYLOAD}
+THINGS = Table("things", MetaData(), *(Column(name, kind) for name, kind in KINDS.items()))
+INSERT = Each(lambda each: each.insert(THINGS), **KINDS)
+NOTHING = (UUID(int=1), None, None, None, None, None)
+EMPTY = (UUID(int=2), "", 0, False, b"", b"")
+ODD = (UUID(int=3), "\"[1]\\\n\x01\x7f é 😀 '", 2**63 - 1, True, bytes(range(256)), b"\0" * 70_000)
+LIKE_JSON = (UUID(int=2**128 - 1), "[1, null]", -(2**63), True, b"1", b"null")
+
+
+def stored(db, rows):
+    with db.engine.begin() as conn:
+        THINGS.create(conn)
+        named = [dict(zip(KINDS, row, strict=True)) for row in rows]
+        assert INSERT.run(db.on(conn), named) == len(rows)
+        return conn.execute(select(THINGS).order_by(THINGS.c.id)).all()
+
+
+@pytest.mark.parametrize("rows", [[NOTHING, EMPTY], [NOTHING, EMPTY, ODD, LIKE_JSON]])
+def test_every_value_comes_back_as_it_was(ledger_db, rows):
+    assert stored(ledger_db, rows) == rows
+
+
+@pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+def test_a_text_is_not_cut_short_at_a_nul(ledger_db):
+    rows = [NOTHING, (UUID(int=2), "order\x0077", *EMPTY[2:])]
+    assert stored(ledger_db, rows) == rows
