@@ -8,6 +8,7 @@ are marked ``real_loop`` or live in tests/integration, tests/browser or tests/bo
 from __future__ import annotations
 
 import asyncio
+import gc
 import inspect
 import math
 import os
@@ -31,6 +32,9 @@ settings.register_profile("afresh", **_PATIENT)
 settings.load_profile("afresh" if os.environ.get("LANDED_TEST_AFRESH") else "same")
 
 share_compiled_statements()
+
+# With Python's own thresholds the collector of cycles took a fifteenth of the tests' time.
+gc.set_threshold(50_000, 5, 20)
 
 _REAL_ROOMS = tuple(
     Path(__file__).parent / name for name in ("integration", "browser", "both_databases")
@@ -74,6 +78,11 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         _, _, parameters = item.name.partition("[")
         if "postgres_cluster" in getattr(item, "fixturenames", ()) or "postgres" in parameters:
             item.add_marker("postgres")
+
+
+def pytest_collection_finish() -> None:
+    """Modules and tests stay to the end: the collector need not look through them again."""
+    gc.freeze()
 
 
 @pytest.fixture(scope="session")

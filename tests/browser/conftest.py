@@ -30,6 +30,8 @@ FLAGS = [
     *("--disable-domain-reliability", "--metrics-recording-only", "--no-pings"),
 ]
 PATIENCE_MS = 60_000
+_VIOLATIONS = """axe.run({resultTypes: ["violations"]}).then(found => found.violations.flatMap(
+    rule => rule.nodes.map(node => `${rule.id}: ${node.html}: ${node.failureSummary}`)))"""
 
 Visit = Callable[..., Page]
 """Opens a page in a window of its own: ``visit(url, who="bob", width=390)``."""
@@ -84,11 +86,12 @@ def visit(browser: Browser) -> Iterator[Visit]:
 
 def check_open_to_all(page: Page) -> None:
     """Nobody is shut out: by light or dark, by a phone, by a screen reader, by keyboard."""
-    axe = Axe()
+    # Once a page, and only violations come back: the rest takes longer to hand over than to find.
+    if page.evaluate("typeof axe") == "undefined":
+        page.evaluate(Axe().axe_script + "\n;null")
     for scheme in ("light", "dark"):
         page.emulate_media(color_scheme=scheme)
-        found = axe.run(page)
-        assert found.violations_count == 0, found.generate_report()
+        assert page.evaluate(_VIOLATIONS) == []
     size = page.viewport_size
     page.set_viewport_size({"width": 320, "height": 800})
     assert page.evaluate("document.documentElement.scrollWidth <= innerWidth"), page.url

@@ -117,7 +117,10 @@ def test_the_rules_need_no_extra() -> None:
 def test_no_test_waits_for_a_process_without_a_bound() -> None:
     unbounded = []
     for path in sorted((ROOT / "tests").rglob("*.py")):
-        for node in ast.walk(ast.parse(path.read_text())):
+        text = path.read_text()
+        if "subprocess.run" not in text and ".communicate" not in text:
+            continue
+        for node in ast.walk(ast.parse(text)):
             if not isinstance(node, ast.Call):
                 continue
             called = ast.unparse(node.func)

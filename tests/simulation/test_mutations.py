@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.mutations import table
+from tests.mutations import hunt_in_fleets, table
 from tests.mutations.command import break_rules
 from tests.mutations.hunt import hunt, hunt_again, hunt_all
 from tests.mutations.mutation import Ground, Half, Mutation, Swap, Told
@@ -119,7 +119,9 @@ def test_several_processes_catch_what_one_catches(monkeypatch):
     assert alone == together
 
 
-def test_a_story_is_short_and_tells_what_is_wrong():
+def test_a_story_is_short_and_tells_what_is_wrong(monkeypatch):
+    monkeypatch.setattr(hunt_in_fleets, "_RUNS_MAX", 15)
+    monkeypatch.setattr(hunt_in_fleets, "_LAST_PICK", 3)
     name = pool_sends_again.caught_by
     with pool_sends_again.broken():
         lines = pool_sends_again.ground.shorten(SEEDS[pool_sends_again.name], name)

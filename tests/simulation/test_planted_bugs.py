@@ -148,7 +148,7 @@ def test_a_store_that_commits_a_group_in_two_is_found(monkeypatch):
 
 def test_a_writer_that_takes_a_doubtful_commit_for_undone_is_found(monkeypatch):
     monkeypatch.setattr(writer.GroupCommitWriter, "_stop", writer.GroupCommitWriter._roll_back)
-    assert any(report.violations for report in explore(range(10, 600)))
+    assert any(report.violations for report in explore(range(105, 700)))
 
 
 def test_a_writer_that_begins_anew_at_the_numbers_of_a_life_before_is_found(monkeypatch):

@@ -31,15 +31,24 @@ from typing import Any, Final, NamedTuple
 
 LIBRARIES: Final = [
     "aiosqlite",
+    "alembic.config",
+    "anyio._backends._asyncio",
     "landed.app",
     "landed.cli.demo.accounts",
     "landed.cli.log.serve",
     "landed.console",
     "landed.fastapi",
+    "landed.log.client.pool.pool",
     "landed.log.server",
+    "landed.log.storage.jetstream",
+    "landed.log.storage.postgres",
+    "landed.log.storage.sqlite",
+    "landed.shared.http_server",
+    "landed.webhooks.background",
     "landed_demo.accounts",
     "landed_demo.run",
     "psycopg",
+    "pydantic.v1",  # FastAPI looks for its models at the first route
     "sqlalchemy.dialects.postgresql.psycopg",
     "sqlalchemy.dialects.sqlite.aiosqlite",
     "uvicorn.loops.auto",
@@ -261,8 +270,10 @@ def _fork_all(libraries: _Libraries) -> None:
 
 def _main() -> None:
     requests = socket.socket(fileno=int(sys.argv[1]))
+    gc.disable()
     for library in LIBRARIES:
         import_module(library)
+    gc.enable()
     ours = [name for name in sys.modules if name.partition(".")[0] == "tests"]
     for name in ours:  # found from this folder, and perhaps not from that of the program
         del sys.modules[name]

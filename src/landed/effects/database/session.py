@@ -6,7 +6,7 @@ import os
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from functools import reduce
+from functools import lru_cache, reduce
 from typing import Any, Final, TypeVar
 from uuid import UUID
 
@@ -192,6 +192,12 @@ def uuid_text(conn: Connection, column: ColumnElement[UUID]) -> ColumnElement[st
     """A UUID column as the text that ``str(UUID)`` gives, for comparing with text columns."""
     if is_postgres(conn.dialect):
         return cast(column, Text)
+    return _dashed(column)
+
+
+@lru_cache
+def _dashed(column: ColumnElement[UUID]) -> ColumnElement[str]:
+    """Built once for a column: that takes longer than most statements with it."""
     raw = type_coerce(column, Text)
     parts = [func.substr(raw, start, size) for start, size in _UUID_PARTS]
     return reduce(lambda text, part: text.concat("-").concat(part), parts[1:], parts[0])

@@ -11,6 +11,7 @@ import hashlib
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field
 from enum import StrEnum
+from functools import lru_cache
 from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 
@@ -164,7 +165,7 @@ class Contract:
 
     def declaration(self) -> bytes:
         """The contract as canonical bytes; its digest is its version."""
-        return canonical_json(_plain(asdict(self)))
+        return _declaration(self)
 
     def digest(self) -> bytes:
         """SHA-256 of the declaration, 32 bytes."""
@@ -364,6 +365,12 @@ def _warnings(contract: Contract) -> list[str]:
     if contract.lookup is not None and contract.lookup.absence is Finality.QUIESCENCE:
         warnings.append("absence rests on quiescence: shown as contractual, not proven")
     return warnings
+
+
+@lru_cache
+def _declaration(contract: Contract) -> bytes:
+    """Written once: contracts are few, and never change."""
+    return canonical_json(_plain(asdict(contract)))
 
 
 def _plain(value: object) -> Json:

@@ -132,6 +132,7 @@ def collected_between_runs() -> Iterator[None]:
     if not gc.isenabled():
         yield
         return
+    was_frozen = gc.get_freeze_count() > 0
     gc.collect()
     gc.freeze()
     gc.disable()
@@ -139,7 +140,8 @@ def collected_between_runs() -> Iterator[None]:
         yield
     finally:
         gc.enable()
-        gc.unfreeze()
+        if not was_frozen:  # else what the program has frozen would be thawed too
+            gc.unfreeze()
 
 
 def collect_if_due() -> None:
