@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from types import MappingProxyType
 from typing import NamedTuple, Protocol
 from uuid import UUID
 
@@ -128,6 +129,8 @@ class Stored(NamedTuple):
 
     heads: dict[AggregateKey, Head]
     sequences: dict[tuple[AggregateKey, ClientId], int]
+    rows: Mapping[AggregateKey, object] = MappingProxyType({})
+    """What becomes ``AggregateState.row``, so that the commit need not look the aggregate up again."""
 
 
 class LogStore(Protocol):

@@ -253,4 +253,4 @@ def _load(
         if highest_seq:
             sequences[pair] = highest_seq
     heads = {key: row.head for key in keys if (row := found[key]) is not None}
-    return Stored(heads, sequences)
+    return Stored(heads, sequences, found)

@@ -50,3 +50,15 @@ async def test_a_new_client_costs_the_same_after_three_hundred_clients_as_after_
     young, old = steps_of_first_touch(connection, YOUNG), steps_of_first_touch(connection, OLD)
     connection.close()
     assert old <= 1.3 * young
+
+
+async def test_an_aggregate_that_is_not_cached_is_looked_up_once_for_its_write(
+    tmp_path, monkeypatch
+):
+    """Guards against a commit that looks for the row again which the rules have just been given."""
+    monkeypatch.delattr("landed.log.storage.sqlite.append.find_head")
+    for version in (1, 2):
+        log = await open_sqlite(tmp_path / "log.db", limits=Limits(), clock=SystemClock())
+        answer = await ask(log, write(OLD, version))
+        await log.close()
+        assert answer == Appended((version,))
