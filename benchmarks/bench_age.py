@@ -63,7 +63,7 @@ class Aged:
 
 def _ages(plan: Plan) -> list[int]:
     old = 50_000 if plan.is_quick else 1_000_000
-    return [old, 10_000_000] if plan.is_big else [old]
+    return [old, 10 * old] if plan.is_big else [old]
 
 
 def steps(plan: Plan) -> int:

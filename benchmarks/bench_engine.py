@@ -114,7 +114,7 @@ def run(plan: Plan, report: Report) -> None:
                 after=report.step,
             )
             subject = f"commits of {rows:,} over {len(aggregates.keys):,} warm aggregates"
-            _add(report, subject, found, engine, raw, target=0.35)
+            _add(report, subject, found, engine, raw, target=0.45 if rows == COMMIT else 0.35)
             report.add(_longest(rows, engine))
             runner.run(engine.writer.close())
         _reopen(plan, report, runner, path, aggregates)

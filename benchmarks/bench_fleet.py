@@ -137,7 +137,7 @@ class Caller(asyncio.Protocol):
         account = self._accounts[self.answered % ACCOUNTS]
         body = b'{"amountCents":5}'
         self._transport.write(
-            f"POST /api/accounts/{account}/deposit HTTP/1.1\r\nHost: bench\r\n"
+            f"POST /api/accounts/{account}/deposit HTTP/1.1\r\nHost: 127.0.0.1\r\n"
             f"Content-Type: application/json\r\nIdempotency-Key: {uuid4()}\r\n"
             f"Content-Length: {len(body)}\r\n\r\n".encode()
             + body

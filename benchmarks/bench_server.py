@@ -253,7 +253,7 @@ class Shape(NamedTuple):
 SHAPES: Final = (
     Shape(1, 1, None),
     Shape(64, 1, 0.40),
-    Shape(64, 16, 0.20),
+    Shape(64, 16, 0.18),
     Shape(512, 1, None),
     Shape(512, 16, None),
 )
