@@ -398,6 +398,18 @@ def test_older_versions_are_looked_for_in_the_index_of_what_is_open(ledger_db, n
     assert "effects_open_order" in found, found
 
 
+@pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+def test_effects_are_found_by_their_ids_though_the_statistics_are_of_a_young_database(ledger_db):
+    """Guards against a program that ran ANALYZE on its first day, and gets slower ever since."""
+    walks(ledger_db, 20)
+    found = plans(ledger_db, _TIMED["several"](ledger_db.ledger_context))
+    assert [
+        plan
+        for plan in found
+        if re.search(r"(SCAN|BLOOM FILTER ON) \S*landed_(effects|attempts)", plan)
+    ] == []
+
+
 @pytest.mark.long
 def test_timed_queries_never_walk_through_a_million_terminal_rows(ledger_db):
     assert walks(ledger_db, 1_000_000) == {name: [] for name in _TIMED}

@@ -109,8 +109,8 @@ class StatementParts:
         """A column is one of the ids that are given as a list under this name."""
         if self.is_postgres:
             return element == any_(bindparam(f"its_{name}", type_=_IDS))
-        ids = func.json_each(bindparam(f"its_{name}", type_=TEXT)).table_valued("value")
-        return element.in_(select(ids.c.value))
+        # Not from JSON: SQLite takes that for 25 ids, and walks through a table that it believes to be small.
+        return element.in_(bindparam(f"its_{name}", type_=ID, expanding=True))
 
     def insert(self, table: Table, **values: Any) -> Insert:
         """Insert the values that have the names of columns, and these; add what a conflict does."""
@@ -126,7 +126,12 @@ def _columns_on_sqlite(types: Mapping[str, TypeEngine[Any]]) -> dict[str, Column
     """Read what ``_rows_for_sqlite`` writes."""
     rows = func.json_each(bindparam(_ROWS, type_=TEXT)).table_valued("value")
     # With an OFFSET SQLite cuts each row out of the document once, and not for each of its values.
-    row = select(rows.c.value).offset(literal_column("0")).subquery("each").c.value
+    apart = literal_column("0", NUMBER)
+    cut = select(rows.c.value).offset(apart).subquery()
+    # Planned as for one row, each is looked up by its key. For more, SQLite would walk through a table
+    # that was small when its statistics were taken.
+    as_one = text("likelihood(value <> '', 0.04)")
+    row = select(cut.c.value).where(as_one).offset(apart).subquery("each").c.value
     paths = (literal_column(f"'$[{place}]'", TEXT) for place in count())
     blobs = bindparam(_BLOBS, type_=BYTES)
     columns: dict[str, ColumnElement[Any]] = {}
@@ -154,7 +159,7 @@ def _rows_for_sqlite(
             columns += starts, [None if value is None else len(value) for value in values]
         else:
             columns.append(values)
-    return {_ROWS: _ENCODER.encode(list(zip(*columns, strict=True))).decode(), _BLOBS: blobs}
+    return {_ROWS: _FOR_SQLITE.encode(list(zip(*columns, strict=True))).decode(), _BLOBS: blobs}
 
 
 Build = Callable[[StatementParts], Executable]
@@ -193,11 +198,10 @@ class Prepared:
 
 
 def _ids_for(dialect: Dialect, ids: list[UUID]) -> str | list[UUID]:
-    """Ids as ``among`` takes them: an array of JSON, or as PostgreSQL writes one."""
-    if dialect.driver == "asyncpg":  # writes arrays by itself, and takes no text for one
+    """Ids as ``among`` takes them: for psycopg as PostgreSQL writes an array."""
+    if not is_postgres(dialect) or dialect.driver == "asyncpg":  # which takes no text for one
         return ids
-    listed = _ENCODER.encode(ids).decode()
-    return f"{{{listed[1:-1]}}}" if is_postgres(dialect) else listed
+    return f"{{{_ENCODER.encode(ids).decode()[1:-1]}}}"
 
 
 def _rows_for_postgres(
@@ -231,7 +235,8 @@ def _plain(value: object) -> object:
             raise TypeError(f"{type(value).__name__} cannot be given to the database")
 
 
-_ENCODER: Final = msgspec.json.Encoder(enc_hook=_plain, uuid_format="hex")  # as SQLite keeps ids
+_ENCODER: Final = msgspec.json.Encoder(enc_hook=_plain)
+_FOR_SQLITE: Final = msgspec.json.Encoder(enc_hook=_plain, uuid_format="hex")  # as it keeps ids
 
 
 class Each(Prepared):

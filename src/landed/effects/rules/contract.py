@@ -11,7 +11,6 @@ import hashlib
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field
 from enum import StrEnum
-from functools import lru_cache
 from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 
@@ -165,7 +164,7 @@ class Contract:
 
     def declaration(self) -> bytes:
         """The contract as canonical bytes; its digest is its version."""
-        return _declaration(self)
+        return canonical_json(_plain(asdict(self)))
 
     def digest(self) -> bytes:
         """SHA-256 of the declaration, 32 bytes."""
@@ -365,12 +364,6 @@ def _warnings(contract: Contract) -> list[str]:
     if contract.lookup is not None and contract.lookup.absence is Finality.QUIESCENCE:
         warnings.append("absence rests on quiescence: shown as contractual, not proven")
     return warnings
-
-
-@lru_cache
-def _declaration(contract: Contract) -> bytes:
-    """Written once: contracts are few, and never change."""
-    return canonical_json(_plain(asdict(contract)))
 
 
 def _plain(value: object) -> Json:

@@ -205,20 +205,17 @@ class RequestPipeline:
         return taken
 
     def _take_plain_writes(self, room: int) -> int:
-        """Start the commonest writes that come next, and keep the books once for all. Returns how many."""
+        """Start the commonest writes that come next. Returns how many."""
         shared, caller = self._shared, self.caller
         if caller is not None:
             room = min(room, ceil((TURN_S - self.owed_s) / REQUEST_S))
         elif shared.access is not None:
             return 0
         writes = self._wire.plain_writes(room, WEIGHED_BYTES)
-        size = 0
-        for received in writes:
-            size += received.size
-        self.unmade -= size
-        shared.admission.started(size)
         shared.counters.requests[_WRITE] += len(writes)
         for received in writes:
+            self.unmade -= received.size
+            shared.admission.started(received.size)
             exchange = PipelinedRequest(self, received)
             self.exchanges.append(exchange)
             self.running += 1

@@ -9,7 +9,7 @@ import pytest
 from landed.log.limits import Limits
 from landed.log.protocol.connection import ClientConnection, Received, ServerConnection
 from landed.log.protocol.messages import Probe
-from landed.log.rules import Appended, FeedRead, Page, Read, Write
+from landed.log.rules import Appended, Busy, Event, FeedRead, Page, Read, Write
 from landed.log.server.pipeline import EVENT_S, PART_S
 from landed.log.server.session import READ_AHEAD_BYTES
 from landed.log.server.shared import CROWDED_RECEIVE_BYTES, RECEIVE_BYTES
@@ -357,3 +357,24 @@ async def test_many_small_requests_of_many_events_are_weighed_too():
         await greedy.send(*asked)
         await greedy.answers(len(asked))
         assert now() - began > 0.8 * len(asked) * len(few) * EVENT_S
+
+
+async def test_a_fault_amid_the_writes_of_one_read_keeps_none_of_their_bytes(monkeypatch):
+    """Guards against a server that has less room after every such fault."""
+
+    def fail(write, done):
+        done(Busy())
+        raise RuntimeError("a fault of ours")
+
+    async with running() as scene, dial(scene.port) as peer:
+        await peer.ask(Probe())
+        monkeypatch.setattr(scene.engine, "submit_plain", fail)
+        plain = Write.to(
+            key(1),
+            [Event.new(1, b"x", client_seq=1, event_id=None)],
+            client_id=CLIENT,
+            expected_version=0,
+        )
+        await peer.send_bytes(peer.frames([plain] * 3))
+        await until(lambda: scene.count("server.session_failed") == 1)
+        await until(lambda: scene.server.admission.held == 0)
