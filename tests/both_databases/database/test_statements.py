@@ -410,6 +410,16 @@ def test_effects_are_found_by_their_ids_though_the_statistics_are_of_a_young_dat
     ] == []
 
 
+def test_what_an_event_caused_is_found_among_many_messages_that_have_no_cause(ledger_db):
+    """Guards against a housekeeper that holds SQLite's one writer's place while it walks through them."""
+    fill(ledger_db, 5_000)
+    with ledger_db.engine.begin() as conn:
+        conn.execute(update(outbox_rows).values(cause_id=None))
+        conn.exec_driver_sql("ANALYZE")
+    (plan,) = plans(ledger_db, _TIMED["settle receipts"](ledger_db.ledger_context))
+    assert "outbox_cause" in plan
+
+
 @pytest.mark.long
 def test_timed_queries_never_walk_through_a_million_terminal_rows(ledger_db):
     assert walks(ledger_db, 1_000_000) == {name: [] for name in _TIMED}

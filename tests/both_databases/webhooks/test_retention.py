@@ -26,6 +26,7 @@ from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReas
 from landed.webhooks.deliveries.producers import Producer
 from landed.webhooks.deliveries.signatures import HmacScheme
 from landed.webhooks.operations import actions, invariants
+from landed.webhooks.operations.housekeeping import Housekeeper
 from landed.webhooks.records import receipts, rejections, retention
 from landed.webhooks.records.receipts import SeenBefore
 from tests.both_databases import worker_lives, workers
@@ -426,3 +427,16 @@ async def test_counts_of_refused_deliveries_are_dropped_after_ninety_days(ledger
             await acme.housekeeper.run_once()
     with ledger_db.engine.connect() as conn:
         assert conn.execute(select(rejected.c.reason)).scalars().all() == ["new"]
+
+
+async def test_more_events_than_a_batch_begin_to_age_within_the_hour(ledger_db, monkeypatch):
+    """Guards against a busy program whose payloads outlive their retention: one batch an hour began to age."""
+    monkeypatch.setattr(retention, "BATCH", 2)
+    with ledger_db.engine.begin() as conn:
+        receipts.keep(ledger_db.on(conn), [worker_lives.arrival(f"e{n}") for n in range(5)])
+        conn.execute(outbox_rows.update().values(state="done"))
+    async with workers.acme(ledger_db) as acme:
+        housekeeper = Housekeeper(acme.worker_context)
+        for _ in range(3):
+            await housekeeper.run_once()
+    assert ledger_db.transact(lambda conn: retention.settle_receipts(ledger_db.on(conn))) == 0

@@ -137,16 +137,18 @@ class Housekeeper:
         """Erase one batch; come again at once while there is more."""
         worker_context = self._worker_context
 
-        def _work(db: LedgerConnection) -> int:
+        def _work(db: LedgerConnection) -> tuple[int, int]:
             rejections.forget_old(db)
-            retention.settle_receipts(db)
-            return retention.erase_due(db, self._policy).total
+            settled = retention.settle_receipts(db, limit=retention.BATCH)
+            return settled, retention.erase_due(db, self._policy).total
 
-        erased = await worker_context.transact(_work)
-        if erased == 0:
-            self._erased_ms = self._now_ms()
-        else:
+        settled, erased = await worker_context.transact(_work)
+        if erased:
             worker_context.note("housekeeper.erased", {"rows": erased})
+        elif (
+            settled < retention.BATCH
+        ):  # else more wait for their age to begin: the next round goes on
+            self._erased_ms = self._now_ms()
         return erased
 
     # --- Gauges --------------------------------------------------------------------------------

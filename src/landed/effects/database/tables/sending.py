@@ -97,7 +97,8 @@ Index(
     outbox.c.order_seq,
     **only("state IN ('queued','parked')"),
 )
-Index(PREFIX + "outbox_cause", outbox.c.cause_id)
+# Without those that have none: where they are many, SQLite's statistics call the index useless.
+Index(PREFIX + "outbox_cause", outbox.c.cause_id, **only("cause_id IS NOT NULL"))
 # What failed and comes again by itself: few rows, found among millions that are done.
 Index(
     PREFIX + "outbox_failing",
