@@ -5,10 +5,12 @@ from __future__ import annotations
 from uuid import UUID
 
 import pytest
+from cryptography.fernet import Fernet
 from sqlalchemy import Column, MetaData, Table, select
 
-from landed.effects.database.payload_type import PAYLOAD
+from landed.effects.database.payload_type import PAYLOAD, is_protected
 from landed.effects.database.statements import BYTES, FLAG, ID, NUMBER, TEXT, Each
+from landed.shared import payload_keys
 
 KINDS = {"id": ID, "word": TEXT, "number": NUMBER, "flag": FLAG, "blob": BYTES, "body": PAYLOAD}
 THINGS = Table("things", MetaData(), *(Column(name, kind) for name, kind in KINDS.items()))
@@ -36,3 +38,11 @@ def test_every_value_comes_back_as_it_was(ledger_db, rows):
 def test_a_text_is_not_cut_short_at_a_nul(ledger_db):
     rows = [NOTHING, (UUID(int=2), "order\x0077", *EMPTY[2:])]
     assert stored(ledger_db, rows) == rows
+
+
+def test_payloads_are_encrypted_in_a_shared_statement_too(ledger_db, monkeypatch):
+    keys = payload_keys.PayloadKeys([Fernet.generate_key().decode()])
+    monkeypatch.setattr(payload_keys, "_HELD", [keys])
+    assert stored(ledger_db, [ODD, LIKE_JSON]) == [ODD, LIKE_JSON]
+    with ledger_db.engine.connect() as conn:
+        assert conn.scalars(select(is_protected(THINGS.c.body))).all() == [True, True]

@@ -254,9 +254,8 @@ class QueueAgent(ABC, Generic[W]):
             if running:
                 worker_run.nudge()
             else:
-                worker_run.hurry(
-                    self.name
-                )  # nothing more is coming that the next queue could wait for
+                # Nothing more is coming that the next queue could wait for.
+                worker_run.hurry(self.name)
 
         try:
             while not worker_run.is_stopping:

@@ -164,7 +164,7 @@ def read_plain_write(body: bytearray) -> tuple[PlainWrite, Correlation] | None:
     ids, ((event,), may_create, version, is_enforced) = parts.popitem()
     if not is_enforced:
         return None
-    client_id = packing.client_id_of(client)
+    client_id = packing.client_id_from_bytes(client)
     return PlainWrite(b"".join(ids), client_id, user_id, version, may_create, event), correlation
 
 

@@ -88,11 +88,11 @@ def write_request(raw: Any) -> Decoded:
     for key, (events, allow_create, expected_version, enforce_sequence) in writes.items():
         part = (_key(key), tuple(events), expected_version, allow_create, enforce_sequence)
         parts.append(_new(Part, part))
-    return _new(Write, (client_id_of(client_id), tuple(parts), user_id)), correlation
+    return _new(Write, (client_id_from_bytes(client_id), tuple(parts), user_id)), correlation
 
 
 @lru_cache(_WRITERS_MAX)
-def client_id_of(data: bytes) -> ClientId:
+def client_id_from_bytes(data: bytes) -> ClientId:
     """The id that these 16 bytes are."""
     return ClientId(UUID(bytes=data))
 

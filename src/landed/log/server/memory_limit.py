@@ -51,8 +51,7 @@ class Admission:
         """Let go of the bytes of answered requests, and wake those who wait if there is room."""
         self._running -= size
         self.held -= size
-        if self._waiting:
-            self._wake()
+        self._wake()
 
     def dropped(self, size: int) -> None:
         """Let go of bytes that never became a request."""

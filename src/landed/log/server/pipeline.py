@@ -216,9 +216,7 @@ class RequestPipeline:
         for received in writes:
             self.unmade -= received.size
             shared.admission.started(received.size)
-            exchange = PipelinedRequest(self, received)
-            self.exchanges.append(exchange)
-            self.running += 1
+            exchange = self._begin(received)
             if caller is not None:
                 self.owed_s += REQUEST_S
                 if (refusal := caller.refusal_of(received.request)) is not None:
@@ -256,7 +254,7 @@ class RequestPipeline:
             self._start(received)
         return 1
 
-    def _begin(self, received: Received) -> PipelinedRequest:
+    def _begin(self, received: Received | ReceivedPlain) -> PipelinedRequest:
         """Give a request its place among the answers."""
         exchange = PipelinedRequest(self, received)
         self.exchanges.append(exchange)

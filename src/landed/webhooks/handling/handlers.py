@@ -180,9 +180,8 @@ class HandlerAgent(QueueAgent[Sequence[Job]]):
 
     def _ended(self, jobs: Sequence[Job], handled: Mapping[UUID, float], started_ms: float) -> None:
         """Take note of a transaction that has committed."""
-        if not isinstance(
-            jobs[0].handler.function, InSession
-        ):  # its time includes the transaction's
+        # The time of a handler in a session includes its transaction's.
+        if not isinstance(jobs[0].handler.function, InSession):
             took_s = (self._database.monotonic_ms() - started_ms) / 1000 - sum(handled.values())
             self._durations.add_transaction(took_s, is_shared=len(jobs) > 1)
         for job in jobs:

@@ -145,9 +145,7 @@ class Housekeeper:
         settled, erased = await worker_context.transact(_work)
         if erased:
             worker_context.note("housekeeper.erased", {"rows": erased})
-        elif (
-            settled < retention.BATCH
-        ):  # else more wait for their age to begin: the next round goes on
+        elif settled < retention.BATCH:  # after a full batch the next round goes on
             self._erased_ms = self._now_ms()
         return erased
 

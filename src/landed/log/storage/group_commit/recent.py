@@ -30,7 +30,7 @@ class RecentEntries:
         self._after = position
         self._bytes = 0
         self._is_followed = False
-        """Until then nothing is kept: to let go of entries later costs writers more than to do so at once."""
+        """Nothing is kept until the feed is first read: to let go of entries later costs writers more than to do so at once."""
 
     def add(self, group: Group) -> None:
         """Take in a group that is visible now."""

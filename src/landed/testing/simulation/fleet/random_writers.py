@@ -29,6 +29,7 @@ from landed.log.rules import (
     Trim,
     Write,
 )
+from landed.log.rules.writes import keys_of
 from landed.shared.errors import AggregateMissingError, LandedError, TrimmedError
 from landed.shared.ids import AggregateKey, ClientId, EventId
 from landed.testing.simulation.fleet.recording import WatchedLog
@@ -93,7 +94,7 @@ async def _run_writer(
                 timeout_s = max(0.001, _ANSWER_S * rng.random())
                 both.create_task(_act(log, history, act, kept, timeout_s))
                 if rng.random() < _LOOKS_ON:
-                    both.create_task(_look_on(pool, plan, _keys_of(request), rng))
+                    both.create_task(_look_on(pool, plan, keys_of(request), rng))
     finally:
         await pool.close()
 
@@ -102,7 +103,7 @@ async def _act(
     log: WatchedLog, history: History, act: WriterAct, kept: _Kept, timeout_s: float
 ) -> None:
     if not isinstance(act.request, Write):  # which the log notes
-        names = " and ".join(history.names[key] for key in _keys_of(act.request))
+        names = " and ".join(history.names[key] for key in keys_of(act.request))
         keep_from = act.request.keep_from if isinstance(act.request, Trim) else 0
         what = "writer.trim" if keep_from else "writer.delete"
         history.note(HOST, what, keys=names, keep_from=keep_from)
@@ -123,10 +124,6 @@ async def _act(
         answer, act.is_told = "done", True
     if not isinstance(act.request, Write):
         history.note(HOST, "writer.answered", answer=answer)
-
-
-def _keys_of(request: Write | Trim | Delete) -> list[AggregateKey]:
-    return [request.key] if isinstance(request, Trim) else [part.key for part in request.parts]
 
 
 async def _look_on(pool: Pool, plan: RunPlan, busy: list[AggregateKey], rng: Random) -> None:
