@@ -64,8 +64,8 @@ class Shape(NamedTuple):
 
 
 SHAPES: Final = (Shape(1, 300), Shape(64, 60), Shape(512, 24), Shape(4096, 6))
-COMMITS: Final = {1024: 24, 128: 192}
-"""Rows of a commit, and how many of them make a round."""
+COMMITS: Final = {1024: 104, 128: 416}
+"""Rows of a commit, and how many of them make a round: enough to hold whole passes over the dirty heads."""
 TAIL: Final = 65_536
 """Events that a kill leaves to be told anew."""
 

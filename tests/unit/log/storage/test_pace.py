@@ -102,6 +102,19 @@ async def test_a_new_aggregate_is_looked_up_on_the_loops_thread_once_that_is_fas
         assert [disk.lookups[0] == mine, disk.lookups[-1] == mine] == [False, True]
 
 
+async def test_answers_do_not_wait_behind_the_next_commit_on_the_loops_thread() -> None:
+    """Guards against a client and a server that take turns where both could work."""
+    disk = Disk()
+    async with opened(disk, group_writes_max=1) as writer:
+        await write_many(writer, 1, 40)
+
+        async def commits_when_answered(seq: int) -> int:
+            await write(writer, seq)
+            return len(disk.threads)
+
+        assert await asyncio.gather(*map(commits_when_answered, (41, 42, 43))) == [41, 42, 43]
+
+
 async def test_a_limit_of_0_keeps_every_commit_on_a_thread_of_its_own() -> None:
     disk = Disk()
     async with opened(disk, inline_commit_ms=0.0) as writer:

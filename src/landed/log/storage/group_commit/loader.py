@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Executor
 
-from landed.log.storage.group_commit.timing import CommitTiming
+from landed.log.storage.group_commit.timing import CommitTiming, run_inline
 from landed.log.storage.group_commit.uncommitted import UncommittedState
 from landed.log.storage.interface import LogStore, Stored
 from landed.shared.clock import Clock
@@ -71,12 +71,7 @@ class CacheLoader:
         self._uncommitted.expect()
         wanted = list(self._busy_keys), list(self._busy_pairs)
         if self._pace.is_fast:
-            future = self._loop.create_future()
-            try:
-                future.set_result(self._look(*wanted))
-            except Exception as error:  # noqa: BLE001  # carried to _finish, as from a thread
-                future.set_exception(error)
-            self._finish(future)
+            self._finish(run_inline(self._look, *wanted))
         else:
             future = self._loop.run_in_executor(self._executor, self._look, *wanted)
             future.add_done_callback(self._finish)

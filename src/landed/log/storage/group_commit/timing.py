@@ -2,13 +2,27 @@
 
 from __future__ import annotations
 
-from typing import Final
+import asyncio
+from collections.abc import Callable
+from typing import Final, TypeVar
 
 UNKNOWN_MS: Final = 100.0
 """What a commit is taken for before any was measured."""
 FORGETS: Final = 0.8
 """Of a slow commit so much is remembered after the next one: after a second of stalling some thirty
 fast ones have to follow."""
+
+_T = TypeVar("_T")
+
+
+def run_inline(work: Callable[..., _T], *arguments: object) -> asyncio.Future[_T]:
+    """Do on the loop's thread what is too short for a hand-over; it ends as it would on another."""
+    future: asyncio.Future[_T] = asyncio.get_running_loop().create_future()
+    try:
+        future.set_result(work(*arguments))
+    except Exception as error:  # noqa: BLE001  # the future carries it
+        future.set_exception(error)
+    return future
 
 
 class CommitTiming:

@@ -40,7 +40,7 @@ from landed.log.storage.group_commit.interned import ClientIdCache
 from landed.log.storage.group_commit.loader import CacheLoader, Damaged
 from landed.log.storage.group_commit.reads import LogReader
 from landed.log.storage.group_commit.reclaim import Reclaimer
-from landed.log.storage.group_commit.timing import CommitDelay, CommitTiming
+from landed.log.storage.group_commit.timing import CommitDelay, CommitTiming, run_inline
 from landed.log.storage.group_commit.uncommitted import CacheMiss, UncommittedState
 from landed.log.storage.group_commit.waiting import WaitingChange, WaitingChanges
 from landed.log.storage.interface import LogIdentity, LogStore, OnAnswer, Staged
@@ -153,24 +153,43 @@ class GroupCommitWriter:
 
     def submit(self, request: Request, done: OnAnswer, /) -> None:
         """Take a request; call ``done`` exactly once with its answer. See ``Engine.submit``."""
-        if type(request) is Write and len(request.parts) == 1:
-            key, events, version, may_create, is_enforced = request.parts[0]
-            if len(events) == 1 and is_enforced:
+        if type(request) is Write and len(parts := request.parts) == 1:
+            part = parts[0]
+            if len(events := part.events) == 1 and part.enforce_sequence:
+                key, version, may_create = part.key.packed, part.expected_version, part.allow_create
                 client_id, user_id = request.client_id, request.user_id
-                plain = PlainWrite(key.packed, client_id, user_id, version, may_create, events[0])
-                if self._stage_plain(plain, done):
-                    return
-        if self._stopped is not None or self._closed is not None:
-            done(self._stopped or Busy())
-        elif isinstance(request, (Write, Trim, Delete)):
-            self._submit_change(request, done)
-        else:
-            self._reads.submit(request, done)
+                plain = PlainWrite(key, client_id, user_id, version, may_create, events[0])
+                self.submit_plain(plain, done, request)
+                return
+        self._submit_any(request, done)
 
-    def submit_plain(self, write: PlainWrite, done: OnAnswer, /) -> None:
-        """See ``Engine.submit_plain``."""
-        if not self._stage_plain(write, done):
-            self.submit(write.as_write(), done)
+    def submit_plain(
+        self, write: PlainWrite, done: OnAnswer, whole: Write | None = None, /
+    ) -> None:
+        """Judge and stage it in one step if that can be done. See ``Engine.submit_plain``.
+
+        ``whole`` is ``write.as_write()``, if that is at hand.
+        """
+        arrivals, staged = self._arrivals, None
+        if not (self._stopped or self._closed or arrivals.waiting or arrivals.is_full()):
+            if self._forming is None:
+                self._now_ms = self._time.stamp()
+            staged = self._uncommitted.accept_plain(
+                write, self._now_ms, self._position + 1, self._value_max, self._jump_max
+            )
+        if staged is None:
+            self._submit_any(whole or write.as_write(), done)
+            return
+        self._position = staged.position
+        size = len(write.event[_VALUE]) + EVENT_OVERHEAD
+        group = self._open_group()
+        group.staged.append(staged)
+        group.answers.append((done, _new(Appended, ((staged.head.version,),))))
+        group.bytes += size
+        arrivals.count += 1
+        arrivals.bytes += size
+        if not self._is_flushing:
+            self._begin_flushing()
 
     async def close(self) -> None:
         """Finish what was submitted, then let go of the store. Idempotent."""
@@ -196,6 +215,14 @@ class GroupCommitWriter:
 
     # --- judging
 
+    def _submit_any(self, request: Request, done: OnAnswer) -> None:
+        if self._stopped is not None or self._closed is not None:
+            done(self._stopped or Busy())
+        elif isinstance(request, (Write, Trim, Delete)):
+            self._submit_change(request, done)
+        else:
+            self._reads.submit(request, done)
+
     def _submit_change(self, change: Mutation, done: OnAnswer) -> None:
         arrivals = self._arrivals
         refusal: Refusal | None = None
@@ -216,30 +243,6 @@ class GroupCommitWriter:
             else:
                 return
         self._wait(WaitingChange(change, done, is_again=False))
-
-    def _stage_plain(self, write: PlainWrite, done: OnAnswer) -> bool:
-        """Judge and stage a write in one step; False if it has to go the long way."""
-        arrivals = self._arrivals
-        if self._stopped or self._closed or arrivals.waiting or arrivals.is_full():
-            return False
-        if self._forming is None:
-            self._now_ms = self._time.stamp()
-        staged = self._uncommitted.accept_plain(
-            write, self._now_ms, self._position + 1, self._value_max, self._jump_max
-        )
-        if staged is None:
-            return False
-        self._position = staged.position
-        size = len(write.event[_VALUE]) + EVENT_OVERHEAD
-        group = self._open_group()
-        group.staged.append(staged)
-        group.answers.append((done, _new(Appended, ((staged.head.version,),))))
-        group.bytes += size
-        arrivals.count += 1
-        arrivals.bytes += size
-        if not self._is_flushing:
-            self._begin_flushing()
-        return True
 
     def _wait(self, arrival: WaitingChange) -> None:
         """Queue a change for a lookup, or behind one that waits: none overtakes another."""
@@ -369,9 +372,6 @@ class GroupCommitWriter:
         What arrives together shares a flush, and a lone write waits for no other (rule C4).
         """
         self._is_flushing = True
-        self._begin_soon()
-
-    def _begin_soon(self) -> None:
         self._delay.begin()
         self._loop.call_soon(self._gather)
 
@@ -389,13 +389,7 @@ class GroupCommitWriter:
         if group is self._forming:
             self._forming = None
         if self._pace.is_fast and self._reclaimer.is_idle:
-            future = self._loop.create_future()
-            try:
-                self._commit(group.staged)
-            except Exception as error:  # noqa: BLE001  # carried to _settle, as from a thread
-                future.set_exception(error)
-            else:
-                future.set_result(None)
+            future = run_inline(self._commit, group.staged)
         else:
             future = self._loop.run_in_executor(self._writer, self._commit, group.staged)
         future.add_done_callback(self._settle)
@@ -417,27 +411,25 @@ class GroupCommitWriter:
         self._check_drained()
 
     def _publish(self) -> None:
-        """Make the group visible, start on the next one, then answer what waits (C1, C2)."""
+        """Make the group visible, answer what waits, and see to the next one (C1, C2)."""
         group = self._groups.popleft()
         self._uncommitted.publish(group)
         self._settled(group)
         if group.has_ends:
             self._reclaimer.expect()
-        self._next_flush(len(group.staged))
-        self._note("writer.committed", {"changes": len(group.staged), "bytes": group.bytes})
+        self._delay.last_count = count = len(group.staged)
+        # Under load the disk is kept busy. But a commit on this thread would hold up the answers.
+        is_due = bool(self._groups) and len(self._groups[0].staged) >= count
+        if is_begun := is_due and not self._pace.is_fast:
+            self._enter_gate()
+        self._note("writer.committed", {"changes": count, "bytes": group.bytes})
         self._reads.published(group)
         self._answer(group.answers)
         self._judge_again([group])
-
-    def _next_flush(self, last_count: int) -> None:
-        """Keep the disk busy under load; else let those answered now join the next flush."""
-        self._delay.last_count = last_count
         if not self._groups:
             self._is_flushing = False
-        elif len(self._groups[0].staged) >= last_count:
-            self._enter_gate()
-        else:
-            self._begin_soon()
+        elif not is_begun:
+            self._begin_flushing()
 
     def _roll_back(self, error: StorageError) -> None:
         """Fail the group and everything judged on top of it; the numbers are free again (C6)."""

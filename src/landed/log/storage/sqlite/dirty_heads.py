@@ -16,10 +16,12 @@ from typing import Final, NamedTuple
 
 from landed.log.storage.sqlite.format.heads import HeadRow
 
+PACE: Final = 4
+"""Heads that a pass writes back for each change that is committed meanwhile. A pass touches nearly every
+page of heads, however few of them are dirty: the faster it is, the later it may begin, and the rarer it is."""
 SLICE: Final = 256
-"""So many heads are written back at a time, or as many as changes were committed if those are more:
-neighbours share a page, and no commit takes much longer than the others. Never more than a quarter
-of what may be dirty, so that a pass has slices at any size."""
+"""So many heads are written back at a time, or more with a large commit: neighbours share a page. Never
+more than a quarter of what may be dirty, so that a pass has slices at any size."""
 
 _NUMBER: Final = attrgetter("number")
 
@@ -64,14 +66,15 @@ class DirtyHeads:
     def slice(self, changes: int, position: int) -> DirtyHeadBatch | None:
         """What to write back with a commit of so many changes, after the durable ``position``.
 
-        A pass begins when the file is half as far behind as it may be, and takes a head a change, so
-        it is through before the other half is used up. A head is dirty until ``mark_clean``.
+        A pass begins as late as it can and still be through before the file is ``changes_max`` behind.
+        A head is dirty until ``mark_clean``.
         """
         if not self._queue:
-            if position - self.until < self._changes_max // 2 or not self._changed:
+            behind = position + changes - self.until
+            if behind * (PACE + 1) < self._changes_max * PACE or not self._changed:
                 return None
             self._begin(self._changed, position)
-        self._due += changes
+        self._due += PACE * changes
         if self._due < min(SLICE, self._changes_max // 4):
             return None
         end = self._at + self._due
