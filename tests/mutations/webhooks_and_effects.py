@@ -226,7 +226,9 @@ def changed_wish_passes(swap: Swap) -> None:
     compare = effects._found
 
     def lenient(db: Any, intent: Any, known: Any) -> Any:
-        return compare(db, intent, known._replace(fingerprint=effects._fingerprint(db, intent)))
+        return compare(
+            db, intent, structs.replace(known, fingerprint=effects._fingerprint(db, intent))
+        )
 
     swap(effects, "_found", lenient)
 

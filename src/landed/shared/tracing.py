@@ -6,6 +6,7 @@ from an event to its functions, ``landed.effect`` from what asked for an effect 
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import Any, Final, Protocol
@@ -13,6 +14,7 @@ from typing import Any, Final, Protocol
 from landed.shared.extras import if_installed
 
 _TRACE: Final = if_installed("opentelemetry.trace")
+_IS_NAMED: Final = "OTEL_PYTHON_TRACER_PROVIDER" in os.environ
 
 
 class Tell(Protocol):
@@ -35,9 +37,10 @@ def note_effect(effect_id: object, key: str) -> None:
 
 def _is_traced() -> bool:
     """Many programs have the API through another package, and record nothing: they pay nothing."""
-    return _TRACE is not None and not isinstance(
-        _TRACE.get_tracer_provider(), _TRACE.ProxyTracerProvider
-    )
+    # Asking for a provider that is not set searches the environment each time.
+    if _TRACE is None or not (_IS_NAMED or getattr(_TRACE, "_TRACER_PROVIDER", True)):
+        return False
+    return not isinstance(_TRACE.get_tracer_provider(), _TRACE.ProxyTracerProvider)
 
 
 def _ignore(*, error: str | None = None, **attributes: object) -> None:

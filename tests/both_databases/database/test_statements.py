@@ -323,9 +323,12 @@ _TIMED = {
     "supersede": lambda ledger_context: (
         lambda conn: settle.after_move(
             ledger_context.on(conn),
-            effect_view.view_by_key(
-                ledger_context.on(conn), worker_lives.RECIPIENT, "collect", "t"
-            )._replace(order_policy=OrderPolicy.LATEST_WINS.value),
+            structs.replace(
+                effect_view.view_by_key(
+                    ledger_context.on(conn), worker_lives.RECIPIENT, "collect", "t"
+                ),
+                order_policy=OrderPolicy.LATEST_WINS.value,
+            ),
             worker_lives.REPLAYS,
             EffectState.CONFIRMED,
             delays=worker_lives.DELAYS,
@@ -362,7 +365,7 @@ def _send_several(db):
 
 def _doubted(db):
     found = effect_view.view_by_key(db, worker_lives.RECIPIENT, "collect", "d")
-    return found._replace(recipient="shop")
+    return structs.replace(found, recipient="shop")
 
 
 def walks(db, rows):

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec import structs
 from sqlalchemy import func, select
 
 from landed.effects.database.tables import effects as effect_rows
@@ -461,7 +462,8 @@ def test_questions_come_ever_more_slowly_up_to_a_cap(ledger_db):
     effect = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_db.on(conn), "k"))
     for questions, low, high in ((0, 500, 1_000), (3, 4_000, 8_000), (40, 50_000, 100_000)):
         delays = {
-            worker_context.question_us(effect._replace(questions=questions)) for _ in range(50)
+            worker_context.question_us(structs.replace(effect, questions=questions))
+            for _ in range(50)
         }
         assert low <= min(delays) <= max(delays) <= high
         assert len(delays) > 10, "jitter"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import lru_cache
 from typing import Any
 from uuid import UUID
 
@@ -17,5 +18,6 @@ class Id(Uuid[UUID]):
         return None if dialect.supports_native_uuid else _id_of
 
 
+@lru_cache(2048)  # the steps of one effect read the same ids, a few hundred effects at a time
 def _id_of(text: str | None) -> UUID | None:
     return None if text is None else convert(text, UUID)

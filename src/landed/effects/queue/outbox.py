@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final, NamedTuple
+from typing import Any, Final
 from uuid import UUID
 
+from msgspec import Struct
 from sqlalchemy import Connection, select, update
 
 from landed.effects.database.payload_type import PAYLOAD, PAYLOAD_TEXT
@@ -43,7 +44,7 @@ class OutboxMessage:
     origin: str = "live"
 
 
-class OutboxRow(NamedTuple):
+class OutboxRow(Struct, frozen=True, gc=False):
     """One outbox row as it stands."""
 
     outbox_id: UUID
@@ -149,11 +150,11 @@ def add_once(
 def find(conn: Connection, *, destination: str, message_id: str) -> OutboxRow | None:
     """Read the one row of a destination and message id."""
     row = conn.execute(
-        select(*(outbox.c[name] for name in OutboxRow._fields)).where(
+        select(*(outbox.c[name] for name in OutboxRow.__struct_fields__)).where(
             outbox.c.destination == destination, outbox.c.message_id == message_id
         )
     ).first()
-    return None if row is None else OutboxRow._make(row)
+    return None if row is None else OutboxRow(*row)
 
 
 def next_seq(conn: Connection, *, domain: str, key: str) -> int:
@@ -200,7 +201,8 @@ def rows(conn: Connection, outbox_ids: Sequence[UUID]) -> list[OutboxRow]:
     """Read rows, in no particular order."""
     if not outbox_ids:
         return []
-    return [OutboxRow._make(row) for row in _ROWS.execute(conn, ids=outbox_ids).all()]
+    found: Sequence[Any] = _ROWS.execute(conn, ids=outbox_ids).all()
+    return [OutboxRow(*row) for row in found]
 
 
 _ADD: Final = Each(
@@ -236,7 +238,7 @@ _ADD_ONCE: Final = Prepared(
     after_us=NUMBER,
 )
 _ROWS: Final = Prepared(
-    lambda shape: select(*(outbox.c[name] for name in OutboxRow._fields)).where(
+    lambda shape: select(*(outbox.c[name] for name in OutboxRow.__struct_fields__)).where(
         shape.among(outbox.c.outbox_id, "ids")
     )
 )

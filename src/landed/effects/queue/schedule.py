@@ -11,6 +11,7 @@ from operator import itemgetter
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
+from msgspec import Struct
 from sqlalchemy import (
     ColumnElement,
     Connection,
@@ -41,7 +42,7 @@ _LOST: Final = schedule.c.lost + case((schedule.c.lease_token.is_(None), 0), els
 """Lost claims, with the open one: it is claimed again only once its holder is gone."""
 
 
-class ScheduledWork(NamedTuple):
+class ScheduledWork(Struct, frozen=True, gc=False):
     """A row to be put on the schedule. ``delay_us`` None parks it in place."""
 
     queue: str
@@ -52,7 +53,7 @@ class ScheduledWork(NamedTuple):
     delay_us: int | None = 0
 
 
-class Claim(NamedTuple):
+class Claim(Struct, frozen=True, gc=False):
     """One claimed row. Scheduling only."""
 
     work_id: UUID

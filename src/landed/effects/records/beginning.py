@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 from uuid import UUID
 
 from msgspec import Struct
+from msgspec.structs import replace
 from sqlalchemy import (
     Update,
     and_,
@@ -50,7 +51,7 @@ _BEGUN: Final = decide(
 """The state of an effect whose attempt begins, by the table."""
 
 
-class BegunAttempt(NamedTuple):
+class BegunAttempt(Struct, frozen=True, gc=False):
     """The attempt is durable once the caller has committed; only then may a byte leave."""
 
     effect: EffectView
@@ -128,7 +129,8 @@ def begin_all(
     }
     return [
         BegunAttempt(
-            effect._replace(
+            replace(
+                effect,
                 state=_BEGUN,
                 attempt_no=row.attempt_no,
                 reason=None,

@@ -6,9 +6,10 @@ state that the table in rules/transitions.py names.
 
 from __future__ import annotations
 
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 from uuid import UUID
 
+from msgspec import Struct
 from sqlalchemy import ColumnElement, Connection, Row, literal_column, select, update
 
 from landed.effects.database.metadata import installation
@@ -21,7 +22,7 @@ from landed.effects.rules.states import TERMINAL, EffectState
 from landed.shared.payload_keys import StoredPayload
 
 
-class EffectView(NamedTuple):
+class EffectView(Struct, frozen=True, gc=False):
     """One effect, as it is now. Times are microseconds since 1970."""
 
     effect_id: UUID
@@ -77,7 +78,7 @@ class EffectView(NamedTuple):
         )
 
 
-_COLUMNS: Final = EffectView._fields
+_COLUMNS: Final = EffectView.__struct_fields__
 _STATE: Final = _COLUMNS.index("state")
 _STATES: Final = {state.value: state for state in EffectState}
 
@@ -140,7 +141,9 @@ def view_by_identity(conn: Connection, identity: UUID) -> EffectView | None:
 
 
 def _view(row: Row[Any]) -> EffectView:
-    return EffectView._make((*row[:_STATE], _STATES[row[_STATE]], *row[_STATE + 1 :]))
+    values = list(row)
+    values[_STATE] = _STATES[values[_STATE]]
+    return EffectView(*values)
 
 
 _VIEWS: Final = Prepared(

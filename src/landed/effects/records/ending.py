@@ -9,6 +9,8 @@ from collections.abc import Sequence
 from typing import Final, NamedTuple
 from uuid import UUID
 
+from msgspec import Struct
+from msgspec.structs import replace
 from sqlalchemy import (
     Update,
     case,
@@ -63,7 +65,7 @@ GRACE_US: Final = 5_000_000
 """After the send deadline, before the rescuer calls an attempt abandoned."""
 
 
-class AnsweredAttempt(NamedTuple):
+class AnsweredAttempt(Struct, frozen=True, gc=False):
     """An attempt and what came back, by the contract's meaning."""
 
     effect: EffectView
@@ -135,7 +137,7 @@ def _move_again(db: LedgerConnection, one: AnsweredAttempt) -> EffectState | Non
     fresh = view(db.conn, one.effect.effect_id)
     if fresh is None or fresh.has_late_success == one.effect.has_late_success:
         return None
-    return _move(db, [one._replace(effect=fresh)]).get(fresh.effect_id)
+    return _move(db, [replace(one, effect=fresh)]).get(fresh.effect_id)
 
 
 def _late(db: LedgerConnection, one: AnsweredAttempt) -> AttemptEnd:
@@ -224,7 +226,7 @@ _CLOSE: Final = Each(
 )
 
 
-class _Target(NamedTuple):
+class _Target(Struct, frozen=True, gc=False):
     """The next state of an effect, and what its row holds then."""
 
     to: EffectState

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from typing import Final, NamedTuple
+from typing import Final
 from uuid import UUID
 
 from msgspec import Struct
+from msgspec.structs import replace
 from sqlalchemy import Connection, func, select, update
 
 from landed.effects.database.receiving_time import ingest_us
@@ -60,7 +61,7 @@ def terminal_values(
     return values
 
 
-class Moved(NamedTuple):
+class Moved(Struct, frozen=True, gc=False):
     """One move that was written."""
 
     effect: EffectView
@@ -134,14 +135,15 @@ def _may_need_person(effect: EffectView) -> bool:
 
 def _go_on(db: LedgerConnection, move: Moved) -> None:
     """Say when, and in which queue, an effect comes again that is not settled."""
-    effect, contract, to, delays, answer = move
-    if to is EffectState.RETRY and _cancel_if_asked(db, effect._replace(state=to), delays):
+    effect, contract, to = move.effect, move.contract, move.to
+    delays, answer = move.delays, move.answer
+    if to is EffectState.RETRY and _cancel_if_asked(db, replace(effect, state=to), delays):
         return
     if to is EffectState.RETRY:
         wait = answer.retry_after_s if isinstance(answer, NotExecuted) else None
         delay = delays.retry_us if wait is None else max(delays.retry_us, int(wait * 1_000_000))
         if _non_acts(db.conn, effect.effect_id) >= contract.non_acts_max:
-            _park(db, effect._replace(state=to))
+            _park(db, replace(effect, state=to))
             return
         _come_again(db, effect, effect_queue(effect.recipient), delay, answer)
         return

@@ -7,7 +7,10 @@ only who works next; what is begun is guarded by the effect's own row.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any, Final, NamedTuple, TypeGuard, TypeVar
+from typing import Any, Final, TypeGuard, TypeVar
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from landed.effects.database.session import LedgerConnection
 from landed.effects.declaring.effect_type import EffectType
@@ -39,14 +42,14 @@ BATCH_MAX: Final = 100
 """Effects begun in one transaction: enough for its cost to be shared, few enough for it to be short."""
 
 
-class ClaimedEffect(NamedTuple):
+class ClaimedEffect(Struct, frozen=True, gc=False):
     """A claimed effect as it stood when it was claimed."""
 
     claim: schedule.Claim
     effect: EffectView | None
 
 
-class AttemptToSend(NamedTuple):
+class AttemptToSend(Struct, frozen=True, gc=False):
     """A claimed effect, and the attempt that was begun for it, if it could be."""
 
     claim: schedule.Claim
@@ -180,7 +183,7 @@ class Executor(RecipientAgent[AttemptToSend]):
         )
         for (one, _, _), attempt in zip(ready, begun, strict=True):
             if isinstance(attempt, BegunAttempt):
-                made[one.claim.work_id] = one._replace(begun=attempt)
+                made[one.claim.work_id] = replace(one, begun=attempt)
         # They had waited for the key of their payload: nothing else holds up a first attempt and tells a person.
         waited = [
             one.effect.effect_id

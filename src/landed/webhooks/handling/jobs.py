@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 from uuid import UUID
+
+from msgspec import Struct
+from msgspec.structs import replace
 
 from landed.effects.database.session import LedgerConnection
 from landed.effects.queue import outbox, reviews, schedule
@@ -25,7 +28,7 @@ LATER_US: Final = 60_000_000
 """How long work waits for a declaration that is missing."""
 
 
-class Job(NamedTuple):
+class Job(Struct, frozen=True):
     """One handling: its claim, its outbox row, and how to call its handler."""
 
     claim: schedule.Claim
@@ -117,7 +120,7 @@ def load(
             schedule.rearm(db, claim, delay_us=LATER_US)
             note("handling.put_off", {"row": str(row.outbox_id)})
         else:
-            jobs.append(job._replace(claimed_ms=claimed_ms))
+            jobs.append(replace(job, claimed_ms=claimed_ms))
     return jobs
 
 
