@@ -36,6 +36,11 @@ share_compiled_statements()
 # With Python's own thresholds the collector of cycles took a fifteenth of the tests' time.
 gc.set_threshold(50_000, 5, 20)
 
+# A killed process leaves the same files behind in memory as on a disk, and flushes cost nothing there.
+# `make long` writes to the disk.
+if not os.environ.get("LANDED_TEST_AFRESH") and (_folder := postgres.in_memory()):
+    os.environ.setdefault("PYTEST_DEBUG_TEMPROOT", _folder)
+
 _REAL_ROOMS = tuple(
     Path(__file__).parent / name for name in ("integration", "browser", "both_databases")
 )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import shutil
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -37,22 +38,34 @@ Visit = Callable[..., Page]
 """Opens a page in a window of its own: ``visit(url, who="bob", width=390)``."""
 
 
-# For one module, not for the session: while it runs, its event loop is this thread's, and every async
-# test that the same process ran later would fail.
-@pytest.fixture(scope="module")
-def playwright() -> Iterator[Playwright]:
+@pytest.fixture(scope="session")
+def started() -> Iterator[tuple[Playwright, Browser, asyncio.AbstractEventLoop]]:
     if BROWSER is None:
         pytest.skip("no browser: apt install chromium")
     expect.set_options(timeout=PATIENCE_MS)
     with sync_playwright() as running:
-        yield running
+        launched = running.chromium.launch(executable_path=BROWSER, args=FLAGS)
+        loop = asyncio.get_running_loop()
+        yield running, launched, loop
+        asyncio._set_running_loop(loop)
+        launched.close()
 
 
 @pytest.fixture(scope="module")
-def browser(playwright: Playwright) -> Iterator[Browser]:
-    launched = playwright.chromium.launch(executable_path=BROWSER, args=FLAGS)
+def playwright(started: Any) -> Iterator[Playwright]:
+    """Its event loop counts as this thread's for one module only: no async test can run beside it."""
+    running, _, loop = started
+    asyncio._set_running_loop(loop)
+    yield running
+    asyncio._set_running_loop(None)
+
+
+@pytest.fixture(scope="module")
+def browser(started: Any, playwright: Playwright) -> Iterator[Browser]:
+    _, launched, _ = started
     yield launched
-    launched.close()
+    for context in launched.contexts:
+        context.close()
 
 
 @pytest.fixture

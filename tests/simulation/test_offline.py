@@ -1,12 +1,12 @@
 """Two devices and a server under every fault: each queued event in the log exactly once, in order."""
 
-import gc
 from collections import Counter
 
 import pytest
 
 from landed.offline.entries import SettledNumbers
 from landed.offline.sending import landing, sender
+from landed.testing.simulation.explore import collect_if_due, collected_between_runs
 from tests.simulation.offline_run import lost_by, simulate, wrong_with
 
 SEEDS = 150
@@ -17,18 +17,12 @@ RESTORED = 60
 def clean(seeds: range) -> Counter[str]:
     """Make runs and insist that nothing is wrong; returns in how many each mark was reached."""
     marks: Counter[str] = Counter()
-    gc.freeze()  # what is there already is not looked at again and again
-    gc.disable()
-    try:
+    with collected_between_runs():
         for seed in seeds:
+            collect_if_due()
             outcome = simulate(seed)
             assert [] == wrong_with(outcome), f"seed {seed}"
             marks.update(set(outcome.marks))
-            if not seed % 50:
-                gc.collect()
-    finally:
-        gc.enable()
-        gc.unfreeze()
     return marks
 
 

@@ -114,7 +114,7 @@ class Cluster:
 @contextmanager
 def cluster(folder: Path | None = None) -> Iterator[Cluster]:
     """Start a cluster of its own, in memory or below a folder; stop and remove it at the end."""
-    home = Path(tempfile.mkdtemp(prefix="pg-", dir=folder or _roomy()))
+    home = Path(tempfile.mkdtemp(prefix="pg-", dir=folder or in_memory()))
     data = home / "data"
     user: dict[str, Any] = {}
     if os.geteuid() == 0:
@@ -176,7 +176,7 @@ def end(watcher: subprocess.Popen[bytes]) -> None:
         raise
 
 
-def _roomy() -> str | None:
+def in_memory() -> str | None:
     """Memory rather than disk where there is enough: the tests are about commits, not platters."""
     if not _MEMORY.is_dir() or not os.access(_MEMORY, os.W_OK):
         return None

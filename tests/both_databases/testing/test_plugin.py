@@ -127,7 +127,9 @@ Program.begin = delivered
 
 def run(pytester: pytest.Pytester, test: str, *, webhook: bool = False) -> pytest.RunResult:
     pytester.makepyfile(PROGRAM + (WEBHOOK if webhook else "") + test)
-    return pytester.runpytest_inprocess("-q", "-p", "no:xdist", "-p", "no:cacheprovider")
+    # The last of these collects the garbage of this whole process, several times.
+    without = ("xdist", "cacheprovider", "unraisableexception")
+    return pytester.runpytest_inprocess("-q", *(f"-pno:{plugin}" for plugin in without))
 
 
 def told(result: pytest.RunResult) -> str:
