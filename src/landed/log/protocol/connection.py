@@ -72,6 +72,8 @@ class ConnectionState(Enum):
 
 _IDENTIFY: Final = Operation.IDENTIFY  # an enumeration's members are looked up slowly
 _WRITE: Final = Operation.WRITE
+_WRITE_TYPE: Final = int(_WRITE)
+_header_at: Final = HEADER.unpack_from
 _OPEN: Final = ConnectionState.OPEN
 _BROKEN: Final = ConnectionState.BROKEN
 _ALWAYS: Final = frozenset(Operation) - {Operation.IDENTIFY}  # who is calling is said first
@@ -165,20 +167,24 @@ class ServerConnection:
         if self._state is not _OPEN or number not in CLIENT_VERSIONS:  # those in MessagePack
             return found
         data, start = self._buffer.rest(), 0
-        while len(found) < count_max and (body_at := start + HEADER_SIZE) <= len(data):
-            header = HEADER.unpack_from(data, start)
-            length = header[2]
+        received = len(data)
+        while count_max and (body_at := start + HEADER_SIZE) <= received:
+            its_number, type, length, plain_length, compression = _header_at(data, start)
             size, end = HEADER_SIZE + length, body_at + length
             if (
-                header != (number, _WRITE, length, length, 0)
+                type != _WRITE_TYPE
+                or its_number != number
+                or compression
+                or length != plain_length
                 or size > size_max
                 or length > self.request_max
-                or end > len(data)
+                or end > received
                 or (read := codec.read_plain_write(data[body_at:end])) is None
             ):
                 break
             found.append(ReceivedPlain(read[0], read[1], _WRITE, size, version))
             start = end
+            count_max -= 1
         del data[:start]
         return found
 
