@@ -334,7 +334,7 @@ def test_who_asks_whether_it_is_overtaken_waits_for_a_newer_version_that_begins(
         .where(effect_rows.c.effect_id == newer)
         .values(state=EffectState.SENDING.value, key_known_since=1)
     )
-    with ledger_db.engine.connect() as one, ThreadPoolExecutor(1) as pool:
+    with ThreadPoolExecutor(1) as pool, ledger_db.engine.connect() as one:
         assert not is_overtaken(one, newer)
         one.execute(begins)
         asked = pool.submit(
@@ -355,6 +355,7 @@ def _wait_for_a_lock(db, *, unless=lambda: False) -> None:
                     " WHERE wait_event_type = 'Lock' AND datname = current_database()"
                 )
             ).one()
+            conn.rollback()  # a transaction sees only the sessions that were there at its first look
             if waits[0] or unless():
                 return
     raise AssertionError("nobody waits for a lock")

@@ -237,7 +237,7 @@ class Pair:
 @contextmanager
 def ground(folder: Path | None = None) -> Iterator[Ground]:
     """A place for servers, in memory or below a folder, gone at the end with everything in it."""
-    home = Path(tempfile.mkdtemp(prefix="landed-pg-", dir=folder or postgres._roomy()))
+    home = Path(tempfile.mkdtemp(prefix="landed-pg-", dir=folder or postgres.in_memory()))
     try:
         yield Ground(home)
     finally:
