@@ -115,6 +115,19 @@ async def test_answers_do_not_wait_behind_the_next_commit_on_the_loops_thread() 
         assert await asyncio.gather(*map(commits_when_answered, (41, 42, 43))) == [41, 42, 43]
 
 
+async def test_flushing_goes_on_after_a_fault_between_two_commits() -> None:
+    def fail(_group: object) -> None:
+        del writer._judge_again
+        raise RuntimeError("a refusal was not taken")
+
+    faults: list[object] = []
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: faults.append(context))
+    async with opened(Disk()) as writer:
+        writer._judge_again = fail
+        await write_many(writer, 1, 2)
+    assert len(faults) == 1
+
+
 async def test_a_limit_of_0_keeps_every_commit_on_a_thread_of_its_own() -> None:
     disk = Disk()
     async with opened(disk, inline_commit_ms=0.0) as writer:

@@ -422,14 +422,16 @@ class GroupCommitWriter:
         is_due = bool(self._groups) and len(self._groups[0].staged) >= count
         if is_begun := is_due and not self._pace.is_fast:
             self._enter_gate()
-        self._note("writer.committed", {"changes": count, "bytes": group.bytes})
-        self._reads.published(group)
-        self._answer(group.answers)
-        self._judge_again([group])
-        if not self._groups:
-            self._is_flushing = False
-        elif not is_begun:
-            self._begin_flushing()
+        try:
+            self._note("writer.committed", {"changes": count, "bytes": group.bytes})
+            self._reads.published(group)
+            self._answer(group.answers)
+            self._judge_again([group])
+        finally:  # those call others' code, whose fault must not end all flushing
+            if not self._groups:
+                self._is_flushing = False
+            elif not is_begun:
+                self._begin_flushing()
 
     def _roll_back(self, error: StorageError) -> None:
         """Fail the group and everything judged on top of it; the numbers are free again (C6)."""
