@@ -45,7 +45,7 @@ def pooler(place: LogDatabase, role: str, path: Path, database: str) -> Iterator
     )
     path.chmod(0o777)
     for parent in path.parents:
-        if "pytest-of-" in str(parent):
+        if str(parent).startswith(("/tmp/", "/dev/shm/")):
             parent.chmod(0o755)
     user = {"user": NOBODY, "group": NOBODY} if os.geteuid() == 0 else {}
     assert PGBOUNCER is not None

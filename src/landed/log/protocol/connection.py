@@ -168,7 +168,7 @@ class ServerConnection:
             return found
         data, start = self._buffer.rest(), 0
         received = len(data)
-        while count_max and (body_at := start + HEADER_SIZE) <= received:
+        while count_max > 0 and (body_at := start + HEADER_SIZE) <= received:
             its_number, type, length, plain_length, compression = _header_at(data, start)
             size, end = HEADER_SIZE + length, body_at + length
             if (

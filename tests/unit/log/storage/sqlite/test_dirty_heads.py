@@ -131,6 +131,17 @@ def test_what_is_replayed_stays_bounded_and_a_closed_log_replays_nothing(path: P
     assert str(log.position) == setting(path)
 
 
+def test_a_pass_is_through_in_time_though_every_change_makes_another_head_dirty(path: Path) -> None:
+    """Guards against a pass that begins too late for its pace."""
+    keys = [key(number) for number in range(1, 401)]
+    with opened(path) as log:
+        log.fill(*keys, seqs=[1])
+    with opened(path, replayed_max=160) as log:
+        for at in range(0, len(keys), 10):
+            log.fill(*keys[at : at + 10], seqs=[2])
+            assert log.position - log.store._dirty.until <= 160
+
+
 def setting(path: Path) -> str:
     with raw(path) as connection:
         (value,) = connection.execute(
