@@ -78,6 +78,29 @@ def test_storage_that_is_cleared_under_an_open_page_begins_anew_and_says_what_is
     tab.shows("milk", "bread")
 
 
+def test_storage_whose_opening_the_browser_aborts_is_opened_again(shop, device, name):
+    """Guards against a failed opening that is remembered: clearing the storage aborts one under way."""
+    ann = device(is_own=True)
+    ann.context.add_init_script(
+        """{
+          const open = indexedDB.open.bind(indexedDB);
+          window.aborts = 1;
+          indexedDB.open = (...given) => {
+            const request = open(...given);
+            queueMicrotask(() => request.addEventListener("upgradeneeded", () => {
+              if (aborts-- > 0) request.transaction.abort();
+            }));
+            return request;
+          };
+        }"""
+    )
+    tab = ann.tab(name)
+    tab.save("milk")
+    assert tab.page.evaluate("aborts") < 1
+    tab.is_sent()
+    assert shop.has(name) == ["milk"]
+
+
 def test_storage_that_is_lost_in_the_middle_of_a_save_keeps_one_event(shop, device, name):
     """Guards against two events, or none, where a browser loses its storage and does not say what it kept."""
     tab = device().tab(name)

@@ -98,7 +98,10 @@ export class Store {
         db.createObjectStore("names", { keyPath: "name" });
         db.createObjectStore("log", { keyPath: ["name", "pack"] });
       };
-      request.onerror = () => no(request.error);
+      request.onerror = () => {
+        this.#opened = null;
+        no(request.error);
+      };
       request.onsuccess = () => {
         const db = request.result;
         // A browser may close it behind our back, and another tab may want to delete it.
@@ -127,8 +130,8 @@ export class Store {
     const durability = mode === "strict" ? mode : "relaxed";
     const begin = async () => (await this.#open()).transaction(STORES, mode === "readonly" ? mode : "readwrite", { durability });
     const tx = await begin().catch((error) => {
-      if (error.name !== "InvalidStateError") throw error;
-      this.#opened = null;
+      if (error.name === "InvalidStateError") this.#opened = null;
+      else if (error.name !== "AbortError") throw error; // closed while it was being opened
       return begin();
     });
     const ended = new Promise((yes, no) => {
