@@ -14,7 +14,7 @@ import shutil
 import sqlite3
 import statistics
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -25,8 +25,8 @@ from benchmarks.workload import Aggregates, calm_collector
 from landed.log.limits import Limits
 from landed.log.rules import Answer, Appended
 from landed.log.storage.ask import ask, ask_all
+from landed.log.storage.group_commit.timing import CommitTiming
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.log.storage.interface import Staged
 from landed.log.storage.sqlite import SqliteStore, open_sqlite
 from landed.log.storage.sqlite.file import WAL_PAGES
 from landed.log.storage.sqlite.format.packs import Opened, newest_packs, whole_packs
@@ -228,6 +228,17 @@ def check(answers: list[Answer]) -> None:
             raise SystemExit(f"refused: {answer!r}")
 
 
+def time_commits(writer: GroupCommitWriter, into: list[float]) -> None:
+    """Add the seconds of each commit from now on, as the writer measures them: on both threads."""
+    timing = writer._committer.timing
+
+    def took(ms: float) -> None:
+        into.append(ms / 1000)
+        CommitTiming.took(timing, ms)
+
+    timing.took = took  # type: ignore[method-assign]
+
+
 class Engine:
     """An engine on a file, with every aggregate warm."""
 
@@ -262,15 +273,7 @@ class Engine:
     async def busy_rate(self, shape: Shape) -> float:
         """Writes a second while there is always a commit's worth waiting: a few in flight."""
         batches = [self._aggregates.some(shape.in_flight) for _ in range(shape.commits)]
-        store = self.writer._store
-        commit = store.commit
-
-        def timed(group: Sequence[Staged]) -> None:
-            began = time.perf_counter()
-            commit(group)
-            self.commits_s.append(time.perf_counter() - began)
-
-        store.commit = timed  # type: ignore[method-assign]
+        time_commits(self.writer, self.commits_s)
         stretch = Stretch()
         pending: list[asyncio.Future[list[Answer]]] = []
         for batch in batches:
@@ -279,7 +282,6 @@ class Engine:
                 check(await pending.pop(0))
         for rest in pending:
             check(await rest)
-        store.commit = commit  # type: ignore[method-assign]
         return stretch.rate(shape.in_flight * shape.commits, self.cpu_us)
 
     async def bytes_of_a_commit(self) -> int:

@@ -12,12 +12,11 @@ import shutil
 import sqlite3
 import statistics
 import time
-from collections.abc import Sequence
 from contextlib import closing
 from pathlib import Path
 from typing import Final
 
-from benchmarks.bench_engine import COMMIT, check
+from benchmarks.bench_engine import COMMIT, check, time_commits
 from benchmarks.report import Figure, Plan, Report
 from benchmarks.workload import Aggregates, calm_collector
 
@@ -25,7 +24,6 @@ from landed.log.limits import Limits
 from landed.log.rules import Answer
 from landed.log.storage.ask import ask_all
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.log.storage.interface import Staged
 from landed.log.storage.sqlite import SqliteStore, open_sqlite
 from landed.shared.clock import SystemClock
 
@@ -136,15 +134,7 @@ class Growing:
         self._writer = writer
         self._aggregates = aggregates
         self.commits_s: list[float] = []
-        store = writer._store
-        commit = store.commit
-
-        def timed(group: Sequence[Staged]) -> None:
-            began = time.perf_counter()
-            commit(group)
-            self.commits_s.append(time.perf_counter() - began)
-
-        store.commit = timed  # type: ignore[method-assign]
+        time_commits(writer, self.commits_s)
 
     async def rate(self, events: int) -> float:
         """Writes a second, without the time to make them."""

@@ -107,6 +107,9 @@ class KeptStore:
     def identity(self) -> LogIdentity:
         return self.store.identity
 
+    def prepare(self, group: list[Staged]) -> None:
+        """Nothing reaches the store yet."""
+
     def commit(self, group: list[Staged]) -> None:
         self.groups.append(group)
 

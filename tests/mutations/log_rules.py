@@ -128,9 +128,9 @@ def acknowledged_before_durable(swap: Swap) -> None:
 
     def claims_success(self: GroupCommitWriter, error: Any) -> None:
         for group in list(self._groups):
-            for done, answer in group.answers:
+            for done, answer in zip(group.dones, group.answers, strict=True):
                 done(answer)
-            group.answers.clear()
+            group.dones.clear()
         roll_back(self, error)
 
     swap(GroupCommitWriter, "_roll_back", claims_success)

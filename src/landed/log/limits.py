@@ -62,7 +62,9 @@ class Limits:
     """Event bytes that share one flush, likewise."""
     inline_commit_ms: float = 3.0
     """While commits take less, they run on the event loop's own thread: handing one over and back
-    costs more than a fast disk's flush. 0: always on a thread of their own."""
+    costs more than a fast disk's flush. Otherwise the loop's thread still writes the rows and hands
+    over only the flush, while that takes less for each 64 changes, and less than 16 times as long
+    in all. 0: always on a thread of their own."""
     inline_lookup_ms: float = 1.0
     """The same for looking up aggregates that are not in memory, such as new ones."""
     queued_writes_max: int = 65_536

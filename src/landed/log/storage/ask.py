@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
-from functools import partial
+from types import MethodType
 
 from landed.log.rules import Answer, Request
 from landed.log.storage.interface import Engine
@@ -43,7 +43,7 @@ def ask_all(engine: Engine, requests: Sequence[Request]) -> asyncio.Future[list[
             future.set_result([answer for answer in answers if answer is not None])
 
     for at, request in enumerate(requests):
-        engine.submit(request, partial(done, at))
+        engine.submit(request, MethodType(done, at))  # a partial would be three objects
     if not requests:
         future.set_result([])
     return future

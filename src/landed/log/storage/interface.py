@@ -151,6 +151,15 @@ class LogStore(Protocol):
     ) -> Stored:
         """Look up heads and highest sequences. What is not there was never written: NEVER and 0."""
 
+    def prepare(self, group: Sequence[Staged], /) -> None:
+        """Do ahead what a commit needs the processor for, if anything. Nothing is durable or visible.
+
+        It may be left out. If it returns, ``commit`` of this group is next, on whatever thread.
+
+        Raises:
+            StorageError: as for ``commit``, which does not follow then.
+        """
+
     def commit(self, group: Sequence[Staged]) -> None:
         """Make a group durable, all of it or nothing of it. One flush.
 

@@ -13,7 +13,7 @@ import pytest
 
 from landed.log.limits import Limits
 from landed.log.rules import Answer, Appended, Event, Unknown, Write
-from landed.log.storage.ask import ask
+from landed.log.storage.ask import ask, ask_all
 from landed.log.storage.group_commit.timing import UNKNOWN_MS, CommitDelay, CommitTiming
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import Staged, Stored
@@ -31,10 +31,17 @@ class Disk(ScriptedStore):
     def __init__(self) -> None:
         super().__init__(Limits())
         self.commit_ms = 0.1
+        self.prepare_ms = 0.0
         self.now_ms = 0.0
+        self.preparers: list[int] = []
         self.threads: list[int] = []
         self.lookups: list[int] = []
         self.may_reclaim = threading.Event()
+
+    def prepare(self, group: Sequence[Staged], /) -> None:
+        self.preparers.append(threading.get_ident())
+        self.now_ms += self.prepare_ms
+        self._maybe_fail("prepare")
 
     def commit(self, group: Sequence[Staged]) -> None:
         self.threads.append(threading.get_ident())
@@ -93,6 +100,52 @@ async def test_a_commit_runs_on_the_loops_thread_once_it_is_known_to_be_fast() -
         assert disk.threads[-1] == mine
 
 
+async def write_together(writer: GroupCommitWriter, count: int) -> set[type]:
+    """Write one group; return the kinds of its answers."""
+    key, first = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3)), writer.position + 1
+    events = [Event.new(1, b"x", client_seq=first + n, event_id=None) for n in range(count)]
+    writes = [Write.to(key, [one], client_id=UUID(int=7), expected_version=None) for one in events]
+    return set(map(type, await ask_all(writer, writes)))
+
+
+@pytest.mark.parametrize(
+    ("limit_ms", "prepare_ms", "count", "is_on_the_loop"),
+    [
+        (3, 5, 128, True),
+        (3, 7, 128, False),
+        (3, 47, 2048, True),
+        (3, 49, 2048, False),
+        (0, 0, 128, False),
+    ],
+)
+async def test_the_loop_writes_the_rows_while_that_is_fast_and_never_waits_for_a_slow_flush(
+    limit_ms: float, prepare_ms: float, count: int, is_on_the_loop: bool
+) -> None:
+    disk, mine = Disk(), threading.get_ident()
+    disk.prepare_ms, disk.commit_ms = prepare_ms, 50.0
+    async with opened(disk, inline_commit_ms=limit_ms) as writer:
+        await write_many(writer, 1, 20)
+        assert await write_together(writer, count) == {Appended}
+    assert (disk.preparers[-1] == mine) is is_on_the_loop
+    assert mine not in disk.threads
+
+
+@pytest.mark.parametrize("commit_ms", [0.1, 50.0])
+async def test_rows_that_failed_are_not_flushed_and_the_loop_does_not_wait_for_them_twice(
+    commit_ms: float,
+) -> None:
+    """Guards against a file that another program has locked stopping the loop at every commit."""
+    disk, mine = Disk(), threading.get_ident()
+    disk.commit_ms = commit_ms
+    async with opened(disk) as writer:
+        await write_many(writer, 1, 40)
+        disk.prepare_ms, disk.fail["prepare"] = 5000.0, StorageError("it is locked")
+        assert await write_together(writer, 128) == {Unknown}
+        assert len(disk.commits) == 40
+        assert await write_together(writer, 128) == {Appended}
+    assert [thread == mine for thread in disk.preparers[40:]] == [True, False]
+
+
 async def test_a_new_aggregate_is_looked_up_on_the_loops_thread_once_that_is_fast() -> None:
     """Guards against a hand-over to a thread for every new key, which costs more than the write."""
     disk, mine = Disk(), threading.get_ident()
@@ -145,7 +198,7 @@ async def test_no_commit_runs_beside_the_dropping_of_dead_batches() -> None:
         writing = asyncio.ensure_future(write(writer, 41))
         for _ in range(3):
             await asyncio.sleep(0)
-        assert len(disk.threads) == 40, "it waits for the thread that both run on"
+        assert len(disk.preparers) == 40, "it waits for the thread that both run on"
         disk.may_reclaim.set()
         assert isinstance(await writing, Appended)
         await dropping

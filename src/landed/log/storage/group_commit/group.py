@@ -38,13 +38,24 @@ _new = tuple.__new__
 class Group:
     """Changes that share one flush: made durable, published and answered together, or failed."""
 
-    __slots__ = ("_gathered", "_seqs", "answers", "bytes", "has_ends", "judged_again", "staged")
+    __slots__ = (
+        "_gathered",
+        "_seqs",
+        "answers",
+        "bytes",
+        "dones",
+        "has_ends",
+        "judged_again",
+        "staged",
+    )
 
     def __init__(self) -> None:
         self.staged: list[Staged] = []
         """In the order in which they were admitted."""
-        self.answers: list[tuple[OnAnswer, Answer]] = []
-        """What to answer, and to whom, once the group is durable."""
+        self.answers: list[Answer] = []
+        """What to answer once the group is durable."""
+        self.dones: list[OnAnswer] = []
+        """To whom, in the same order."""
         self.judged_again: list[tuple[Mutation, OnAnswer]] = []
         """Requests whose answer rests on a change that is not durable yet (rule W19)."""
         self.bytes = 0

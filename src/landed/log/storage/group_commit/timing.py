@@ -11,6 +11,10 @@ UNKNOWN_MS: Final = 100.0
 FORGETS: Final = 0.8
 """Of a slow commit so much is remembered after the next one: after a second of stalling some thirty
 fast ones have to follow."""
+FAST_CHANGES: Final = 64
+"""The rows of so many changes are made well within the limit, unless the disk is waited for."""
+LIMITS_MAX: Final = 16
+"""However large the group, what takes so many times the limit is slow."""
 
 _T = TypeVar("_T")
 
@@ -40,6 +44,10 @@ class CommitTiming:
     def is_fast(self) -> bool:
         """Whether a commit takes less time than it would keep others waiting."""
         return self.recent_ms < self._limit_ms
+
+    def is_fast_for(self, changes: int) -> bool:
+        """Whether it takes no longer than the processor needs for so many changes."""
+        return self.recent_ms < self._limit_ms * min(changes / FAST_CHANGES, LIMITS_MAX)
 
     def took(self, ms: float) -> None:
         """Take in how long a commit took."""

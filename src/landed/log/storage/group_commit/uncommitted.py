@@ -167,7 +167,8 @@ class UncommittedState:
             body = encode_events((event,))
         except (TypeError, OverflowError):
             return None  # the store says what is wrong with it
-        self._use(state)
+        if state.used_in != self._lookups:
+            self._use(state)
         head = Head(
             _LIVE,
             before.generation,

@@ -12,6 +12,7 @@ import os
 from collections import deque
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
+from functools import lru_cache
 from typing import Final, cast
 
 from landed.log.limits import Limits
@@ -34,22 +35,28 @@ from landed.log.rules import (
 from landed.log.rules.judge import AdmittedChanges, judge_delete, judge_trim, judge_write
 from landed.log.rules.shards import misrouted
 from landed.log.rules.writes import PlainWrite, keys_of
+from landed.log.storage.group_commit.committer import Committer
 from landed.log.storage.group_commit.flush_gate import FlushGate
 from landed.log.storage.group_commit.group import EVENT_OVERHEAD, Group, largest_value, too_large
 from landed.log.storage.group_commit.interned import ClientIdCache
 from landed.log.storage.group_commit.loader import CacheLoader, Damaged
 from landed.log.storage.group_commit.reads import LogReader
 from landed.log.storage.group_commit.reclaim import Reclaimer
-from landed.log.storage.group_commit.timing import CommitDelay, CommitTiming, run_inline
+from landed.log.storage.group_commit.timing import CommitDelay
 from landed.log.storage.group_commit.uncommitted import CacheMiss, UncommittedState
 from landed.log.storage.group_commit.waiting import WaitingChange, WaitingChanges
-from landed.log.storage.interface import LogIdentity, LogStore, OnAnswer, Staged
+from landed.log.storage.interface import LogIdentity, LogStore, OnAnswer
 from landed.shared.clock import Clock, ServerTime, WallMs
 from landed.shared.errors import StorageError
 from landed.shared.instrumentation import Note, forget
 
 _VALUE: Final = 6  # of an event's fields
-_new = tuple.__new__  # past the constructor: one answer for every write
+
+
+@lru_cache(4096)
+def _appended(version: int) -> Appended:
+    """The answer to a write of one part. Most aggregates are young, and so share theirs."""
+    return tuple.__new__(Appended, ((version,),))
 
 
 class GroupCommitWriter:
@@ -73,7 +80,6 @@ class GroupCommitWriter:
         self._uncommitted = UncommittedState(
             heads_max=limits.cached_heads_max, sequences_max=limits.cached_sequences_max
         )
-        self._pace = CommitTiming(limits.inline_commit_ms)
         self._delay = CommitDelay()
         # Read for every write, and an attribute of an attribute is dearer.
         self._writes_max = limits.group_writes_max
@@ -81,6 +87,9 @@ class GroupCommitWriter:
         self._jump_max = limits.client_seq_jump_max
         self._value_max = largest_value(limits)
         self._writer = ThreadPoolExecutor(1, "landed-commit")
+        self._committer = Committer(
+            store, self._writer, self.gate, clock=clock, inline_ms=limits.inline_commit_ms
+        )
         self._readers = ThreadPoolExecutor(limits.readers_max, "landed-read")
         # Lookups have a thread of their own: changes must not queue behind large reads.
         self._lookups = ThreadPoolExecutor(1, "landed-load")
@@ -184,7 +193,8 @@ class GroupCommitWriter:
         size = len(write.event[_VALUE]) + EVENT_OVERHEAD
         group = self._open_group()
         group.staged.append(staged)
-        group.answers.append((done, _new(Appended, ((staged.head.version,),))))
+        group.answers.append(_appended(staged.head.version))
+        group.dones.append(done)
         group.bytes += size
         arrivals.count += 1
         arrivals.bytes += size
@@ -349,7 +359,8 @@ class GroupCommitWriter:
             states = self._uncommitted.accept(steps, None)
             self._position = group.add_other(change, steps, states, self._position)
             answer = Trimmed() if isinstance(change, Trim) else Deleted()
-        group.answers.append((done, answer))
+        group.answers.append(answer)
+        group.dones.append(done)
         arrivals = self._arrivals
         arrivals.count += len(steps)
         arrivals.bytes += group.bytes - before
@@ -388,17 +399,8 @@ class GroupCommitWriter:
         group = self._groups[0]
         if group is self._forming:
             self._forming = None
-        if self._pace.is_fast and self._reclaimer.is_idle:
-            future = run_inline(self._commit, group.staged)
-        else:
-            future = self._loop.run_in_executor(self._writer, self._commit, group.staged)
+        future = self._committer.begin(group.staged, is_store_free=self._reclaimer.is_idle)
         future.add_done_callback(self._settle)
-
-    def _commit(self, staged: list[Staged]) -> None:
-        self.gate.raise_if_failing()
-        began_ms = self._clock.monotonic_ms()
-        self._store.commit(staged)
-        self._pace.took(self._clock.monotonic_ms() - began_ms)
 
     def _settle(self, future: asyncio.Future[None]) -> None:
         error = future.exception()
@@ -420,12 +422,12 @@ class GroupCommitWriter:
         self._delay.last_count = count = len(group.staged)
         # Under load the disk is kept busy. But a commit on this thread would hold up the answers.
         is_due = bool(self._groups) and len(self._groups[0].staged) >= count
-        if is_begun := is_due and not self._pace.is_fast:
+        if is_begun := is_due and not self._committer.timing.is_fast:
             self._enter_gate()
         try:
             self._note("writer.committed", {"changes": count, "bytes": group.bytes})
             self._reads.published(group)
-            self._answer(group.answers)
+            self._answer(zip(group.dones, group.answers, strict=True))
             self._judge_again([group])
         finally:  # those call others' code, whose fault must not end all flushing
             if not self._groups:
@@ -441,7 +443,7 @@ class GroupCommitWriter:
         failed = sum(len(group.staged) for group in groups)
         self._note("writer.flush_failed", {"error": str(error), "changes": failed})
         unknown = Unknown(f"the flush failed: {error}")
-        self._answer([(done, unknown) for group in groups for done, _ in group.answers])
+        self._answer([(done, unknown) for group in groups for done in group.dones])
         self._judge_again(groups)
 
     def _stop(self, error: BaseException) -> None:
@@ -449,7 +451,7 @@ class GroupCommitWriter:
         self._stopped = Unknown(f"the engine stopped, its last commit is in doubt: {error}")
         self._note("writer.stopped", {"error": repr(error)})
         groups = self._take_groups()
-        dones = [done for group in groups for done, _ in group.answers]
+        dones = [done for group in groups for done in group.dones]
         for group in groups:
             dones += [arrival.done for arrival in self._arrivals.bring_back(group)]
         dones += [arrival.done for arrival in self._arrivals.take_all()]

@@ -74,9 +74,23 @@ class Appender:
         (highest,) = connection.execute("SELECT max(number) FROM aggregates").fetchone()
         self._numbers_used: int = highest or 0
         self._is_in_doubt = False
+        self._prepared: tuple[GroupRows, DirtyHeadBatch | None] | None = None
+        """What the open transaction holds."""
+
+    def prepare(self, group: Sequence[Staged]) -> None:
+        """Write a group, and leave its transaction open for ``append``.
+
+        Raises:
+            StorageError: nothing was written, and no transaction is open.
+        """
+        try:
+            self._prepared = self._begin(group)
+        except BaseException as error:
+            self._failed(group, error)
+            raise
 
     def append(self, group: Sequence[Staged]) -> None:
-        """Write a group and flush it.
+        """Write a group, unless it is prepared, and flush it.
 
         Transaction: every entry, new head, displaced highest sequence, anchor and dead range of the
         group, and a slice of the dirty heads from before; or none.
@@ -85,15 +99,24 @@ class Appender:
             StorageError: nothing was written (``is_outcome_known``), or COMMIT itself failed and
                 nobody can say.
         """
+        prepared, self._prepared = self._prepared, None
         try:
-            self._append(group)
-        except BaseException:
-            # These rows are nowhere now: what is true is looked up again.
-            for staged in group:
-                staged.state.row = None
+            draft, heads_due = prepared or self._begin(group)
+            Transaction(self._connection).commit()
+            self._keep(group, draft, heads_due)
+        except BaseException as error:
+            self._failed(group, error)
             raise
+        self._is_in_doubt = False
 
-    def _append(self, group: Sequence[Staged]) -> None:
+    def _failed(self, group: Sequence[Staged], error: BaseException) -> None:
+        if isinstance(error, StorageError) and error.is_outcome_known:
+            self._is_in_doubt = False
+        # These rows are nowhere now: what is true is looked up again.
+        for staged in group:
+            staged.state.row = None
+
+    def _begin(self, group: Sequence[Staged]) -> tuple[GroupRows, DirtyHeadBatch | None]:
         try:
             draft = self._draft(group)
         except sqlite3.Error as error:
@@ -104,16 +127,11 @@ class Appender:
             raise StorageError(f"cannot prepare a commit: {error}") from error
         heads_due = self._dirty.slice(len(group), self._position)
         self._is_in_doubt = True
-        try:
-            with Transaction(self._connection):
-                self._write(draft)
-                if heads_due is not None:
-                    self._write_heads(heads_due)
-        except StorageError as error:
-            self._is_in_doubt = not error.is_outcome_known
-            raise
-        self._is_in_doubt = False
-        self._keep(group, draft, heads_due)
+        with Transaction(self._connection, stays_open=True):
+            self._write(draft)
+            if heads_due is not None:
+                self._write_heads(heads_due)
+        return draft, heads_due
 
     def write_back(self) -> None:
         """Write back every dirty head, so that no entry has to be replayed at open.
@@ -154,7 +172,7 @@ class Appender:
 
     def _entries(self, group: Sequence[Staged], draft: GroupRows) -> Iterator[Drafted]:
         """Yield the entries of a group, and add to ``draft`` what else it changes."""
-        heads = draft.heads
+        heads, client_id, client = draft.heads, None, b""
         for staged in group:
             key, head, events, state = staged.key, staged.head, staged.appended, staged.state
             row: HeadRow = state.row or self._find(staged, draft)
@@ -165,7 +183,9 @@ class Appender:
             position, highest = staged.position, staged.highest_seq
             generation, version, user_id = head.generation, head.version, head.last_user
             number, last_writer, highest_seq = row.number, row.last_writer, row.highest_seq
-            client = column_of(head.last_client.int)
+            if head.last_client is not client_id:
+                client_id = head.last_client
+                client = column_of(client_id.int)
             if version % ANCHOR_EVERY == 0:
                 draft.anchors.append((number, generation, version, position))
             if highest:
@@ -284,14 +304,16 @@ class Appender:
 class Transaction:
     """One write transaction on the writing connection, begun and ended by hand.
 
-    Every way out leaves the connection without a transaction: the body's error rolls back and
+    Every failure leaves the connection without a transaction: the body's error rolls back and
     nothing of it is stored; an error at COMMIT leaves the outcome unknown, unless SQLite says that
     the disk was full or the file busy, for then no commit record was written.
     """
 
-    __slots__ = ("_connection",)
+    __slots__ = ("_connection", "_stays_open")
 
-    def __init__(self, connection: sqlite3.Connection) -> None:
+    def __init__(self, connection: sqlite3.Connection, *, stays_open: bool = False) -> None:
+        """``stays_open``: a block that ends well leaves the last step to ``commit``."""
+        self._stays_open = stays_open
         self._connection = connection
 
     def __enter__(self) -> None:
@@ -302,21 +324,27 @@ class Transaction:
 
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
         if error is None:
-            try:
-                self._connection.execute("COMMIT")
-            except sqlite3.Error as failure:
-                code = getattr(failure, "sqlite_errorcode", 0) & 0xFF
-                is_known = code in {sqlite3.SQLITE_FULL, sqlite3.SQLITE_BUSY}
-                self._roll_back()
-                raise translated(
-                    failure, "the commit failed", is_outcome_known=is_known
-                ) from failure
+            if not self._stays_open:
+                self.commit()
             return
         self._roll_back()
         if isinstance(error, sqlite3.Error):
             raise translated(error, "cannot write") from error
         if isinstance(error, TypeError | ValueError | OverflowError):
             raise StorageError(f"cannot write: {error}") from error
+
+    def commit(self) -> None:
+        """End the connection's transaction, and flush it."""
+        if not self._connection.in_transaction:  # the driver would report success
+            raise StorageError("the transaction ended before its commit", is_outcome_known=False)
+        try:
+            # Not ``execute``: that takes the interpreter's lock anew before it flushes.
+            self._connection.commit()
+        except sqlite3.Error as failure:
+            code = getattr(failure, "sqlite_errorcode", 0) & 0xFF
+            is_known = code in {sqlite3.SQLITE_FULL, sqlite3.SQLITE_BUSY}
+            self._roll_back()
+            raise translated(failure, "the commit failed", is_outcome_known=is_known) from failure
 
     def _roll_back(self) -> None:
         # A full disk may have rolled it back already.

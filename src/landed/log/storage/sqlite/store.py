@@ -153,6 +153,11 @@ class SqliteStore(OwnedByProcess):
         dirty = self._dirty.rows  # before the file: what is clean by then stands in it
         return self._reading(lambda connection: _load(connection, keys, pairs, dirty))
 
+    def prepare(self, group: Sequence[Staged], /) -> None:
+        """Write its rows, and leave the transaction open. See ``LogStore.prepare``."""
+        assert self._appender is not None, "open it first"
+        self._appender.prepare(group)
+
     def commit(self, group: Sequence[Staged]) -> None:
         """Make a group durable, all of it or nothing of it. See ``Store.commit``."""
         assert self._appender is not None, "open it first"

@@ -90,6 +90,9 @@ class SimStore:
     ) -> Stored:
         return self._store.load(keys, pairs)
 
+    def prepare(self, group: Sequence[Staged], /) -> None:
+        """Nothing is done ahead: the commit may never reach the store."""
+
     def commit(self, group: Sequence[Staged]) -> None:
         """Commit a group, or let happen to it what the seed says.
 

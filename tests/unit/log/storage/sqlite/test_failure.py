@@ -12,6 +12,7 @@ import pytest
 from landed.log.limits import Limits
 from landed.log.rules import ANY, Appended, NotLoaded, Page, Part, Read, Unknown, Write
 from landed.log.storage.ask import ask, ask_all
+from landed.log.storage.group_commit.timing import CommitTiming
 from landed.log.storage.sqlite import open_sqlite
 from landed.log.storage.sqlite.tools.verify import verify
 from landed.shared.clock import SystemClock
@@ -158,9 +159,7 @@ class Breaking:
     def __getattr__(self, name: str) -> object:
         return getattr(self._connection, name)
 
-    def execute(self, sql: str, *more: object) -> object:
-        if sql != "COMMIT":
-            return self._connection.execute(sql, *more)  # type: ignore[attr-defined]
+    def commit(self) -> None:
         if self._lands:
             self._connection.execute("COMMIT")  # type: ignore[attr-defined]
         import sqlite3
@@ -170,7 +169,43 @@ class Breaking:
         raise error
 
 
+@pytest.fixture(params=["the loop's", "the writer's", "both"])
+def on_each_thread(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Commit there, however long it takes."""
+    monkeypatch.setattr(CommitTiming, "is_fast", request.param == "the loop's")
+    monkeypatch.setattr(CommitTiming, "is_fast_for", lambda *_: request.param == "both")
+
+
 @pytest.mark.real_loop
+@pytest.mark.usefixtures("on_each_thread")
+async def test_a_write_that_found_no_room_lands_once_when_there_is_some(path: Path) -> None:
+    writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
+    first = Write(A, (Part(key(1), (event(1),), ANY, True, True),))
+    large = Write(A, (Part(key(1), (event(2)._replace(value=bytes(50_000)),), 1, True, True),))
+    assert Appended((1,)) == await ask(writer, first)
+    writer._store._writer.execute("PRAGMA max_page_count = 1").fetchall()
+    assert isinstance(await ask(writer, large), Unknown)
+    writer._store._writer.execute("PRAGMA max_page_count = 1000").fetchall()
+    assert Appended((2,)) == await ask(writer, large)
+    await writer.close()
+    assert verify(path).is_sound
+    with opened(path) as log:
+        assert log.versions(key(1)) == [1, 2]
+
+
+@pytest.mark.real_loop
+async def test_rows_that_were_undone_before_their_flush_are_not_called_durable(path: Path) -> None:
+    """Guards against the driver, whose ``commit`` succeeds where there is no transaction."""
+    writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
+    store, prepare = writer._store, writer._store.prepare
+    store.prepare = lambda group: (prepare(group), store._writer.rollback())
+    answer = await ask(writer, Write(A, (Part(key(1), (event(1),), ANY, True, True),)))
+    await writer.close()
+    assert isinstance(answer, Unknown)
+
+
+@pytest.mark.real_loop
+@pytest.mark.usefixtures("on_each_thread")
 @pytest.mark.parametrize("lands", [False, True])
 async def test_a_commit_in_doubt_stops_the_engine_and_a_restart_tells_what_happened(
     path: Path, lands: bool
@@ -221,7 +256,7 @@ async def test_a_damaged_aggregate_is_not_served_and_its_neighbours_are(path: Pa
         await writer.close()
 
 
-@pytest.mark.parametrize("where", ["append.encode_events", "format.heads.state_of"])
+@pytest.mark.parametrize("where", ["append.encode_events", "format.heads._states_of"])
 def test_a_value_no_row_can_hold_is_refused_and_leaves_no_doubt(
     path: Path, monkeypatch: pytest.MonkeyPatch, where: str
 ) -> None:

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import sqlite3
 import struct
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 from zlib import crc32
 
@@ -31,6 +31,8 @@ _SLOT_BYTES: Final = _SLOT.size
 _SLOTS: Final = (PAGE_BYTES - 40) // _SLOT_BYTES
 """Heads of a row: what fits a page besides the headers of the page and the row."""
 _CHUNK_BYTES: Final = _SLOTS * _SLOT_BYTES
+_AT_ONCE: Final = 256
+"""Heads that are encoded together: few enough to stay in the processor's cache."""
 
 _LIVES: Final = tuple(Lifecycle)  # by number
 _NOBODY: Final = bytes(16)
@@ -41,7 +43,7 @@ HEAD_COLUMNS: Final = (
     f"number, key, substr(states, 1 + number % {_SLOTS} * {_SLOT_BYTES}, {_SLOT_BYTES})"
 )
 _CREATE: Final = "INSERT INTO aggregates VALUES (?, ?)"
-_STATES: Final = "SELECT states FROM heads WHERE chunk = ?"
+_STATES: Final = "SELECT chunk, states FROM heads WHERE chunk IN"
 _REPLACE: Final = "REPLACE INTO heads VALUES (?, ?)"
 
 
@@ -58,27 +60,28 @@ class HeadRow(Struct, frozen=True, gc=False):
     highest_seq: int
 
 
-def state_of(row: HeadRow) -> tuple[bytes, int]:
-    """Make what stands in a head's slot: its state, and the checksum."""
-    head, writer = row.head, row.last_writer
-    user = head.last_user
-    state = _STATE.pack(
-        head.lifecycle,
-        head.allow_recreate + 2 * head.allow_continuation,
-        user is not None,
-        writer is not None,
-        head.generation,
-        head.version,
-        head.event_seq,
-        head.first_version,
-        head.last_ms,
-        row.last_position,
-        row.highest_seq,
-        column_of(head.last_client.int),
-        _NOBODY if user is None else column_of(user.int),
-        writer or _NOBODY,
-    )
-    return state, _check_of(row.number, row.key.packed, state)
+def _states_of(rows: Sequence[HeadRow]) -> list[bytes]:
+    """Make what stands in the slots of heads, before the checksum."""
+    pack, heads = _STATE.pack, [row.head for row in rows]
+    return [
+        pack(
+            head.lifecycle,
+            head.allow_recreate + 2 * head.allow_continuation,
+            head.last_user is not None,
+            row.last_writer is not None,
+            head.generation,
+            head.version,
+            head.event_seq,
+            head.first_version,
+            head.last_ms,
+            row.last_position,
+            row.highest_seq,
+            column_of(head.last_client.int),
+            _NOBODY if head.last_user is None else column_of(head.last_user.int),
+            row.last_writer or _NOBODY,
+        )
+        for row, head in zip(rows, heads, strict=True)
+    ]
 
 
 def head_of(row: Sequence[Any]) -> HeadRow:
@@ -90,7 +93,7 @@ def head_of(row: Sequence[Any]) -> HeadRow:
     number, key, slot = row
     try:
         state, check = _SLOT.unpack(slot)
-        if _check_of(number, key, state) != check:
+        if next(_checks_of((number,), (key,), (state,))) != check:
             raise StorageDamagedError(damaged(f"the head of aggregate number {number}"))
         (
             lifecycle,
@@ -132,8 +135,10 @@ def head_of(row: Sequence[Any]) -> HeadRow:
         raise StorageDamagedError(damaged(f"the head of aggregate number {number}")) from None
 
 
-def _check_of(number: int, key: bytes, state: bytes) -> int:
-    return crc32(state, crc32(key, number))
+def _checks_of(
+    numbers: Iterable[int], keys: Iterable[bytes], states: Iterable[bytes]
+) -> Iterator[int]:
+    return map(crc32, states, map(crc32, keys, numbers))
 
 
 def create_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> None:
@@ -144,15 +149,21 @@ def create_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> Non
 
 def write_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> None:
     """Put heads in their slots, in the transaction that is open; their numbers rise."""
-    changed: list[tuple[int, bytearray]] = []
-    newest, states = -1, bytearray()
-    for row in rows:
-        if (chunk := row.number // _SLOTS) != newest:
-            newest = chunk
-            found = connection.execute(_STATES, (chunk,)).fetchone()
-            # What is missing is found to be damaged when it is read.
-            states = bytearray((found[0] if found else b"").ljust(_CHUNK_BYTES, b"\0"))
-            changed.append((chunk, states))
-        state, check = state_of(row)
-        _SLOT.pack_into(states, row.number % _SLOTS * _SLOT_BYTES, state, check)
-    connection.executemany(_REPLACE, changed)
+    for at in range(0, len(rows), _AT_ONCE):
+        # Field by field: dirty heads have left the processor's caches, and a short loop waits for
+        # the memory of several at once.
+        some = rows[at : at + _AT_ONCE]
+        numbers, keys = [row.number for row in some], [row.key for row in some]
+        states = _states_of(some)
+        checks = _checks_of(numbers, [key.packed for key in keys], states)
+        chunks, put = _chunks_of(connection, numbers), _SLOT.pack_into
+        for number, state, check in zip(numbers, states, checks, strict=True):
+            put(chunks[number // _SLOTS], number % _SLOTS * _SLOT_BYTES, state, check)
+        connection.executemany(_REPLACE, chunks.items())
+
+
+def _chunks_of(connection: sqlite3.Connection, numbers: Iterable[int]) -> dict[int, bytearray]:
+    """The rows that hold these heads. What is missing is found to be damaged when it is read."""
+    chunks = sorted({number // _SLOTS for number in numbers})
+    found = dict(connection.execute(f"{_STATES} ({', '.join('?' * len(chunks))})", chunks))
+    return {chunk: bytearray(found.get(chunk, b"").ljust(_CHUNK_BYTES, b"\0")) for chunk in chunks}
