@@ -78,7 +78,9 @@ async def run_demo(
             return None  # of the replicas
         return Backend(shop.name, HOST, await shop.port_when_running())
 
-    balancer = Balancer(lambda: _running(replicas), control=own, elsewhere=of_the_shop, note=note)
+    # None before the first deposits: a page that counts money would take them for transfers.
+    serving: list[Child] = []
+    balancer = Balancer(lambda: _running(serving), control=own, elsewhere=of_the_shop, note=note)
     async with AsyncExitStack() as stack:
         stack.callback(bank.close)
         await balancer.start(listening)
@@ -97,6 +99,7 @@ async def run_demo(
             if not isinstance(cause, FAILURES):
                 raise
             raise StorageError(f"the demo did not start: {cause}") from None
+        serving += replicas
         await ending
 
 
