@@ -12,6 +12,7 @@ import argparse
 import asyncio
 import importlib.util
 import os
+import sqlite3
 import ssl
 import statistics
 import struct
@@ -32,6 +33,8 @@ from benchmarks.workload import PAYLOAD
 from landed.log.limits import Limits
 from landed.log.protocol.connection import ClientConnection
 from landed.log.rules import Event, Write
+from landed.log.storage.group_commit.timing import CommitDelay
+from landed.log.storage.sqlite.file import WAL_PAGES
 from landed.shared.ids import AggregateKey
 
 HEADER = struct.Struct("<IIIIB")
@@ -214,7 +217,7 @@ class Echo(asyncio.BufferedProtocol):
         self._data = bytearray()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast("asyncio.Transport", transport)
+        self._write = cast("asyncio.Transport", transport).write
 
     def get_buffer(self, _sizehint: int) -> memoryview:
         return self._shared
@@ -232,11 +235,62 @@ class Echo(asyncio.BufferedProtocol):
             answers.append(HEADER.pack(3, 3, len(body), len(body), 0) + body)
             at += 17 + length
         del data[:at]
-        self._transport.write(b"".join(answers))
+        self._write(b"".join(answers))
 
 
-async def echo() -> None:
-    server = await asyncio.get_running_loop().create_server(Echo, "127.0.0.1", 0, backlog=4096)
+class Journal:
+    """Keeps what arrived together as one row, flushed, and then lets its answers go."""
+
+    def __init__(self, path: str) -> None:
+        self._sql = sqlite3.connect(path, isolation_level=None)
+        for pragma in (
+            "journal_mode = WAL",
+            "synchronous = FULL",
+            "fullfsync = ON",
+            f"wal_autocheckpoint = {WAL_PAGES}",
+        ):
+            self._sql.execute(f"PRAGMA {pragma}")
+        self._sql.execute("CREATE TABLE received (requests BLOB)")
+        self._delay = CommitDelay()
+        self.received = bytearray()
+        self._held: list[tuple[asyncio.Transport, bytes]] = []
+
+    def hold(self, transport: asyncio.Transport, answers: bytes) -> None:
+        if not self._held:
+            self._delay.begin()
+            asyncio.get_running_loop().call_soon(self._flush)
+        self._held.append((transport, answers))
+
+    def _flush(self) -> None:
+        if self._delay.is_arriving(len(self._held)):
+            asyncio.get_running_loop().call_soon(self._flush)
+            return
+        self._sql.execute("INSERT INTO received VALUES (?)", (self.received,))
+        held, self._held, self.received = self._held, [], bytearray()
+        self._delay.last_count = len(held)
+        for transport, answers in held:
+            if not transport.is_closing():
+                transport.write(answers)
+
+
+class DurableEcho(Echo):
+    """The echo, durable before its answer as the server is. It judges nothing, and nothing can be looked up."""
+
+    def __init__(self, journal: Journal) -> None:
+        super().__init__()
+        self._journal = journal
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._write = partial(self._journal.hold, transport)
+
+    def buffer_updated(self, nbytes: int) -> None:
+        self._journal.received += self._shared[:nbytes]
+        super().buffer_updated(nbytes)
+
+
+async def echo(journal: str | None) -> None:
+    protocol = Echo if journal is None else partial(DurableEcho, Journal(journal))
+    server = await asyncio.get_running_loop().create_server(protocol, "127.0.0.1", 0, backlog=4096)
     print(f"echo: listening on 127.0.0.1:{server.sockets[0].getsockname()[1]}", flush=True)
     await server.serve_forever()
 
@@ -283,6 +337,9 @@ def run(plan: Plan, report: Report) -> None:
             echoing = [sys.executable, "-m", "benchmarks.bench_server", "--echo", loop]
             processes["echo", loop] = stack.enter_context(started(echoing))
             processes["server", loop] = stack.enter_context(started(serve))
+            if loop == LOOPS[0]:
+                durable = [*echoing, "--journal", f"{plan.folder}/journal.sqlite"]
+                processes["durable", loop] = stack.enter_context(started(durable))
         for shape in SHAPES:
             _measure(plan, report, shape, processes, seconds, numbers)
         for loop in LOOPS:
@@ -316,6 +373,7 @@ def _measure(
     numbers: Iterator[int],
 ) -> None:
     connections, outstanding, target = shape
+    processes = {key: one for key, one in processes.items() if target or key[0] != "durable"}
     report.doing(f"server: {connections} x {outstanding}")
     rates: dict[str, list[Rate]] = {f"{what} {loop}": [] for what, loop in processes}
 
@@ -349,6 +407,13 @@ def _measure(
         add(f"{loop}, {at}", f"server {loop}", f"echo {loop}", target)
         if outstanding == 1:
             report.add(_late(f"{loop}, {connections} connections", rates[f"server {loop}"]))
+    if target:
+        add(
+            f"an echo that only flushes first, {at}",
+            f"durable {LOOPS[0]}",
+            f"echo {LOOPS[0]}",
+            None,
+        )
     if len(LOOPS) > 1:
         add(f"asyncio against uvloop, {at}", "server asyncio", "server uvloop", 0.85)
 
@@ -404,4 +469,6 @@ def run_on(loop: str, main: Coroutine[Any, Any, Any]) -> Any:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("--echo", required=True, metavar="LOOP", help="be the echo")
-    run_on(parser.parse_args().echo, echo())
+    parser.add_argument("--journal", metavar="FILE", help="and flush each request there first")
+    options = parser.parse_args()
+    run_on(options.echo, echo(options.journal))
