@@ -254,7 +254,10 @@ def _twin(declared: Any) -> Any:
     """Make a class with the same fields. msgspec looks into no value that has the class already."""
     if hasattr(declared, "_fields"):
         hints = get_type_hints(declared, include_extras=True).items()
-        return NamedTuple(declared.__name__, [(name, _twin(hint)) for name, hint in hints])
+        twins = [(name, _twin(hint)) for name, hint in hints]
+        return msgspec.defstruct(
+            declared.__name__, twins, array_like=True, forbid_unknown_fields=True
+        )
     if get_origin(declared) is tuple:
         return list[_twin(get_args(declared)[0])]  # type: ignore[misc]  # made at run time
     return declared

@@ -21,7 +21,7 @@ from collections import deque
 from collections.abc import Callable, Coroutine, Iterator
 from concurrent.futures import Executor
 from contextlib import contextmanager
-from contextvars import Context
+from contextvars import Context, copy_context
 from functools import partial
 from heapq import heapify, heappop, heappush
 from random import Random
@@ -30,7 +30,7 @@ from typing import Any, Final, TypeVar
 from landed.shared.instrumentation import Note, forget
 from landed.testing.simulation.loop.clock import HostClock
 from landed.testing.simulation.loop.faults import CALM, FaultSettings
-from landed.testing.simulation.loop.handles import SimHandle, SimTask, SimTimer
+from landed.testing.simulation.loop.handles import SimHandle, SimTask
 from landed.testing.simulation.loop.network import (
     HERE,
     LOCALHOST,
@@ -72,7 +72,7 @@ class SimLoop(base_events.BaseEventLoop):
         horizon_s: virtual seconds after which a run is given up.
     """
 
-    _ready: deque[asyncio.Handle]
+    _ready: deque[SimHandle]
     _stopping: bool
     _closed: bool
     get_debug = bool  # asked for every future: this says False without a frame of its own, as
@@ -94,14 +94,14 @@ class SimLoop(base_events.BaseEventLoop):
         """Exceptions that were never taken, as text."""
         self._now = START_S
         self._end = START_S + horizon_s
-        self._timers: list[tuple[float, int, asyncio.TimerHandle]] = []
+        self._timers: list[tuple[float, int, SimHandle]] = []
         self._timers_made = 0
-        self._timers_cancelled = 0
+        self._timers_max = _TIMERS_MIN
         self._turns = 0
         self._threads_rng = self.stream("threads")
         self._threads: dict[Executor | None, Threads] = {}
         self._clocks: dict[str, HostClock] = {}
-        self._paused: dict[str, list[asyncio.Handle]] = {}
+        self._paused: dict[str, list[SimHandle]] = {}
         self._tasks_made = 0
         self._tasks: list[weakref.ref[asyncio.Task[Any]]] = []
         self.create_future = partial(asyncio.Future, loop=self)  # type: ignore[method-assign]
@@ -144,24 +144,24 @@ class SimLoop(base_events.BaseEventLoop):
         callback: Callable[..., object],
         *args: Any,
         context: Context | None = None,
-    ) -> asyncio.TimerHandle:
+    ) -> SimHandle:
         """Call at a moment; what is due at the same moment keeps its order."""
         if when is None:
             raise TypeError("when cannot be None")
         if self._closed:
             raise RuntimeError("Event loop is closed")
-        timer = SimTimer(when, callback, args, self, context)
+        timer = SimHandle(callback, args, copy_context() if context is None else context, when)
         self._timers_made = number = self._timers_made + 1
         heappush(self._timers, (when, number, timer))
         return timer
 
     def call_soon(  # type: ignore[override]
         self, callback: Callable[..., object], *args: Any, context: Context | None = None
-    ) -> asyncio.Handle:
+    ) -> SimHandle:
         """Call in the next turn, after what is ready already."""
         if self._closed:
             raise RuntimeError("Event loop is closed")
-        handle = SimHandle(callback, args, self, context)
+        handle = SimHandle(callback, args, copy_context() if context is None else context, 0.0)
         self._ready.append(handle)
         return handle
 
@@ -171,22 +171,21 @@ class SimLoop(base_events.BaseEventLoop):
         callback: Callable[..., object],
         *args: Any,
         context: Context | None = None,
-    ) -> asyncio.TimerHandle:
+    ) -> SimHandle:
         """Call after virtual seconds."""
         if self._closed:
             raise RuntimeError("Event loop is closed")
         when = self._now + delay
-        timer = SimTimer(when, callback, args, self, context)
+        timer = SimHandle(callback, args, copy_context() if context is None else context, when)
         self._timers_made = number = self._timers_made + 1
         heappush(self._timers, (when, number, timer))
         return timer
 
-    def _timer_handle_cancelled(self, _handle: asyncio.TimerHandle) -> None:
-        self._timers_cancelled += 1
+    call_soon_threadsafe = call_soon  # type: ignore[assignment]  # no thread sleeps in a selector
 
     def _run_once(self) -> None:
         """Turn after turn until it is stopped: move time if nothing is ready, run what is."""
-        ready, paused = self._ready, self._paused
+        ready, paused, timers = self._ready, self._paused, self._timers
         while True:
             if ready or self._stopping:
                 self._turns += 1
@@ -194,16 +193,14 @@ class SimLoop(base_events.BaseEventLoop):
                     raise SimulationStuckError(f"{_TURNS_MAX} turns without any time passing")
             else:
                 self._advance()
-            timers = self._timers
-            if timers and timers[0][0] <= self._now:
-                self._take_due()
+            while timers and timers[0][0] <= self._now:
+                ready.append(heappop(timers)[2])
             for _ in range(len(ready)):
                 handle = ready.popleft()
-                if handle._cancelled or (paused and self._holds_back(handle)):
+                if handle.callback is None or (paused and self._holds_back(handle)):
                     continue
-                # What `handle._run` does, without the price of calling it.
                 try:
-                    handle._context.run(handle._callback, *handle._args)  # type: ignore[attr-defined]
+                    handle.context.run(handle.callback, *handle.args)
                 except (SystemExit, KeyboardInterrupt):
                     raise
                 except BaseException as error:  # noqa: BLE001  # as in asyncio
@@ -211,38 +208,28 @@ class SimLoop(base_events.BaseEventLoop):
             if self._stopping:
                 return
 
-    def _take_due(self) -> None:
-        timers, now = self._timers, self._now
-        while timers and timers[0][0] <= now:
-            timer = heappop(timers)[2]
-            timer._scheduled = False  # type: ignore[attr-defined]
-            if timer._cancelled:
-                self._timers_cancelled -= 1
-            else:
-                self._ready.append(timer)
-
-    def _holds_back(self, handle: asyncio.Handle) -> bool:
-        host = handle._context.get(HERE, LOCALHOST)  # type: ignore[attr-defined]
+    def _holds_back(self, handle: SimHandle) -> bool:
+        host = handle.context.get(HERE, LOCALHOST)
         held = self._paused.get(host)
         if held is None:
             return False
         held.append(handle)
         return True
 
-    def _report(self, handle: asyncio.Handle, error: BaseException) -> None:
+    def _report(self, handle: SimHandle, error: BaseException) -> None:
+        name = getattr(handle.callback, "__qualname__", handle.callback)
         self.call_exception_handler(
-            {"message": f"Exception in callback {handle!r}", "exception": error, "handle": handle}
+            {"message": f"Exception in callback {name}", "exception": error, "handle": handle}
         )
 
     def _advance(self) -> None:
         timers = self._timers
-        if len(timers) > _TIMERS_MIN and self._timers_cancelled * 2 > len(timers):
-            self._timers = timers = [entry for entry in timers if not entry[2].cancelled()]
+        if len(timers) > self._timers_max:
+            timers[:] = [entry for entry in timers if not entry[2].cancelled()]
             heapify(timers)
-            self._timers_cancelled = 0
-        while timers and timers[0][2]._cancelled:
-            heappop(timers)[2]._scheduled = False  # type: ignore[attr-defined]
-            self._timers_cancelled -= 1
+            self._timers_max = max(_TIMERS_MIN, 2 * len(timers))
+        while timers and timers[0][2].callback is None:
+            heappop(timers)
         if not timers:
             raise SimulationStuckError(
                 "everything waits and nothing is to come: " + _list_tasks(self._pending())
@@ -315,9 +302,6 @@ class SimLoop(base_events.BaseEventLoop):
             threads = Threads(self, executor, self._threads_rng, self.faults)
             self._threads[executor] = threads
         return threads.submit(func, *args)
-
-    def _write_to_self(self) -> None:
-        """No thread sleeps in a selector here, so none has to be woken."""
 
     def add_signal_handler(  # type: ignore[override]
         self, sig: int, callback: Callable[..., object], *args: Any

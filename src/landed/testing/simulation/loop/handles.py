@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from contextvars import Context, copy_context
+from contextvars import Context
 from typing import Any
+
+from msgspec import Struct
 
 
 class SimTask(asyncio.Task[Any]):
@@ -25,53 +27,23 @@ class SimTask(asyncio.Task[Any]):
         return self is other
 
 
-class SimHandle(asyncio.Handle):
-    """A handle that does not ask for the loop's debug mode, which is half of the cost of a turn."""
+class SimHandle(Struct, eq=False):
+    """A callback that waits for its turn. It is used like ``asyncio.TimerHandle``, and made in C."""
 
-    __slots__ = ()
-    _repr = None
-    _source_traceback = None
+    callback: Callable[..., object] | None
+    """None once it is cancelled."""
+    args: tuple[Any, ...]
+    context: Context
+    due: float
 
-    def __init__(
-        self,
-        callback: Callable[..., object],
-        args: tuple[Any, ...],
-        loop: asyncio.AbstractEventLoop,
-        context: Context | None,
-    ) -> None:
-        self._callback = callback
-        self._args = args
-        self._loop = loop
-        self._context = copy_context() if context is None else context
-        self._cancelled = False
-
-
-class SimTimer(asyncio.TimerHandle):
-    """The same, due at a moment."""
-
-    __slots__ = ()
-    _repr = None
-    _source_traceback = None
-
-    def __init__(
-        self,
-        when: float,
-        callback: Callable[..., object],
-        args: tuple[Any, ...],
-        loop: asyncio.AbstractEventLoop,
-        context: Context | None,
-    ) -> None:
-        self._callback = callback
-        self._args = args
-        self._loop = loop
-        self._context = copy_context() if context is None else context
-        self._cancelled = False
-        self._when = when
-        self._scheduled = True
+    def when(self) -> float:
+        return self.due
 
     def cancel(self) -> None:
-        if not self._cancelled:
-            self._cancelled = True
-            if self._scheduled:
-                self._loop._timer_handle_cancelled(self)  # type: ignore[attr-defined]
-            self._callback = self._args = None  # type: ignore[assignment]
+        self.callback, self.args = None, ()
+
+    def cancelled(self) -> bool:
+        return self.callback is None
+
+    def get_context(self) -> Context:
+        return self.context
