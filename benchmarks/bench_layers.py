@@ -107,8 +107,9 @@ class KeptStore:
     def identity(self) -> LogIdentity:
         return self.store.identity
 
-    def prepare(self, group: list[Staged]) -> None:
+    def prepare(self, _group: list[Staged]) -> bool:
         """Nothing reaches the store yet."""
+        return True
 
     def commit(self, group: list[Staged]) -> None:
         self.groups.append(group)

@@ -592,3 +592,13 @@ async def test_a_write_cancelled_at_any_suspension_leaves_no_transaction_and_no_
             assert isinstance(again, Appended | SequenceTaken)
             assert await asyncio.to_thread(ask_server, url, left) == 0
             assert expect(Details, await ask(engine, GetDetails(key()))).version == seq
+
+
+async def test_closing_goes_on_when_its_caller_is_cancelled(postgres_place: LogDatabase) -> None:
+    async with opened(postgres_place.new_log()) as engine:
+        writing = ask(engine, write(key(), 1))
+        closing = asyncio.create_task(engine.close())
+        await asyncio.sleep(0)
+        closing.cancel()
+        await engine.close()
+        assert await writing == Appended((1,))

@@ -151,10 +151,13 @@ class LogStore(Protocol):
     ) -> Stored:
         """Look up heads and highest sequences. What is not there was never written: NEVER and 0."""
 
-    def prepare(self, group: Sequence[Staged], /) -> None:
+    def prepare(self, group: Sequence[Staged], /) -> bool:
         """Do ahead what a commit needs the processor for, if anything. Nothing is durable or visible.
 
         It may be left out. If it returns, ``commit`` of this group is next, on whatever thread.
+
+        Returns:
+            False if it would have had to wait for a lock, which it never does: ``commit`` will.
 
         Raises:
             StorageError: as for ``commit``, which does not follow then.

@@ -100,8 +100,9 @@ class MemoryStore:
                 {pair: self._sequences[pair] for pair in pairs if pair in self._sequences},
             )
 
-    def prepare(self, group: Sequence[Staged], /) -> None:
+    def prepare(self, _group: Sequence[Staged], /) -> bool:
         """Nothing is done ahead: there is no flush."""
+        return True
 
     def commit(self, group: Sequence[Staged]) -> None:
         """Take a group in, all of it under one lock."""

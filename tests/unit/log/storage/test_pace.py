@@ -12,12 +12,12 @@ from uuid import UUID
 import pytest
 
 from landed.log.limits import Limits
-from landed.log.rules import Answer, Appended, Event, Unknown, Write
+from landed.log.rules import Answer, Appended, Event, Trim, Unknown, Write
 from landed.log.storage.ask import ask, ask_all
 from landed.log.storage.group_commit.timing import UNKNOWN_MS, CommitDelay, CommitTiming
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import Staged, Stored
-from landed.shared.clock import MonotonicMs, SystemClock
+from landed.shared.clock import MonotonicMs, SystemClock, WallMs
 from landed.shared.errors import StorageError
 from landed.shared.ids import AggregateKey
 from tests.unit.log.storage.scripted import ScriptedStore
@@ -38,10 +38,11 @@ class Disk(ScriptedStore):
         self.lookups: list[int] = []
         self.may_reclaim = threading.Event()
 
-    def prepare(self, group: Sequence[Staged], /) -> None:
+    def prepare(self, group: Sequence[Staged], /) -> bool:
         self.preparers.append(threading.get_ident())
         self.now_ms += self.prepare_ms
         self._maybe_fail("prepare")
+        return True
 
     def commit(self, group: Sequence[Staged]) -> None:
         self.threads.append(threading.get_ident())
@@ -60,6 +61,9 @@ class Disk(ScriptedStore):
 class DiskClock(SystemClock):
     def __init__(self, disk: Disk) -> None:
         self._disk = disk
+
+    def wall_ms(self) -> WallMs:
+        return WallMs(int(self._disk.now_ms))
 
     def monotonic_ms(self) -> MonotonicMs:
         return MonotonicMs(self._disk.now_ms)
@@ -100,10 +104,10 @@ async def test_a_commit_runs_on_the_loops_thread_once_it_is_known_to_be_fast() -
         assert disk.threads[-1] == mine
 
 
-async def write_together(writer: GroupCommitWriter, count: int) -> set[type]:
+async def write_together(writer: GroupCommitWriter, count: int, value: bytes = b"x") -> set[type]:
     """Write one group; return the kinds of its answers."""
     key, first = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3)), writer.position + 1
-    events = [Event.new(1, b"x", client_seq=first + n, event_id=None) for n in range(count)]
+    events = [Event.new(1, value, client_seq=first + n, event_id=None) for n in range(count)]
     writes = [Write.to(key, [one], client_id=UUID(int=7), expected_version=None) for one in events]
     return set(map(type, await ask_all(writer, writes)))
 
@@ -131,19 +135,54 @@ async def test_the_loop_writes_the_rows_while_that_is_fast_and_never_waits_for_a
 
 
 @pytest.mark.parametrize("commit_ms", [0.1, 50.0])
-async def test_rows_that_failed_are_not_flushed_and_the_loop_does_not_wait_for_them_twice(
+async def test_rows_that_failed_are_not_flushed(
     commit_ms: float,
 ) -> None:
-    """Guards against a file that another program has locked stopping the loop at every commit."""
-    disk, mine = Disk(), threading.get_ident()
+    disk = Disk()
     disk.commit_ms = commit_ms
     async with opened(disk) as writer:
         await write_many(writer, 1, 40)
-        disk.prepare_ms, disk.fail["prepare"] = 5000.0, StorageError("it is locked")
+        disk.fail["prepare"] = StorageError("no room")
         assert await write_together(writer, 128) == {Unknown}
         assert len(disk.commits) == 40
         assert await write_together(writer, 128) == {Appended}
-    assert [thread == mine for thread in disk.preparers[40:]] == [True, False]
+
+
+@pytest.mark.parametrize("commit_ms", [0.1, 50.0])
+async def test_megabytes_are_not_written_by_the_loop_however_fast_small_groups_were(
+    commit_ms: float,
+) -> None:
+    disk = Disk()
+    disk.commit_ms = commit_ms
+    async with opened(disk) as writer:
+        await write_many(writer, 1, 40)
+        assert await write_together(writer, 128, bytes(32_000)) == {Appended}
+    assert disk.preparers[-1] != threading.get_ident()
+
+
+async def test_a_write_that_joins_a_waiting_group_has_the_time_of_its_own_arrival() -> None:
+    disk = Disk()
+    async with opened(disk) as writer:
+        await write(writer, 1)
+        writer.gate.hold()
+        writes = []
+        for seq in (2, 3, 4):
+            disk.now_ms = 1000 * seq
+            writes.append(asyncio.create_task(write(writer, seq)))
+            await asyncio.sleep(0)
+        writer.gate.release()
+        await asyncio.gather(*writes)
+    assert [staged.head.last_ms for staged in disk.commits[-1]] == [2000, 3000, 4000]
+
+
+async def test_a_caller_that_fails_at_its_refusal_holds_up_no_other() -> None:
+    faults: list[object] = []
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: faults.append(context))
+    async with opened(Disk()) as writer:
+        key = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
+        writer.submit(Trim(key, 5, UUID(int=7)), lambda _: 1 / 0)
+        assert await write(writer, 1) == Appended((1,))
+    assert len(faults) == 1
 
 
 async def test_a_new_aggregate_is_looked_up_on_the_loops_thread_once_that_is_fast() -> None:
@@ -276,3 +315,13 @@ def test_a_group_waits_only_while_each_turn_brings_more_and_never_beyond_the_las
     company.last_count = 1
     company.begin()
     assert not company.is_arriving(1)
+
+
+async def test_closing_goes_on_when_its_caller_is_cancelled() -> None:
+    async with opened(Disk()) as writer:
+        writing = asyncio.create_task(write(writer, 1))
+        closing = asyncio.create_task(writer.close())
+        await asyncio.sleep(0)
+        closing.cancel()
+        await writer.close()
+        assert await writing == Appended((1,))

@@ -9,10 +9,13 @@ from concurrent.futures import Executor
 from typing import Final
 
 from landed.log.storage.group_commit.flush_gate import FlushGate
+from landed.log.storage.group_commit.group import Group
 from landed.log.storage.group_commit.timing import CommitTiming, run_inline
 from landed.log.storage.interface import LogStore, Staged
 from landed.shared.clock import Clock
 
+_INLINE_BYTES_MAX: Final = 1024 * 1024
+"""Of a larger group the latest commits say nothing, and its rows may spill to the disk."""
 _WAKES_S: Final = 0.0005
 """How long the loop waits for an idle thread to wake, at most."""
 
@@ -33,22 +36,29 @@ class Committer:
         self._preparing = CommitTiming(inline_ms)
         self._prepared_ms = 0.0
 
-    def begin(self, group: Sequence[Staged], *, is_store_free: bool) -> asyncio.Future[None]:
+    def begin(self, group: Group, *, is_store_free: bool) -> asyncio.Future[None]:
         """Begin a commit; the future ends as ``LogStore.commit`` does.
 
         ``is_store_free``: the writer's thread is not working on the store, so the loop's may.
         """
-        if is_store_free and self.timing.is_fast:
-            return run_inline(self._commit, group)
-        if is_store_free and self._preparing.is_fast_for(len(group)):
-            # Two threads would only take turns in making the rows of this group and in judging the
-            # next, and both be through before the flush. So the next is judged during the flush.
-            prepared = run_inline(self._prepare, group)
-            return self._hand_over(group) if prepared.exception() is None else prepared
-        return asyncio.get_running_loop().run_in_executor(self._thread, self._commit, group)
+        loop, staged = asyncio.get_running_loop(), group.staged
+        is_fast = self.timing.is_fast or self._preparing.is_fast_for(len(staged))
+        if not (is_fast and is_store_free and group.bytes <= _INLINE_BYTES_MAX):
+            return loop.run_in_executor(self._thread, self._commit, staged)
+        # Two threads would only take turns in making the rows of this group and in judging the
+        # next, and both be through before the flush. So the next is judged during the flush.
+        try:
+            is_prepared = self._prepare(staged)
+        except Exception as error:  # noqa: BLE001  # the future carries it
+            failed = loop.create_future()
+            failed.set_exception(error)
+            return failed
+        if is_prepared and self.timing.is_fast:
+            return run_inline(self._flush, staged)
+        return self._hand_over(staged)
 
     def _hand_over(self, group: Sequence[Staged]) -> asyncio.Future[None]:
-        """Have a prepared group flushed on the writer's thread."""
+        """Leave the rest of a commit to the writer's thread."""
         begun = threading.Event()
 
         def flush() -> None:
@@ -64,15 +74,11 @@ class Committer:
         self._prepare(group)
         self._flush(group)
 
-    def _prepare(self, group: Sequence[Staged]) -> None:
+    def _prepare(self, group: Sequence[Staged]) -> bool:
         self._gate.raise_if_failing()
         began_ms = self._clock.monotonic_ms()
         try:
-            self._store.prepare(group)
-        except BaseException:
-            # Perhaps it waited for a lock, and the next one will too.
-            self.timing.took(self._clock.monotonic_ms() - began_ms)
-            raise
+            return self._store.prepare(group)
         finally:
             self._prepared_ms = self._clock.monotonic_ms() - began_ms
             self._preparing.took(self._prepared_ms)

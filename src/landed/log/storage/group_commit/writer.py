@@ -116,9 +116,8 @@ class GroupCommitWriter:
             raise
         self._position = position
         self._time = ServerTime(self._clock, not_below=WallMs(last_ms))
-        self._now_ms = self._time.stamp()
-        """The newest stamp. Most writes of a group share one: a look at the clock takes as long as
-        judging them."""
+        self._now_ms = 0
+        """The stamp that the next plain write shares, if any."""
         self._loader = CacheLoader(
             self._store,
             self._uncommitted,
@@ -181,10 +180,9 @@ class GroupCommitWriter:
         """
         arrivals, staged = self._arrivals, None
         if not (self._stopped or self._closed or arrivals.waiting or arrivals.is_full()):
-            if self._forming is None:
-                self._now_ms = self._time.stamp()
+            now_ms = self._now_ms or self._stamp_turn()
             staged = self._uncommitted.accept_plain(
-                write, self._now_ms, self._position + 1, self._value_max, self._jump_max
+                write, now_ms, self._position + 1, self._value_max, self._jump_max
             )
         if staged is None:
             self._submit_any(whole or write.as_write(), done)
@@ -203,10 +201,11 @@ class GroupCommitWriter:
 
     async def close(self) -> None:
         """Finish what was submitted, then let go of the store. Idempotent."""
-        if self._closed is not None:
+        self._closed = self._closed or self._loop.create_task(self._close())
+        if not self._closed.done():
             await asyncio.shield(self._closed)
-            return
-        self._closed = self._loop.create_future()
+
+    async def _close(self) -> None:
         self._reads.end_waiting()
         self._reclaimer.close()
         self.gate.release()
@@ -217,13 +216,18 @@ class GroupCommitWriter:
             await self._loop.run_in_executor(self._writer, self._store.close)
         finally:
             self._shut_down()
-            self._closed.set_result(None)
 
     async def reclaim(self) -> int:
         """Free the space of dead batches, a bounded slice; returns how many it dropped (C13)."""
         return await self._reclaimer.run()
 
     # --- judging
+
+    def _stamp_turn(self) -> int:
+        """Look at the clock once for a turn of the loop: that takes as long as judging a write."""
+        self._now_ms = self._time.stamp()
+        self._loop.call_soon(setattr, self, "_now_ms", 0)
+        return self._now_ms
 
     def _submit_any(self, request: Request, done: OnAnswer) -> None:
         if self._stopped is not None or self._closed is not None:
@@ -267,7 +271,7 @@ class GroupCommitWriter:
 
     def _judge(self, change: Mutation, done: OnAnswer, *, is_again: bool) -> None:
         """Judge one change and stage it, in one step (rule W16). Raises CacheMiss."""
-        now_ms = self._now_ms = self._time.stamp()
+        now_ms, self._now_ms = self._time.stamp(), 0  # no later write has an earlier stamp
         result: AdmittedChanges | Refusal
         if isinstance(change, Write):
             change = self._writers.shared(change)
@@ -291,13 +295,13 @@ class GroupCommitWriter:
         if not is_again and self._uncommitted.may_withdraw(refusal, change):
             self._arrivals.put_off(change, done, self._groups[-1])
         else:
-            done(refusal)
+            self._answer([(done, refusal)])
 
     def _leave(self, trim: Trim, done: OnAnswer) -> None:
         """Answer a trim that changes nothing, once the first version it rests on is durable (C5, T3)."""
         visible = self._uncommitted.visible(trim.key)
         if visible.lifecycle is Lifecycle.LIVE and trim.keep_from <= visible.first_version:
-            done(Trimmed())
+            self._answer([(done, Trimmed())])
         else:
             self._arrivals.put_off(trim, done, self._groups[-1])
 
@@ -371,7 +375,6 @@ class GroupCommitWriter:
         """The group that is forming, or a new one if there is none or it is full."""
         group = self._forming
         if group is None or len(group.staged) >= self._writes_max or group.bytes >= self._bytes_max:
-            self._now_ms = self._time.stamp()
             group = self._forming = Group()
             self._groups.append(group)
             self._uncommitted.begin(group)
@@ -399,7 +402,7 @@ class GroupCommitWriter:
         group = self._groups[0]
         if group is self._forming:
             self._forming = None
-        future = self._committer.begin(group.staged, is_store_free=self._reclaimer.is_idle)
+        future = self._committer.begin(group, is_store_free=self._reclaimer.is_idle)
         future.add_done_callback(self._settle)
 
     def _settle(self, future: asyncio.Future[None]) -> None:
@@ -456,6 +459,7 @@ class GroupCommitWriter:
             dones += [arrival.done for arrival in self._arrivals.bring_back(group)]
         dones += [arrival.done for arrival in self._arrivals.take_all()]
         self._reads.end_waiting()
+        self._reclaimer.close()
         self._answer([(done, self._stopped) for done in dones])
 
     def _take_groups(self) -> Iterable[Group]:

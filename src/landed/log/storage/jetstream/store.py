@@ -295,8 +295,9 @@ class JetStreamStore:
             self.claim()
         return self.position, self._last_ms
 
-    def prepare(self, group: Sequence[Staged], /) -> None:
+    def prepare(self, _group: Sequence[Staged], /) -> bool:
         """Nothing is done ahead: the stream has a group before the file does."""
+        return True
 
     def commit(self, group: Sequence[Staged]) -> None:
         """Make a group durable on most servers, then take it into the file. See ``LogStore.commit``."""

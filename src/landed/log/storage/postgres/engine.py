@@ -175,10 +175,11 @@ class PostgresEngine:
         perhaps, is left to the server: it is not cancelled, and its callers are told that its
         outcome is unknown.
         """
-        if self._closed is not None:
+        self._closed = self._closed or self._loop.create_task(self._close())
+        if not self._closed.done():
             await asyncio.shield(self._closed)
-            return
-        self._closed = self._loop.create_future()
+
+    async def _close(self) -> None:
         self._readers.end_waiting()
         self._reclaimer.close()
         self.gate.release()
@@ -192,7 +193,6 @@ class PostgresEngine:
         finally:
             self._writer.shutdown(wait=True)
             self._readers.shut_down()
-            self._closed.set_result(None)
 
     async def reclaim(self) -> int:
         """Free the space of dead batches, a bounded slice; returns how many it dropped (C13)."""

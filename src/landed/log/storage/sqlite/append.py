@@ -12,7 +12,7 @@ from landed.log.protocol.codec import encode_events
 from landed.log.rules import NEVER, FeedKind
 from landed.log.storage.interface import Staged
 from landed.log.storage.sqlite.dirty_heads import DirtyHeadBatch, DirtyHeads
-from landed.log.storage.sqlite.file import translated
+from landed.log.storage.sqlite.file import NEVER_WAIT, WAIT_AGAIN, translated
 from landed.log.storage.sqlite.format.heads import HeadRow, create_heads, write_heads
 from landed.log.storage.sqlite.format.packs import INSERT_PACK, Drafted, Pack, pack
 from landed.log.storage.sqlite.format.rows import (
@@ -77,17 +77,22 @@ class Appender:
         self._prepared: tuple[GroupRows, DirtyHeadBatch | None] | None = None
         """What the open transaction holds."""
 
-    def prepare(self, group: Sequence[Staged]) -> None:
-        """Write a group, and leave its transaction open for ``append``.
+    def prepare(self, group: Sequence[Staged]) -> bool:
+        """Write a group, and leave its transaction open for ``append``. False if the file is locked.
 
         Raises:
             StorageError: nothing was written, and no transaction is open.
         """
+        self._connection.execute(NEVER_WAIT).fetchall()
         try:
             self._prepared = self._begin(group)
         except BaseException as error:
             self._failed(group, error)
-            raise
+            if _code_of(error.__cause__) != sqlite3.SQLITE_BUSY:
+                raise
+        finally:
+            self._connection.execute(WAIT_AGAIN).fetchall()
+        return self._prepared is not None
 
     def append(self, group: Sequence[Staged]) -> None:
         """Write a group, unless it is prepared, and flush it.
@@ -141,8 +146,10 @@ class Appender:
         Raises:
             StorageError: as for ``append``; they stay dirty.
         """
-        if self._dirty.until == self._position or self._is_in_doubt:
+        if self._dirty.until == self._position:
             return
+        if self._is_in_doubt:
+            raise StorageError("no head is written after a commit in doubt", is_outcome_known=False)
         heads_due = self._dirty.everything(self._position)
         with Transaction(self._connection):
             self._write_heads(heads_due)
@@ -301,6 +308,11 @@ class Appender:
             self._connection.execute(UPDATE_META, (value, row_check, name))
 
 
+def _code_of(error: BaseException | None) -> int:
+    """SQLite's primary result code; 0 of any other error."""
+    return getattr(error, "sqlite_errorcode", 0) & 0xFF
+
+
 class Transaction:
     """One write transaction on the writing connection, begun and ended by hand.
 
@@ -341,8 +353,7 @@ class Transaction:
             # Not ``execute``: that takes the interpreter's lock anew before it flushes.
             self._connection.commit()
         except sqlite3.Error as failure:
-            code = getattr(failure, "sqlite_errorcode", 0) & 0xFF
-            is_known = code in {sqlite3.SQLITE_FULL, sqlite3.SQLITE_BUSY}
+            is_known = _code_of(failure) in {sqlite3.SQLITE_FULL, sqlite3.SQLITE_BUSY}
             self._roll_back()
             raise translated(failure, "the commit failed", is_outcome_known=is_known) from failure
 

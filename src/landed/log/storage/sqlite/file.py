@@ -29,6 +29,8 @@ from landed.shared.sqlite_files import create_private
 
 BUSY_TIMEOUT_S: Final = 5.0
 """How long to wait for a foreign program that holds the file, before saying that it does."""
+NEVER_WAIT: Final = "PRAGMA busy_timeout = 0"
+WAIT_AGAIN: Final = f"PRAGMA busy_timeout = {int(BUSY_TIMEOUT_S * 1000)}"
 WAL_PAGES: Final = 2_000
 """Pages in the write-ahead log before they are copied into the file: 8 MiB. The copy stalls the
 commit that finds them: 53 ms with so many, 100 with 4,000, 175 to 200 with 16,000, at the same rate

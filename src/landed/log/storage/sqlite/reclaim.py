@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 
 from landed.log.rules import FeedKind
 from landed.log.storage.sqlite.append import Appender, Transaction
-from landed.log.storage.sqlite.file import BUSY_TIMEOUT_S, translated
+from landed.log.storage.sqlite.file import NEVER_WAIT, WAIT_AGAIN, translated
 from landed.log.storage.sqlite.format.packs import PackedEntry, drop, find_entry
 from landed.log.storage.sqlite.format.schema import PAGE_BYTES
 from landed.shared.errors import StorageDamagedError
@@ -150,8 +150,8 @@ def _vacuum(connection: sqlite3.Connection) -> None:
 
 def _shrink(connection: sqlite3.Connection) -> None:
     """Copy the write-ahead log into the file, which is cut then, unless a reader is at work."""
-    connection.execute("PRAGMA busy_timeout = 0")
+    connection.execute(NEVER_WAIT)
     try:
         connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
     finally:
-        connection.execute(f"PRAGMA busy_timeout = {int(BUSY_TIMEOUT_S * 1000)}")
+        connection.execute(WAIT_AGAIN)

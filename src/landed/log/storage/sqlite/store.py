@@ -153,10 +153,10 @@ class SqliteStore(OwnedByProcess):
         dirty = self._dirty.rows  # before the file: what is clean by then stands in it
         return self._reading(lambda connection: _load(connection, keys, pairs, dirty))
 
-    def prepare(self, group: Sequence[Staged], /) -> None:
+    def prepare(self, group: Sequence[Staged], /) -> bool:
         """Write its rows, and leave the transaction open. See ``LogStore.prepare``."""
         assert self._appender is not None, "open it first"
-        self._appender.prepare(group)
+        return self._appender.prepare(group)
 
     def commit(self, group: Sequence[Staged]) -> None:
         """Make a group durable, all of it or nothing of it. See ``Store.commit``."""

@@ -90,8 +90,9 @@ class SimStore:
     ) -> Stored:
         return self._store.load(keys, pairs)
 
-    def prepare(self, group: Sequence[Staged], /) -> None:
+    def prepare(self, _group: Sequence[Staged], /) -> bool:
         """Nothing is done ahead: the commit may never reach the store."""
+        return True
 
     def commit(self, group: Sequence[Staged]) -> None:
         """Commit a group, or let happen to it what the seed says.

@@ -1,10 +1,11 @@
 """Disks that are full or fail: a clear no with nothing written, or an honest "nobody knows"."""
 
+import asyncio
 import os
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import pytest
@@ -276,3 +277,37 @@ def test_a_value_no_row_can_hold_is_refused_and_leaves_no_doubt(
         log._sequences.clear()
         log.fill(key(1), key(2), seqs=[2])
         assert 2 == log.stored_highest_seq(key(1))
+
+
+@pytest.mark.parametrize("lands", [False, True])
+def test_no_sequence_is_forgotten_by_reclaiming_after_a_commit_in_doubt(
+    path: Path, lands: bool
+) -> None:
+    """Guards against a write that lands twice: only the dead batches still knew its sequence."""
+    with opened(path) as log:
+        for seq in (1, 2, 3):
+            log.write(key(1), seq)
+        log.delete(key(1))
+        log.store._appender._connection = Breaking(log.store._writer, lands=lands)
+        with pytest.raises(StorageError):
+            log.write(key(2), 1)
+        with suppress(StorageError):
+            log.store.reclaim()
+    with opened(path) as log:
+        assert log.stored_highest_seq(key(1)) == 3
+
+
+@pytest.mark.real_loop
+@pytest.mark.usefixtures("on_each_thread")
+async def test_the_loop_goes_on_while_another_program_has_the_file_locked(path: Path) -> None:
+    writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
+    await ask(writer, Write(A, (Part(key(1), (event(1),), ANY, True, True),)))
+    with raw(path) as foreign:
+        foreign.execute("BEGIN IMMEDIATE")
+        waiting = ask(writer, Write(A, (Part(key(1), (event(2),), ANY, True, True),)))
+        answered, _ = await asyncio.wait([waiting], timeout=0.05)
+        foreign.execute("COMMIT")
+    await writer.close()
+    assert not answered
+    assert await waiting == Appended((2,))
+    assert verify(path).is_sound
