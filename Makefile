@@ -1,6 +1,9 @@
 # The only front door for people and for CI. `make` alone prints what there is.
 SHELL := /bin/bash
-PYTHON ?= python3
+# The system's Python if it is the same version as `python3` and can make a venv: distributions build
+# theirs optimised, pyenv does not, and the tests show it. `make PYTHON=...` names another.
+VERSION_OF := -c 'import ensurepip, sqlite3, sys; print(sys.implementation.cache_tag)' 2> /dev/null
+PYTHON ?= $(if $(filter $(shell python3 $(VERSION_OF)),$(shell /usr/bin/python3 $(VERSION_OF))),/usr/bin/python3,python3)
 VENV := .venv
 BIN := $(VENV)/bin
 INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check -c constraints.txt
