@@ -71,6 +71,7 @@ class OpenFiles:
             if found is not None and _identity(name) != found:
                 if not self.is_replaced():
                     with suppress(sqlite3.Error):
+                        connection.execute("PRAGMA busy_timeout = 5000").fetchall()  # for readers
                         connection.execute("PRAGMA wal_checkpoint(FULL)").fetchall()
                 raise StorageError(
                     f"{name} was removed, renamed or replaced while it was open: start this program "

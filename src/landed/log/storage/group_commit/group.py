@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import lru_cache
 from typing import Final
 
 from landed.log.limits import EVENTS_MAX, Limits
 from landed.log.protocol.codec import encode_request
 from landed.log.rules import (
     Answer,
+    Appended,
     Delete,
     Event,
     FeedKind,
@@ -119,6 +121,12 @@ class Group:
             self.staged.append(Staged(step.key, kind, position, step.head, None, 0, state))
             self.bytes += EVENT_OVERHEAD
         return position
+
+
+@lru_cache(4096)
+def appended(version: int) -> Appended:
+    """The answer to a write of one part. Most aggregates are young, and so share theirs."""
+    return _new(Appended, ((version,),))
 
 
 def size_of(events: Sequence[Event]) -> int:

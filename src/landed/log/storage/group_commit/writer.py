@@ -12,7 +12,6 @@ import os
 from collections import deque
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
-from functools import lru_cache
 from typing import Final, cast
 
 from landed.log.limits import Limits
@@ -37,7 +36,13 @@ from landed.log.rules.shards import misrouted
 from landed.log.rules.writes import PlainWrite, keys_of
 from landed.log.storage.group_commit.committer import Committer
 from landed.log.storage.group_commit.flush_gate import FlushGate
-from landed.log.storage.group_commit.group import EVENT_OVERHEAD, Group, largest_value, too_large
+from landed.log.storage.group_commit.group import (
+    EVENT_OVERHEAD,
+    Group,
+    appended,
+    largest_value,
+    too_large,
+)
 from landed.log.storage.group_commit.interned import ClientIdCache
 from landed.log.storage.group_commit.loader import CacheLoader, Damaged
 from landed.log.storage.group_commit.reads import LogReader
@@ -51,12 +56,6 @@ from landed.shared.errors import StorageError
 from landed.shared.instrumentation import Note, forget
 
 _VALUE: Final = 6  # of an event's fields
-
-
-@lru_cache(4096)
-def _appended(version: int) -> Appended:
-    """The answer to a write of one part. Most aggregates are young, and so share theirs."""
-    return tuple.__new__(Appended, ((version,),))
 
 
 class GroupCommitWriter:
@@ -191,7 +190,7 @@ class GroupCommitWriter:
         size = len(write.event[_VALUE]) + EVENT_OVERHEAD
         group = self._open_group()
         group.staged.append(staged)
-        group.answers.append(_appended(staged.head.version))
+        group.answers.append(appended(staged.head.version))
         group.dones.append(done)
         group.bytes += size
         arrivals.count += 1
@@ -225,6 +224,8 @@ class GroupCommitWriter:
 
     def _stamp_turn(self) -> int:
         """Look at the clock once for a turn of the loop: that takes as long as judging a write."""
+        if not self._is_flushing:
+            return self._time.stamp()  # perhaps it stays alone
         self._now_ms = self._time.stamp()
         self._loop.call_soon(setattr, self, "_now_ms", 0)
         return self._now_ms
@@ -393,10 +394,7 @@ class GroupCommitWriter:
         if self._delay.is_arriving(len(self._groups[0].staged)):
             self._loop.call_soon(self._gather)
         else:
-            self._enter_gate()
-
-    def _enter_gate(self) -> None:
-        self.gate.enter(self._loop, self._flush)
+            self.gate.enter(self._loop, self._flush)
 
     def _flush(self) -> None:
         group = self._groups[0]
@@ -426,7 +424,7 @@ class GroupCommitWriter:
         # Under load the disk is kept busy. But a commit on this thread would hold up the answers.
         is_due = bool(self._groups) and len(self._groups[0].staged) >= count
         if is_begun := is_due and not self._committer.timing.is_fast:
-            self._enter_gate()
+            self.gate.enter(self._loop, self._flush)
         try:
             self._note("writer.committed", {"changes": count, "bytes": group.bytes})
             self._reads.published(group)

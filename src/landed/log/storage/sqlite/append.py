@@ -76,6 +76,13 @@ class Appender:
         self._is_in_doubt = False
         self._prepared: tuple[GroupRows, DirtyHeadBatch | None] | None = None
         """What the open transaction holds."""
+        self._waits = True
+
+    def set_waiting(self, *, waits: bool) -> None:
+        """Say whether the connection waits for another program's lock from now on."""
+        if waits != self._waits:  # to say it for each commit would slow a lone write
+            self._connection.execute(WAIT_AGAIN if waits else NEVER_WAIT).fetchall()
+            self._waits = waits
 
     def prepare(self, group: Sequence[Staged]) -> bool:
         """Write a group, and leave its transaction open for ``append``. False if the file is locked.
@@ -83,15 +90,13 @@ class Appender:
         Raises:
             StorageError: nothing was written, and no transaction is open.
         """
-        self._connection.execute(NEVER_WAIT).fetchall()
+        self.set_waiting(waits=False)
         try:
             self._prepared = self._begin(group)
         except BaseException as error:
             self._failed(group, error)
             if _code_of(error.__cause__) != sqlite3.SQLITE_BUSY:
                 raise
-        finally:
-            self._connection.execute(WAIT_AGAIN).fetchall()
         return self._prepared is not None
 
     def append(self, group: Sequence[Staged]) -> None:
@@ -105,6 +110,7 @@ class Appender:
                 nobody can say.
         """
         prepared, self._prepared = self._prepared, None
+        self.set_waiting(waits=prepared is None)
         try:
             draft, heads_due = prepared or self._begin(group)
             Transaction(self._connection).commit()
@@ -150,6 +156,7 @@ class Appender:
             return
         if self._is_in_doubt:
             raise StorageError("no head is written after a commit in doubt", is_outcome_known=False)
+        self.set_waiting(waits=True)
         heads_due = self._dirty.everything(self._position)
         with Transaction(self._connection):
             self._write_heads(heads_due)

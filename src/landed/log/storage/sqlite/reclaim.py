@@ -57,6 +57,7 @@ def reclaim(connection: sqlite3.Connection, appender: Appender) -> int:
     Raises:
         StorageError: as for a commit.
     """
+    appender.set_waiting(waits=True)
     while True:
         dropped = _drop_slice(connection, appender)
         if dropped != 0:

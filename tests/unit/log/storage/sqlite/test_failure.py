@@ -302,6 +302,7 @@ def test_no_sequence_is_forgotten_by_reclaiming_after_a_commit_in_doubt(
 async def test_the_loop_goes_on_while_another_program_has_the_file_locked(path: Path) -> None:
     writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
     await ask(writer, Write(A, (Part(key(1), (event(1),), ANY, True, True),)))
+    await writer.reclaim()  # which does wait for locks
     with raw(path) as foreign:
         foreign.execute("BEGIN IMMEDIATE")
         waiting = ask(writer, Write(A, (Part(key(1), (event(2),), ANY, True, True),)))
