@@ -175,6 +175,18 @@ async def test_a_write_that_joins_a_waiting_group_has_the_time_of_its_own_arriva
     assert [staged.head.last_ms for staged in disk.commits[-1]] == [2000, 3000, 4000]
 
 
+async def test_no_write_shares_a_stamp_from_before_the_change_ahead_of_it() -> None:
+    disk, key = Disk(), AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
+    async with opened(disk) as writer:
+        await write(writer, 1)
+        for seqs in ((2,), (3,), (4, 5), (6,)):  # in one turn; two events go the long way
+            disk.now_ms = 1000 * seqs[0]
+            events = [Event.new(1, b"x", client_seq=seq, event_id=None) for seq in seqs]
+            last = ask(writer, Write.to(key, events, client_id=UUID(int=7), expected_version=None))
+        await last
+    assert [staged.head.last_ms for staged in disk.commits[-1]] == [2000, 3000, 4000, 6000]
+
+
 async def test_a_caller_that_fails_at_its_refusal_holds_up_no_other() -> None:
     faults: list[object] = []
     asyncio.get_running_loop().set_exception_handler(lambda _, context: faults.append(context))

@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 
 from landed.log.rules import FeedKind
 from landed.log.storage.sqlite.append import Appender, Transaction
-from landed.log.storage.sqlite.file import NEVER_WAIT, WAIT_AGAIN, translated
+from landed.log.storage.sqlite.file import translated
 from landed.log.storage.sqlite.format.packs import PackedEntry, drop, find_entry
 from landed.log.storage.sqlite.format.schema import PAGE_BYTES
 from landed.shared.errors import StorageDamagedError
@@ -70,7 +70,7 @@ def _drop_slice(connection: sqlite3.Connection, appender: Appender) -> int | Non
         row = connection.execute("SELECT * FROM dead ORDER BY position LIMIT 1").fetchone()
         if row is None:
             _vacuum(connection)
-            _shrink(connection)
+            _shrink(connection, appender)
             return None
         dead = _Dead(*row)
         if dead.position > appender.written_back_until:
@@ -149,10 +149,10 @@ def _vacuum(connection: sqlite3.Connection) -> None:
             connection.execute("PRAGMA incremental_vacuum(1)")
 
 
-def _shrink(connection: sqlite3.Connection) -> None:
+def _shrink(connection: sqlite3.Connection, appender: Appender) -> None:
     """Copy the write-ahead log into the file, which is cut then, unless a reader is at work."""
-    connection.execute(NEVER_WAIT)
+    appender.set_waiting(waits=False)
     try:
         connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
     finally:
-        connection.execute(WAIT_AGAIN)
+        appender.set_waiting(waits=True)

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import sqlite3
 import struct
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any, Final
 from zlib import crc32
 
@@ -93,7 +93,7 @@ def head_of(row: Sequence[Any]) -> HeadRow:
     number, key, slot = row
     try:
         state, check = _SLOT.unpack(slot)
-        if next(_checks_of((number,), (key,), (state,))) != check:
+        if _check_of(number, key, state) != check:
             raise StorageDamagedError(damaged(f"the head of aggregate number {number}"))
         (
             lifecycle,
@@ -135,10 +135,8 @@ def head_of(row: Sequence[Any]) -> HeadRow:
         raise StorageDamagedError(damaged(f"the head of aggregate number {number}")) from None
 
 
-def _checks_of(
-    numbers: Iterable[int], keys: Iterable[bytes], states: Iterable[bytes]
-) -> Iterator[int]:
-    return map(crc32, states, map(crc32, keys, numbers))
+def _check_of(number: int, key: bytes, state: bytes) -> int:
+    return crc32(state, crc32(key, number))
 
 
 def create_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> None:
@@ -155,7 +153,7 @@ def write_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> None
         some = rows[at : at + _AT_ONCE]
         numbers, keys = [row.number for row in some], [row.key for row in some]
         states = _states_of(some)
-        checks = _checks_of(numbers, [key.packed for key in keys], states)
+        checks = map(_check_of, numbers, [key.packed for key in keys], states)
         chunks, put = _chunks_of(connection, numbers), _SLOT.pack_into
         for number, state, check in zip(numbers, states, checks, strict=True):
             put(chunks[number // _SLOTS], number % _SLOTS * _SLOT_BYTES, state, check)
