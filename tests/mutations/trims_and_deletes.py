@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Sequence
 from functools import partial
 from typing import Any, Final
@@ -12,7 +13,6 @@ from landed.log.rules import Lifecycle, Trimmed
 from landed.log.rules import judge as judge_module
 from landed.log.storage.group_commit import writer
 from landed.log.storage.group_commit.group import Group
-from landed.log.storage.group_commit.lru import cut
 from landed.log.storage.group_commit.uncommitted import UncommittedState
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import Stored
@@ -227,9 +227,12 @@ def last_event_forgotten(swap: Swap) -> None:
     caught_by=_AT_ONCE,
 )
 def head_dropped_in_flight(swap: Swap) -> None:
-    def by_age(self: UncommittedState) -> None:
-        self._states = cut(self._states, self._heads_max)
-        self._sequences = cut(self._sequences, self._sequences_max)
+    evict = UncommittedState.evict
+
+    def by_age(self: UncommittedState, needed: Any) -> None:
+        flying, self._flying = self._flying, deque()
+        evict(self, needed)
+        self._flying = flying
 
     swap(UncommittedState, "evict", by_age)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from dataclasses import replace
 from random import Random
+from uuid import UUID
 
 import pytest
 from msgspec import structs
@@ -28,13 +29,14 @@ from landed.log.rules import (
     Trim,
     Trimmed,
     Unknown,
+    VersionConflict,
     Write,
 )
 from landed.log.storage.ask import ask, ask_all
 from landed.log.storage.group_commit.recent import RecentEntries
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.shared.errors import ConfigurationError, StorageError, StorageForeignError
-from landed.testing.conformance.trial import A, count, delete, key, part, write
+from landed.testing.conformance.trial import A, B, count, delete, key, part, write
 from tests.unit.log.storage.scripted import Recorded, ScriptedStore, open_scripted
 
 
@@ -179,6 +181,52 @@ async def test_caches_are_bounded_and_what_is_in_flight_stays() -> None:
     assert [await answer for answer in pending] == [Appended((4,))] * 50
     await last
     assert len(writer._uncommitted._states) <= 5
+    await writer.close()
+
+
+@pytest.mark.parametrize("is_one_aggregate", [False, True])
+async def test_caches_are_bounded_also_while_some_write_always_waits_for_a_lookup(
+    is_one_aggregate: bool,
+) -> None:
+    """Under steady load the next new aggregate, or client, arrives during each lookup."""
+    limits = Limits(cached_heads_max=5, cached_sequences_max=5, inline_lookup_ms=0)
+    writer, store = await open_scripted(limits)
+    await warm(writer, 0)
+    uncommitted, expect = writer._uncommitted, writer._uncommitted.expect
+    pending, sizes = [], []
+
+    def arrive() -> None:
+        number = len(pending) + 100
+        target = key(0 if is_one_aggregate else number)
+        # Refused, so that nothing stays for being in flight.
+        pending.append(ask(writer, Write(UUID(int=number), (part(target, 1, at=7),))))
+
+    def lookup_begins() -> None:
+        expect()
+        sizes.append(max(len(uncommitted._states), len(uncommitted._sequences)))
+        if len(pending) < 50:
+            arrive()
+
+    uncommitted.expect = lookup_begins
+    arrive()
+    assert count(VersionConflict, [await answer for answer in pending]) == 50
+    assert max(sizes) == 5
+    assert len(store.loads) == 51
+    await writer.close()
+
+
+async def test_what_a_waiting_change_needs_is_not_evicted() -> None:
+    """Else its parts could drive each other out for ever."""
+    limits = Limits(cached_heads_max=0, cached_sequences_max=0, inline_lookup_ms=0)
+    writer, store = await open_scripted(limits)
+    await warm(writer, 1)
+    store.loads.clear()
+    pending = [ask(writer, Write(client, (part(key(1), 2, at=7),))) for client in (A, B)]
+    await asyncio.sleep(0)  # their lookup begins
+    both = ask(writer, Write(A, (part(key(1), 2), part(key(2), 1))))
+    assert count(VersionConflict, [await answer for answer in pending]) == 2
+    assert await both == Appended((2, 1))
+    assert store.loads[1:] == [([key(2)], [(key(2), A)])]
     await writer.close()
 
 

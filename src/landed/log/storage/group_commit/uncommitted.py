@@ -315,12 +315,21 @@ class UncommittedState:
                 self._keep_sequence(state, key, client_id, highest_seq)
         self._published = None
 
-    def evict(self) -> None:
-        """Drop the least recently used beyond the bounds; never a head with a change in flight."""
+    def evict(self, needed: Iterable[WriterOfAggregate] = ()) -> None:
+        """Drop the least recently used beyond the bounds; never a head with a change in flight.
+
+        ``needed`` by changes that wait stays too: it must still be there when they are judged.
+        """
         states = cut(self._states, self._heads_max)
-        if states is not self._states:
-            for group in self._flying:
-                for staged in group.staged:
-                    states.setdefault(staged.key.packed, staged.state)
-            self._states = states
-        self._sequences = cut(self._sequences, self._sequences_max)
+        sequences = cut(self._sequences, self._sequences_max)
+        if states is self._states and sequences is self._sequences:
+            return
+        for group in self._flying:
+            for staged in group.staged:
+                states.setdefault(staged.key.packed, staged.state)
+        for pair in needed:
+            if pair[0] in self._states:
+                states[pair[0]] = self._states[pair[0]]
+            if pair in self._sequences:
+                sequences[pair] = self._sequences[pair]
+        self._states, self._sequences = states, sequences

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from landed.log.limits import Limits
 from landed.log.rules import Mutation
-from landed.log.storage.group_commit.group import Group, size_of_change
+from landed.log.rules.writes import keys_of
+from landed.log.storage.group_commit.group import Group, WriterOfAggregate, size_of_change
 from landed.log.storage.interface import OnAnswer
 
 
@@ -53,6 +55,12 @@ class WaitingChanges:
     def take_all(self) -> list[WaitingChange]:
         """Take out everyone, in order."""
         return [self.take() for _ in range(len(self.waiting))]
+
+    def needed(self) -> Iterator[WriterOfAggregate]:
+        """The aggregates that waiting changes name, each with its client."""
+        for arrival in self.waiting:
+            for key in keys_of(arrival.change):
+                yield key.packed, arrival.change.client_id.int
 
     def put_off(self, change: Mutation, done: OnAnswer, group: Group) -> None:
         """Have a change judged again when a group has settled."""

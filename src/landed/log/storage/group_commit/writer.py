@@ -342,13 +342,10 @@ class GroupCommitWriter:
     def _judge_waiting(self) -> None:
         """Judge the requests that wait, in order, up to the first that must wait on."""
         waiting = self._arrivals.waiting
-        while waiting:
-            if self._look_up(waiting[0]):
-                return
+        while waiting and not self._look_up(waiting[0]):
             change, done, is_again = self._arrivals.take()
             self._judge(change, done, is_again=is_again)
-        # Only now: what a request waited for must still be there when it is judged.
-        self._uncommitted.evict()
+        self._uncommitted.evict(self._arrivals.needed())
 
     # --- staging and flushing
 
