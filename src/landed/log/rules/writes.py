@@ -125,6 +125,10 @@ Mutation = Write | Trim | Delete
 Request = Mutation | Read | GetDetails | FeedRead
 
 
-def keys_of(change: Mutation) -> list[AggregateKey]:
+def keys_of(change: Mutation | PlainWrite) -> list[AggregateKey]:
     """The aggregates that a change names."""
-    return [change.key] if isinstance(change, Trim) else [part.key for part in change.parts]
+    return (
+        [change.key]
+        if isinstance(change, (Trim, PlainWrite))
+        else [part.key for part in change.parts]
+    )

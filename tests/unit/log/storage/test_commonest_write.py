@@ -6,16 +6,19 @@ from itertools import product
 
 from msgspec.structs import replace
 
-from landed.log.rules import ANY, Event, Head, Lifecycle, Trim
+from landed.log.limits import Limits
+from landed.log.rules import ANY, NEVER, Appended, Event, Head, Lifecycle, Trim
 from landed.log.rules.judge import judge_trim, judge_write
 from landed.log.rules.writes import PlainWrite
+from landed.log.storage.ask import ask_all
 from landed.log.storage.group_commit.group import Group
 from landed.log.storage.group_commit.uncommitted import UncommittedState
 from landed.log.storage.interface import Stored
 from landed.testing.conformance.trial import A, B, key
+from tests.unit.log.storage.scripted import open_scripted
 
 NEWEST = Head(Lifecycle.LIVE, 1, 5, 9, 2, False, False, 100, A, None)
-JUMP_MAX, VALUE_MAX = 100, 1000
+JUMP_MAX = 100
 
 
 def write(seq: int, expected: int | None = ANY, *, client=A, create=True, major=1) -> PlainWrite:
@@ -24,10 +27,12 @@ def write(seq: int, expected: int | None = ANY, *, client=A, create=True, major=
 
 
 def known(head: Head) -> UncommittedState:
-    """One aggregate, in which A has used the sequences up to 20."""
+    """One aggregate, in which A has used the sequences up to 20 if it was ever written."""
     uncommitted = UncommittedState(heads_max=8, sequences_max=8)
     pairs = [(key(1), B), (key(1), A)]
-    uncommitted.learn([key(1)], pairs, Stored({key(1): head}, {(key(1), A): 20}))
+    uncommitted.learn(
+        [key(1)], pairs, Stored({key(1): head}, {} if head is NEVER else {(key(1), A): 20})
+    )
     uncommitted.begin(Group())
     return uncommitted
 
@@ -36,6 +41,7 @@ def test_the_short_way_takes_no_write_that_the_rules_refuse_and_makes_the_same_h
     """Guards against a second way in that has rules of its own."""
     taken = 0
     heads = (
+        NEVER,
         NEWEST,
         replace(NEWEST, lifecycle=Lifecycle.DELETED, allow_recreate=True),
         replace(NEWEST, lifecycle=Lifecycle.DELETED),
@@ -44,15 +50,15 @@ def test_the_short_way_takes_no_write_that_the_rules_refuse_and_makes_the_same_h
         heads,
         (None, 21, 30),
         (False, True),
-        (1, 20, 21, 31, 500),
-        (ANY, 0, 5, 6, 7),
+        (0, 1, 20, 21, 31, 500),
+        (ANY, 0, 1, 5, 6, 7),
         (A, B),
         (True, False),
         (0, 1),
     ):
         uncommitted = known(head)
         if in_flight is not None:
-            uncommitted.accept_plain(write(in_flight), 200, 1, VALUE_MAX, JUMP_MAX)
+            uncommitted.accept_plain(write(in_flight), 200, 1, JUMP_MAX)
         if trims:
             steps = judge_trim(Trim(key(1), 3, B), uncommitted, now_ms=201)
             if type(steps) is tuple:
@@ -60,13 +66,24 @@ def test_the_short_way_takes_no_write_that_the_rules_refuse_and_makes_the_same_h
         asked = write(seq, expected, client=client, create=create, major=major)
         judged = judge_write(asked.as_write(), uncommitted, now_ms=300, seq_jump_max=JUMP_MAX)
         before = uncommitted.head(key(1))
-        staged = uncommitted.accept_plain(asked, 300, 2, VALUE_MAX, JUMP_MAX)
+        staged = uncommitted.accept_plain(asked, 300, 2, JUMP_MAX)
         if staged is None:
             assert uncommitted.head(key(1)) is before
             continue
         taken += 1
         assert judged == ((key(1), staged.head, staged.highest_seq),)
         assert uncommitted.head(key(1)) is staged.head
-        assert uncommitted.in_flight(key(1), A) == seq
+        assert uncommitted.in_flight(key(1), client) == seq
         assert staged.events == (asked.event._replace(event_seq=staged.head.event_seq),)
     assert taken, "the commonest write takes it"
+
+
+async def test_it_keeps_the_short_way_to_a_new_or_evicted_aggregate_and_behind_one(monkeypatch):
+    monkeypatch.setattr("landed.log.storage.group_commit.writer.judge_write", lambda *_, **__: None)
+    writer, store = await open_scripted(Limits(cached_heads_max=0, cached_sequences_max=0))
+    for seqs in ((1, 2), (3, 4)):
+        answers = await ask_all(writer, [write(seq, seq - 1).as_write() for seq in seqs])
+        assert answers == [Appended((seq,)) for seq in seqs]
+    assert len(store.loads) == 2
+    assert (writer._arrivals.count, writer._arrivals.bytes) == (0, 0)
+    await writer.close()

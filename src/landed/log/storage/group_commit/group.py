@@ -21,6 +21,7 @@ from landed.log.rules import (
     Write,
 )
 from landed.log.rules.judge import AdmittedChanges
+from landed.log.rules.writes import PlainWrite
 from landed.log.storage.aggregate_state import AggregateState
 from landed.log.storage.interface import OnAnswer, Staged
 
@@ -29,6 +30,8 @@ WriterOfAggregate = tuple[bytes, int]
 
 EVENT_OVERHEAD: Final = 64
 """What an event costs besides its payload, in memory and on disk, about."""
+VALUE: Final = 6
+"""Where the payload is among the fields of a plain event."""
 _MANY_EVENTS: Final = EVENT_OVERHEAD * EVENTS_MAX
 """What more than ``EVENTS_MAX`` take at least."""
 
@@ -168,8 +171,10 @@ def too_large(change: Mutation, limits: Limits) -> TooLarge | None:
     return TooLarge(size, allowed) if size > allowed else None
 
 
-def size_of_change(change: Mutation) -> int:
-    """The same of a whole request."""
+def size_of_change(change: Mutation | PlainWrite) -> int:
+    """Bytes that a whole request takes, about."""
+    if type(change) is PlainWrite:
+        return len(change.event[VALUE]) + EVENT_OVERHEAD
     if isinstance(change, Write):
         return sum(size_of(part.events) for part in change.parts)
     return EVENT_OVERHEAD

@@ -6,6 +6,9 @@ import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Executor
 
+from landed.log.rules import Mutation
+from landed.log.rules.writes import PlainWrite
+from landed.log.storage.group_commit.group import WriterOfAggregate
 from landed.log.storage.group_commit.timing import CommitTiming, run_inline
 from landed.log.storage.group_commit.uncommitted import UncommittedState
 from landed.log.storage.interface import LogStore, Stored
@@ -44,14 +47,21 @@ class CacheLoader:
         self._executor = executor
         self._loaded = loaded
         self._loop = asyncio.get_running_loop()
-        # Dictionaries as ordered sets: the order of lookups must not depend on hashes.
-        self._keys: dict[AggregateKey, None] = {}
-        self._pairs: dict[_KeyAndClient, None] = {}
-        self._busy_keys: dict[AggregateKey, None] = {}
-        self._busy_pairs: dict[_KeyAndClient, None] = {}
+        # In the order of arrival, and by builtins, which hash in C.
+        self._keys: dict[bytes, AggregateKey] = {}
+        self._pairs: dict[WriterOfAggregate, _KeyAndClient] = {}
+        self._busy_keys: dict[bytes, AggregateKey] = {}
+        self._busy_pairs: dict[WriterOfAggregate, _KeyAndClient] = {}
         self._is_busy = False
         self._clock = clock
         self._pace = CommitTiming(inline_ms)
+
+    def want_for(self, change: Mutation | PlainWrite) -> bool:
+        """Look up soon what a change misses; say whether it misses anything."""
+        keys, pairs = self._uncommitted.cold_parts(change)
+        if is_cold := bool(keys or pairs):
+            self.want(keys, pairs)
+        return is_cold
 
     def want(self, keys: Iterable[AggregateKey], pairs: Iterable[_KeyAndClient]) -> None:
         """Look these up soon: with the rest of this loop turn, or after the lookup under way.
@@ -59,8 +69,12 @@ class CacheLoader:
         What is being looked up already is not looked up again: it could be found, changed and
         evicted while the second lookup runs, which would then bring back the past.
         """
-        self._keys.update((key, None) for key in keys if key not in self._busy_keys)
-        self._pairs.update((pair, None) for pair in pairs if pair not in self._busy_pairs)
+        for key in keys:
+            if key.packed not in self._busy_keys:
+                self._keys[key.packed] = key
+        for pair in pairs:
+            if (name := (pair[0].packed, pair[1].int)) not in self._busy_pairs:
+                self._pairs[name] = pair
         if not self._is_busy and (self._keys or self._pairs):
             self._is_busy = True
             self._loop.call_soon(self._begin)
@@ -69,7 +83,7 @@ class CacheLoader:
         self._busy_keys, self._keys = self._keys, {}
         self._busy_pairs, self._pairs = self._pairs, {}
         self._uncommitted.expect()
-        wanted = list(self._busy_keys), list(self._busy_pairs)
+        wanted = list(self._busy_keys.values()), list(self._busy_pairs.values())
         if self._pace.is_fast:
             self._finish(run_inline(self._look, *wanted))
         else:
@@ -97,17 +111,16 @@ class CacheLoader:
         return found, damaged
 
     def _finish(self, future: asyncio.Future[tuple[Stored, Damaged]]) -> None:
-        keys, self._busy_keys = self._busy_keys, {}
-        pairs, self._busy_pairs = self._busy_pairs, {}
+        keys, self._busy_keys = list(self._busy_keys.values()), {}
+        pairs, self._busy_pairs = list(self._busy_pairs.values()), {}
         error = future.exception()
         damaged: Damaged = {}
         if error is None:
             stored, damaged = future.result()
-            self._uncommitted.learn(
-                [key for key in keys if key not in damaged],
-                [pair for pair in pairs if pair[0] not in damaged],
-                stored,
-            )
+            if damaged:
+                keys = [key for key in keys if key not in damaged]
+                pairs = [pair for pair in pairs if pair[0] not in damaged]
+            self._uncommitted.learn(keys, pairs, stored)
         else:
             self._uncommitted.give_up()
         self._is_busy = False

@@ -74,16 +74,17 @@ class UncommittedState:
 
     def highest_seq(self, key: AggregateKey, client_id: ClientId) -> int:
         """The pair's visible highest sequence, 0 if none. Raises CacheMiss."""
-        packed, client = key.packed, client_id.int
+        highest_seq = self._known_seq(key.packed, client_id.int)
+        if highest_seq is None:
+            raise CacheMiss
+        return highest_seq
+
+    def _known_seq(self, packed: bytes, client: int) -> int | None:
         state = self._states.get(packed)
         if state is not None and state.client == client:
             return state.highest_seq
-        highest_seq = self._sequences.get((packed, client))
-        if highest_seq is None:
-            if state is not None and state.visible.lifecycle is Lifecycle.NEVER:
-                return 0
-            raise CacheMiss
-        return highest_seq
+        is_new = state is not None and state.visible.lifecycle is Lifecycle.NEVER
+        return self._sequences.get((packed, client), 0 if is_new else None)
 
     def in_flight(self, key: AggregateKey, client_id: ClientId) -> int | None:
         """The highest client_seq of the pair's batches in flight; None if there are none."""
@@ -126,18 +127,17 @@ class UncommittedState:
         self._flying.append(group)
 
     def accept_plain(
-        self, write: PlainWrite, now_ms: int, position: int, value_max: int, seq_jump_max: int
+        self, write: PlainWrite, now_ms: int, position: int, seq_jump_max: int
     ) -> Staged | None:
         """Judge the commonest write and put it ahead in one step.
 
-        It goes to a living aggregate, from the client that wrote to it last and made all that is
-        in flight there. Any other write, and one that is refused, is left to
-        ``judge_write``: then the answer is None, and nothing has changed.
+        It is the first of its aggregate, or goes to a living one from the client that wrote to it
+        last and made all that is in flight there. Any other write, one that is refused, and one
+        whose aggregate is cold, is left to the caller: the answer is None, and nothing has changed.
 
         Args:
             now_ms: server time to stamp, milliseconds since 1970.
             position: in the feed, to be taken if the write is admitted.
-            value_max: bytes of the largest payload that needs no look at the request's size.
             seq_jump_max: as for ``judge_write``.
         """
         state = self._states.get(write.packed_key)
@@ -145,7 +145,9 @@ class UncommittedState:
             return None
         before, client = state.accepted, write.client_id.int
         version, last_client = before.version, before.last_client
-        if before.lifecycle is not _LIVE or state.client != client or last_client.int != client:
+        if before is NEVER and write.allow_create:
+            last_client = write.client_id
+        elif before.lifecycle is not _LIVE or state.client != client or last_client.int != client:
             return None
         in_flight = None
         if before is not state.visible:
@@ -153,7 +155,7 @@ class UncommittedState:
                 return None
             in_flight = state.ahead_seq
         seq, _, event_id, event_ms, type_major, type_minor, value, iv = write.event
-        if type_major == 0 or len(value) > value_max:
+        if type_major == 0:
             return None
         key, taken = state.key, state.highest_seq
         refusal = judge_numbers(
@@ -171,10 +173,10 @@ class UncommittedState:
             self._use(state)
         head = Head(
             _LIVE,
-            before.generation,
+            before.generation or 1,
             version + 1,
             event_seq,
-            before.first_version,
+            before.first_version or 1,
             False,
             False,
             now_ms,
@@ -250,22 +252,24 @@ class UncommittedState:
     # --- cold and warm
 
     def cold_parts(
-        self, request: Mutation
+        self, request: Mutation | PlainWrite
     ) -> tuple[list[AggregateKey], list[tuple[AggregateKey, ClientId]]]:
         """List what must be looked up before a change can be judged."""
+        if isinstance(request, PlainWrite):
+            state, client_id = self._states.get(request.packed_key), request.client_id
+            key = request.key if state is None else state.key
+            is_known = self._known_seq(request.packed_key, client_id.int) is not None
+            return ([key] if state is None else []), ([] if is_known else [(key, client_id)])
         if isinstance(request, Trim):
             return ([] if self._is_warm(request.key) else [request.key]), []
         if isinstance(request, Delete):
             return [part.key for part in request.parts if not self._is_warm(part.key)], []
-        keys, pairs = [], []
+        keys, pairs, client = [], [], request.client_id.int
         for part in request.parts:
             if not self._is_warm(part.key):
                 keys.append(part.key)
-            if part.enforce_sequence:
-                try:
-                    self.highest_seq(part.key, request.client_id)
-                except CacheMiss:
-                    pairs.append((part.key, request.client_id))
+            if part.enforce_sequence and self._known_seq(part.key.packed, client) is None:
+                pairs.append((part.key, request.client_id))
         return keys, pairs
 
     def _use(self, state: AggregateState) -> None:
@@ -306,7 +310,8 @@ class UncommittedState:
         for key, client_id in pairs:
             pair = (key.packed, client_id.int)
             highest_seq = stored.sequences.get((key, client_id), 0)
-            highest_seq = max([highest_seq, *(group.highest_seq(pair) or 0 for group in published)])
+            for group in published:
+                highest_seq = max(highest_seq, group.highest_seq(pair) or 0)
             state = self._states.get(key.packed)
             if state is None:
                 self._sequences[pair] = highest_seq

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator
-from typing import NamedTuple
+from collections.abc import Container, Iterator
+from typing import Generic, NamedTuple, TypeVar
+
+from msgspec import Struct
 
 from landed.log.limits import Limits
 from landed.log.rules import Mutation
-from landed.log.rules.writes import keys_of
+from landed.log.rules.writes import PlainWrite, keys_of
 from landed.log.storage.group_commit.group import Group, WriterOfAggregate, size_of_change
 from landed.log.storage.interface import OnAnswer
+from landed.shared.ids import AggregateKey
 
 
 class WaitingChange(NamedTuple):
@@ -22,7 +25,18 @@ class WaitingChange(NamedTuple):
     """It was judged before, on something in flight that has settled since (rule W19)."""
 
 
-class WaitingChanges:
+class WaitingPlain(Struct, frozen=True):
+    """The same of the commonest write, which keeps its short way however long it waits."""
+
+    change: PlainWrite
+    done: OnAnswer
+
+
+Waiting = WaitingChange | WaitingPlain
+_W = TypeVar("_W", bound=Waiting)
+
+
+class WaitingChanges(Generic[_W]):
     """The order of arrival where it has to wait, and the bounds on everything that waits.
 
     Counted are changes that wait for a lookup, changes that wait for a flush to be judged again,
@@ -34,27 +48,37 @@ class WaitingChanges:
         self._bytes_max = limits.queued_bytes_max
         self.count = 0
         self.bytes = 0
-        self.waiting: deque[WaitingChange] = deque()
+        self.waiting: deque[_W] = deque()
         """For a lookup, first come first."""
 
     def is_full(self) -> bool:
         """Whether the next change is answered with busy."""
         return self.count >= self._count_max or self.bytes >= self._bytes_max
 
-    def wait(self, arrival: WaitingChange) -> None:
+    def wait(self, arrival: _W) -> None:
         """Queue a change behind everyone who waits."""
         self.waiting.append(arrival)
         self._count(arrival.change)
 
-    def take(self) -> WaitingChange:
+    def take(self) -> _W:
         """Take out whose turn it is."""
         arrival = self.waiting.popleft()
         self._uncount(arrival.change)
         return arrival
 
-    def take_all(self) -> list[WaitingChange]:
+    def take_all(self) -> list[_W]:
         """Take out everyone, in order."""
         return [self.take() for _ in range(len(self.waiting))]
+
+    def take_naming(self, keys: Container[AggregateKey]) -> list[tuple[OnAnswer, AggregateKey]]:
+        """Take out the changes that name one of these aggregates, each with the first it names."""
+        taken = []
+        for arrival in self.take_all():
+            if named := [key for key in keys_of(arrival.change) if key in keys]:
+                taken.append((arrival.done, named[0]))
+            else:
+                self.wait(arrival)
+        return taken
 
     def needed(self) -> Iterator[WriterOfAggregate]:
         """The aggregates that waiting changes name, each with its client."""
@@ -73,10 +97,10 @@ class WaitingChanges:
             self._uncount(change)
         return [WaitingChange(change, done, True) for change, done in group.judged_again]
 
-    def _count(self, change: Mutation) -> None:
+    def _count(self, change: Mutation | PlainWrite) -> None:
         self.count += 1
         self.bytes += size_of_change(change)
 
-    def _uncount(self, change: Mutation) -> None:
+    def _uncount(self, change: Mutation | PlainWrite) -> None:
         self.count -= 1
         self.bytes -= size_of_change(change)

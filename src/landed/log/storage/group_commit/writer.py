@@ -12,7 +12,7 @@ import os
 from collections import deque
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Final, cast
+from typing import cast
 
 from landed.log.limits import Limits
 from landed.log.rules import (
@@ -33,11 +33,12 @@ from landed.log.rules import (
 )
 from landed.log.rules.judge import AdmittedChanges, judge_delete, judge_trim, judge_write
 from landed.log.rules.shards import misrouted
-from landed.log.rules.writes import PlainWrite, keys_of
+from landed.log.rules.writes import PlainWrite
 from landed.log.storage.group_commit.committer import Committer
 from landed.log.storage.group_commit.flush_gate import FlushGate
 from landed.log.storage.group_commit.group import (
     EVENT_OVERHEAD,
+    VALUE,
     Group,
     appended,
     largest_value,
@@ -49,13 +50,16 @@ from landed.log.storage.group_commit.reads import LogReader
 from landed.log.storage.group_commit.reclaim import Reclaimer
 from landed.log.storage.group_commit.timing import CommitDelay
 from landed.log.storage.group_commit.uncommitted import CacheMiss, UncommittedState
-from landed.log.storage.group_commit.waiting import WaitingChange, WaitingChanges
+from landed.log.storage.group_commit.waiting import (
+    Waiting,
+    WaitingChange,
+    WaitingChanges,
+    WaitingPlain,
+)
 from landed.log.storage.interface import LogIdentity, LogStore, OnAnswer
 from landed.shared.clock import Clock, ServerTime, WallMs
 from landed.shared.errors import StorageError
 from landed.shared.instrumentation import Note, forget
-
-_VALUE: Final = 6  # of an event's fields
 
 
 class GroupCommitWriter:
@@ -92,7 +96,7 @@ class GroupCommitWriter:
         self._readers = ThreadPoolExecutor(limits.readers_max, "landed-read")
         # Lookups have a thread of their own: changes must not queue behind large reads.
         self._lookups = ThreadPoolExecutor(1, "landed-load")
-        self._arrivals = WaitingChanges(limits)
+        self._arrivals: WaitingChanges[Waiting] = WaitingChanges(limits)
         self._writers = ClientIdCache()
         self._groups: deque[Group] = deque()
         self._forming: Group | None = None
@@ -177,26 +181,14 @@ class GroupCommitWriter:
 
         ``whole`` is ``write.as_write()``, if that is at hand.
         """
-        arrivals, staged = self._arrivals, None
-        if not (self._stopped or self._closed or arrivals.waiting or arrivals.is_full()):
-            now_ms = self._now_ms or self._stamp_turn()
-            staged = self._uncommitted.accept_plain(
-                write, now_ms, self._position + 1, self._value_max, self._jump_max
-            )
-        if staged is None:
+        arrivals, is_large = self._arrivals, len(write.event[VALUE]) > self._value_max
+        if self._stopped or self._closed or is_large or arrivals.is_full():
             self._submit_any(whole or write.as_write(), done)
-            return
-        self._position = staged.position
-        size = len(write.event[_VALUE]) + EVENT_OVERHEAD
-        group = self._open_group()
-        group.staged.append(staged)
-        group.answers.append(appended(staged.head.version))
-        group.dones.append(done)
-        group.bytes += size
-        arrivals.count += 1
-        arrivals.bytes += size
-        if not self._is_flushing:
-            self._begin_flushing()
+        elif arrivals.waiting or not self._stage_plain(write, done):
+            if self._loader.want_for(write) or arrivals.waiting:
+                arrivals.wait(WaitingPlain(write, done))
+            else:
+                self._judge(whole or write.as_write(), done, is_again=False)
 
     async def close(self) -> None:
         """Finish what was submitted, then let go of the store. Idempotent."""
@@ -262,13 +254,7 @@ class GroupCommitWriter:
     def _wait(self, arrival: WaitingChange) -> None:
         """Queue a change for a lookup, or behind one that waits: none overtakes another."""
         self._arrivals.wait(arrival)
-        self._look_up(arrival)
-
-    def _look_up(self, arrival: WaitingChange) -> bool:
-        """Have what a change misses looked up; say whether it misses anything."""
-        keys, pairs = self._uncommitted.cold_parts(arrival.change)
-        self._loader.want(keys, pairs)
-        return bool(keys or pairs)
+        self._loader.want_for(arrival.change)
 
     def _judge(self, change: Mutation, done: OnAnswer, *, is_again: bool) -> None:
         """Judge one change and stage it, in one step (rule W16). Raises CacheMiss."""
@@ -327,27 +313,42 @@ class GroupCommitWriter:
 
     def _refuse_damaged(self, damaged: Damaged) -> None:
         """Tell the requests that need what is damaged; sending it again would not help (rule C12)."""
-        refused: list[tuple[OnAnswer, Answer]] = []
-        for arrival in self._arrivals.take_all():
-            keys = keys_of(arrival.change)
-            error = next((damaged[key] for key in keys if key in damaged), None)
-            if error is None:
-                self._arrivals.wait(arrival)
-            else:
-                refused.append((arrival.done, NotLoaded(str(error))))
+        refused = self._arrivals.take_naming(damaged)
         told = "; ".join(map(str, damaged.values()))
         self._note("writer.load_failed", {"error": told, "changes": len(refused)})
-        self._answer(refused)
+        self._answer([(done, NotLoaded(str(damaged[key]))) for done, key in refused])
 
     def _judge_waiting(self) -> None:
         """Judge the requests that wait, in order, up to the first that must wait on."""
         waiting = self._arrivals.waiting
-        while waiting and not self._look_up(waiting[0]):
-            change, done, is_again = self._arrivals.take()
-            self._judge(change, done, is_again=is_again)
+        while waiting and not self._loader.want_for(waiting[0].change):
+            arrival = self._arrivals.take()
+            if not isinstance(arrival, WaitingPlain):
+                self._judge(arrival.change, arrival.done, is_again=arrival.is_again)
+            elif not self._stage_plain(arrival.change, arrival.done):
+                self._judge(arrival.change.as_write(), arrival.done, is_again=False)
         self._uncommitted.evict(self._arrivals.needed())
 
     # --- staging and flushing
+
+    def _stage_plain(self, write: PlainWrite, done: OnAnswer) -> bool:
+        """Judge and stage the commonest write; False if it is not one for ``accept_plain``."""
+        now_ms = self._now_ms or self._stamp_turn()
+        staged = self._uncommitted.accept_plain(write, now_ms, self._position + 1, self._jump_max)
+        if staged is None:
+            return False
+        self._position = staged.position
+        size = len(write.event[VALUE]) + EVENT_OVERHEAD
+        group, arrivals = self._open_group(), self._arrivals
+        group.staged.append(staged)
+        group.answers.append(appended(staged.head.version))
+        group.dones.append(done)
+        group.bytes += size
+        arrivals.count += 1
+        arrivals.bytes += size
+        if not self._is_flushing:
+            self._begin_flushing()
+        return True
 
     def _stage(self, change: Mutation, steps: AdmittedChanges, done: OnAnswer) -> None:
         group = self._open_group()

@@ -86,7 +86,7 @@ class PostgresEngine:
         self.gate = FlushGate(os.environ)
         """For tests: hold, slow or fail a commit."""
         self._writer = ThreadPoolExecutor(1, "landed-commit")
-        self._arrivals = WaitingChanges(limits)
+        self._arrivals: WaitingChanges[WaitingChange] = WaitingChanges(limits)
         self._running: list[WaitingChange] = []
         self._uncommitted: UncommittedState | None = None
         """Of the group under way, once it is judged."""
