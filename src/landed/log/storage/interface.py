@@ -129,8 +129,8 @@ class Stored(NamedTuple):
 
     heads: dict[AggregateKey, Head]
     sequences: dict[tuple[AggregateKey, ClientId], int]
-    rows: Mapping[AggregateKey, object] = MappingProxyType({})
-    """What becomes ``AggregateState.row``, so that the commit need not look the aggregate up again."""
+    rows: Mapping[bytes, object] = MappingProxyType({})
+    """By packed key, what becomes ``AggregateState.row``: the commit need not look it up again."""
 
 
 class LogStore(Protocol):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import Executor
 
@@ -100,14 +101,17 @@ class CacheLoader:
         finally:
             self._pace.took(self._clock.monotonic_ms() - began_ms)
         found, damaged = Stored({}, {}), {}
-        for key in dict.fromkeys([*keys, *(key for key, _ in pairs)]):
-            own = [pair for pair in pairs if pair[0] == key]
+        wanted, pairs_of = set(keys), defaultdict(list)
+        for pair in pairs:
+            pairs_of[pair[0]].append(pair)
+        for key in dict.fromkeys([*keys, *pairs_of]):
             try:
-                part = self._store.load([key] if key in keys else [], own)
+                part = self._store.load([key] if key in wanted else [], pairs_of[key])
             except StorageDamagedError as error:
                 damaged[key] = error
             else:
-                found = Stored({**found.heads, **part.heads}, {**found.sequences, **part.sequences})
+                found.heads.update(part.heads)
+                found.sequences.update(part.sequences)
         return found, damaged
 
     def _finish(self, future: asyncio.Future[tuple[Stored, Damaged]]) -> None:

@@ -36,7 +36,7 @@ from landed.log.storage.sqlite.file import (
 from landed.log.storage.sqlite.format.heads import HeadRow
 from landed.log.storage.sqlite.format.schema import HEADS_UNTIL
 from landed.log.storage.sqlite.lock import FileLock
-from landed.log.storage.sqlite.lookup import find_head, find_highest_seq
+from landed.log.storage.sqlite.lookup import find_heads_by_key, find_highest_seq
 from landed.log.storage.sqlite.pages import read_feed, read_page
 from landed.log.storage.sqlite.reclaim import reclaim
 from landed.log.storage.sqlite.replay import check_newest, replay
@@ -239,15 +239,15 @@ def _load(
     pairs: Sequence[tuple[AggregateKey, ClientId]],
     dirty: Mapping[bytes, HeadRow],
 ) -> Stored:
-    wanted = dict.fromkeys([*keys, *(key for key, _ in pairs)])
+    wanted = {key.packed for key in keys} | {key.packed for key, _ in pairs}
     # All of them before the first statement, which fixes the moment that the file is seen at: a
     # head that became dirty since may name a writer whose predecessor's highest sequence this moment
     # does not show.
-    due = {key: dirty.get(key.packed) for key in wanted}
-    found = {key: row or find_head(connection, key.packed) for key, row in due.items()}
+    found = {packed: row for packed in wanted if (row := dirty.get(packed)) is not None}
+    found |= find_heads_by_key(connection, wanted - found.keys())
     sequences: dict[tuple[AggregateKey, ClientId], int] = {}
     for pair in pairs:
-        row = found[pair[0]]
+        row = found.get(pair[0].packed)
         if row is None:
             continue
         client = pair[1].bytes
@@ -257,5 +257,5 @@ def _load(
         )
         if highest_seq:
             sequences[pair] = highest_seq
-    heads = {key: row.head for key in keys if (row := found[key]) is not None}
+    heads = {key: row.head for key in keys if (row := found.get(key.packed)) is not None}
     return Stored(heads, sequences, found)

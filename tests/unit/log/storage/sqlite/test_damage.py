@@ -11,6 +11,7 @@ import pytest
 from landed.log.rules import FeedPage, FeedRead, Lifecycle, Read, ReadFilters
 from landed.log.storage.sqlite.format.heads import HEAD_COLUMNS, HEADS, head_of
 from landed.log.storage.sqlite.format.packs import Opened, drop, whole_packs
+from landed.log.storage.sqlite.lookup import find_head, find_heads_by_key
 from landed.log.storage.sqlite.tools.verify import verify
 from landed.shared.errors import StorageDamagedError, StorageError
 from landed.shared.ids import AggregateKey, ClientId
@@ -158,6 +159,40 @@ def test_a_change_to_a_highest_sequence_is_detected_and_others_are_served(
     assert [] == disagreements(sound, found)
     assert found.count(None) in {1, 2, 3}, "the pair, and pairs that would have been beside it"
     assert not verify(path).is_sound
+
+
+def near(number: int) -> AggregateKey:
+    """Keys in the order of their numbers."""
+    return AggregateKey.from_packed(number.to_bytes(48))
+
+
+@pytest.mark.parametrize("is_alone", [True, False])
+@pytest.mark.parametrize("last_byte", [0, 255])
+def test_an_aggregate_whose_key_is_damaged_is_not_taken_for_a_new_one(
+    tmp_path: Path, last_byte: int, is_alone: bool
+) -> None:
+    """The search passes its row by, on one side or the other; many keys have a statement of their own."""
+    path = tmp_path / "log.db"
+    with opened(path) as log:
+        log.fill(near(100), near(300), near(600), seqs=[1])
+    hidden, new = near(300).packed, near(900).packed
+    with raw(path) as connection:
+        assert [hidden] == list(find_heads_by_key(connection, [hidden, new]))
+        changed = hidden[:-1] + bytes([last_byte])
+        connection.execute("UPDATE aggregates SET key = ? WHERE key = ?", (changed, hidden))
+        with pytest.raises(StorageDamagedError):
+            find_heads_by_key(connection, [hidden] if is_alone else [hidden, new])
+
+
+def test_many_heads_at_once_are_what_each_is_alone(tmp_path: Path) -> None:
+    path = tmp_path / "log.db"
+    with opened(path) as log:
+        log.fill(*map(near, range(2, 1200, 2)), seqs=[1])
+    keys = [near(number).packed for number in range(1201, 0, -1)]
+    with raw(path) as connection:
+        found = find_heads_by_key(connection, keys)
+        assert len(found) == 599
+        assert [find_head(connection, one) for one in keys] == list(map(found.get, keys))
 
 
 PLACES = [

@@ -10,7 +10,6 @@ import pytest
 
 from landed.log.rules import Head, Lifecycle
 from landed.log.storage.sqlite import store
-from landed.log.storage.sqlite.format.heads import HeadRow
 from landed.log.storage.sqlite.format.schema import HEADS_UNTIL
 from landed.log.storage.sqlite.tools.repair import lower_sequence
 from landed.log.storage.sqlite.tools.verify import verify
@@ -265,17 +264,17 @@ def test_a_lookup_beside_a_commit_finds_the_highest_sequence_of_a_writer_who_is_
     with opened(path) as log:
         log.write(first, 1)
         log.write(second, 7, client=B)
-    find_head = store.find_head
+    find = store.find_heads_by_key
     with opened(path) as log:
         log.head(second)
 
-        def found_before_a_commit(connection: sqlite3.Connection, packed: bytes) -> HeadRow | None:
-            found = find_head(connection, packed)
-            if packed == first.packed:
-                log.write(second, 1, enforce=False)
+        def found_before_a_commit(connection: sqlite3.Connection, keys: set[bytes]) -> object:
+            found = find(connection, keys)
+            monkeypatch.undo()
+            log.write(second, 1, enforce=False)
             return found
 
-        monkeypatch.setattr(store, "find_head", found_before_a_commit)
+        monkeypatch.setattr(store, "find_heads_by_key", found_before_a_commit)
         found = log.store.load([first], [(second, B)])
         assert log.batches(second)[-1].client_id == A
     assert found.sequences == {(second, B): 7}

@@ -39,9 +39,8 @@ _NOBODY: Final = bytes(16)
 
 HEADS: Final = f"aggregates LEFT JOIN heads ON chunk = number / {_SLOTS}"
 """Where ``HEAD_COLUMNS`` are selected from. A head whose row is gone is found to be damaged."""
-HEAD_COLUMNS: Final = (
-    f"number, key, substr(states, 1 + number % {_SLOTS} * {_SLOT_BYTES}, {_SLOT_BYTES})"
-)
+HEAD_SLOT: Final = f"substr(states, 1 + number % {_SLOTS} * {_SLOT_BYTES}, {_SLOT_BYTES})"
+HEAD_COLUMNS: Final = f"number, key, {HEAD_SLOT}"
 _CREATE: Final = "INSERT INTO aggregates VALUES (?, ?)"
 _STATES: Final = "SELECT chunk, states FROM heads WHERE chunk IN"
 _REPLACE: Final = "REPLACE INTO heads VALUES (?, ?)"
@@ -91,10 +90,8 @@ def head_of(row: Sequence[Any]) -> HeadRow:
         StorageDamagedError: it is not what was written.
     """
     number, key, slot = row
+    state = checked_state(number, key, slot)
     try:
-        state, check = _SLOT.unpack(slot)
-        if _check_of(number, key, state) != check:
-            raise StorageDamagedError(damaged(f"the head of aggregate number {number}"))
         (
             lifecycle,
             allowed,
@@ -133,6 +130,22 @@ def head_of(row: Sequence[Any]) -> HeadRow:
         )
     except MALFORMED:
         raise StorageDamagedError(damaged(f"the head of aggregate number {number}")) from None
+
+
+def checked_state(number: int, key: bytes, slot: bytes) -> bytes:
+    """Check a row of ``HEAD_COLUMNS``, and return its slot without the checksum.
+
+    Raises:
+        StorageDamagedError: it is not what was written.
+    """
+    state: bytes
+    try:
+        state, check = _SLOT.unpack(slot)
+        if _check_of(number, key, state) == check:
+            return state
+    except MALFORMED:
+        pass
+    raise StorageDamagedError(damaged(f"the head of aggregate number {number}"))
 
 
 def _check_of(number: int, key: bytes, state: bytes) -> int:
