@@ -42,7 +42,7 @@ _ACCEPTED: Final = Saw.ACCEPTED
 _LANDED: Final = Saw.LANDED
 _KEPT: Final = Saw.KEPT
 
-_MAY_BE_STALE: Final = (Saw.CONFLICT, Saw.TAKEN, Saw.MISSING)
+_MAY_BE_STALE: Final = (Saw.CONFLICT, Saw.TAKEN, Saw.MISSING, Saw.REFUSED)
 """What the log answers to a write that rests on old states."""
 
 _tuple_new = tuple.__new__
@@ -137,6 +137,15 @@ async def judge(call: Execution[S, R]) -> Saw:
 
 async def decide(call: Execution[S, R]) -> Saw:
     """Run the business rules, and make the write that they ask for."""
+    try:
+        return _decide(call)
+    except Exception:
+        if call.is_fresh:
+            raise
+        return Saw.STALE  # like a rejection: an old state may lack what the request names
+
+
+def _decide(call: Execution[S, R]) -> Saw:
     command, views = call.command, call.views
     decision = command.decide(tuple([view.state for view in views]))
     if isinstance(decision, Reject):
