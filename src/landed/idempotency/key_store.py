@@ -18,7 +18,6 @@ from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed.effects.errors import RetryTransactionError
-from landed.effects.transactions.under_session import opened
 from landed.idempotency.guard import StoredAnswer
 from landed.idempotency.refusals import RefusalReason, RequestRefusedError
 from landed.idempotency.status import erase
@@ -200,7 +199,7 @@ class KeyStore:
                     try:
                         if runs_again:
                             load_again(session, loaded)
-                        with opened():
+                        with transaction.running():
                             answer = _decided(work())
                     except BaseException:
                         transaction.rollback(session)
@@ -242,7 +241,7 @@ class KeyStore:
                     try:
                         if runs_again:
                             await session.run_sync(load_again, loaded)
-                        with opened():
+                        with transaction.running():
                             answer = _decided(await work())
                     except BaseException:
                         # Also when the request is cancelled, perhaps a second time meanwhile.

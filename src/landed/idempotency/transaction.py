@@ -5,7 +5,8 @@ Everything here is synchronous; async code reaches it through ``AsyncSession.run
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import Any, Final, NamedTuple
 from weakref import WeakSet
 
@@ -13,7 +14,8 @@ from sqlalchemy import Connection, Engine, inspect
 from sqlalchemy.orm import InstanceState, Session
 
 from landed.effects.errors import RetryTransactionError
-from landed.effects.transactions.under_session import UnderSession
+from landed.effects.transactions.kept_open import KeptOpen
+from landed.effects.transactions.under_session import UnderSession, opened
 from landed.idempotency.guard import Guard, StoredAnswer, guard
 from landed.idempotency.locks import become_writer
 from landed.idempotency.refusals import RequestRefusedError
@@ -40,7 +42,7 @@ class Asked(NamedTuple):
 
 
 class KeyedTransaction:
-    """The transaction of one request. ``begin``, then either ``commit`` or ``rollback``.
+    """The transaction of one request. ``begin``, ``running``, then either ``commit`` or ``rollback``.
 
     Each takes the one session as ``AsyncSession.run_sync`` hands it over.
     """
@@ -49,6 +51,7 @@ class KeyedTransaction:
         self._asked = asked
         self._prepare = create_tables if is_migrating else check_tables
         self._wait_s = wait_s
+        self._is_key_lost = False
 
     def begin(self, session: Session) -> StoredAnswer | None:
         """Return the answer that is there; else put the session onto the transaction.
@@ -78,6 +81,22 @@ class KeyedTransaction:
         self._under.end()
         return self._operation.answer
 
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        """Run the function within this block.
+
+        Raises:
+            RetryTransactionError: it lost the key by a rollback, whatever it made of that error.
+        """
+        try:
+            with opened(), KeptOpen(self._under.conn):
+                yield
+        except Exception:
+            if not self._is_key_lost:
+                raise
+        if self._is_key_lost:
+            raise RetryTransactionError("the key was lost; run the whole transaction again")
+
     def commit(self, session: Session, answer: StoredAnswer) -> None:
         """Keep the function's changes and its answer, or neither."""
         try:
@@ -95,6 +114,7 @@ class KeyedTransaction:
 
     def _hold_again(self) -> None:
         """Hold the key after a rollback of the function's own, which let go of it."""
+        self._is_key_lost = True
         self._guard = self._guarded(self._under.conn)
         try:
             self._operation = None if self._guard is None else self._guard.__enter__()
@@ -102,6 +122,7 @@ class KeyedTransaction:
             raise RetryTransactionError(e.detail) from e
         if self._operation is not None and self._operation.replayed:
             raise RetryTransactionError("another copy was first; run the whole transaction again")
+        self._is_key_lost = False
 
     def _guarded(self, conn: Connection) -> Guard | None:
         scope, key, fingerprint, _ = self._asked

@@ -28,6 +28,7 @@ from landed.effects.records.settle import Delays
 from landed.effects.rules.answers import AttemptAnswer, Success
 from landed.effects.rules.states import EffectState
 from landed.effects.sending.attempts import call_of
+from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
 from landed.shared.instrumentation import forget
 from landed.webhooks.deliveries.events import RejectedDelivery
@@ -219,7 +220,8 @@ class World:
             tx = Tx(
                 ledger.ledger_context.on(conn), ledger.registry, cause=job.cause, event=job.event
             )
-            job.handler.function(tx, job.argument)
+            with KeptOpen(conn):
+                job.handler.function(tx, job.argument)
             finish(conn, [job.claim])
 
     def _due(self, conn: Connection) -> list[EffectView]:

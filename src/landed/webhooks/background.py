@@ -173,6 +173,7 @@ class Background:
         """The transaction of a session, for what is to be done after its commit."""
         found = lent(session)
         if found is not None:
+            session.connection()  # else its rollback would know of nothing to undo
             return found
         try:
             self.prepare()

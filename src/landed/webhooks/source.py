@@ -13,7 +13,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed.effects.declaring.events import ReceivedEvent
 from landed.effects.declaring.functions import Taken, taken
 from landed.effects.transactions.tx import Tx
-from landed.effects.transactions.under_session import lend, opened
+from landed.effects.transactions.under_session import opened, session_in
 from landed.shared.errors import ConfigurationError
 from landed.webhooks.declaring.declarations import Declarations
 from landed.webhooks.deliveries.events import IdentityRule
@@ -121,11 +121,8 @@ def in_transaction(
         raise _other_kind(function, "plain", "def")
 
     def run(tx: Tx, argument: Any) -> None:
-        session = sessions(bind=tx.conn, join_transaction_mode="rollback_only")
-        lend(session, tx)
-        with opened():
+        with session_in(tx, sessions) as session, opened():
             call(session, argument)
-        session.flush()
 
     return run
 

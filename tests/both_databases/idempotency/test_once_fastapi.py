@@ -300,7 +300,10 @@ async def test_a_function_that_rolls_back_goes_on_in_the_one_transaction(ledger_
 
 
 @pytest.mark.parametrize(("ledger_db", "driver"), ASYNC_DRIVERS[1:], indirect=["ledger_db"])
-async def test_a_copy_that_acts_while_a_function_rolls_back_is_not_done_again(ledger_db, driver):
+@pytest.mark.parametrize("errors", ["pass", "are swallowed", "become others"])
+async def test_a_copy_that_acts_while_a_function_rolls_back_is_not_done_again(
+    ledger_db, driver, errors
+):
     """Guards against a key that is free for a moment, and both of two servers who take it."""
     async with shop(ledger_db, driver) as made:
         entered = asyncio.Event()
@@ -312,7 +315,14 @@ async def test_a_copy_that_acts_while_a_function_rolls_back_is_not_done_again(le
             entered.set()
             while not await db.scalar(text("SELECT count(*) FROM pg_locks WHERE NOT granted")):
                 await asyncio.sleep(0.01)
-            await db.rollback()
+            try:
+                await db.rollback()
+            except Exception as error:
+                if errors == "pass":
+                    raise
+                if errors == "become others":
+                    raise ValueError("the function's own") from error
+                await db.rollback()
             db.add(Row(what="first"))
             return "first"
 

@@ -402,6 +402,11 @@ def is_cancelled(_tx, _event):
 
 def commits(tx, event):
     bill_row(tx, event)
+    tx.conn.commit()
+
+
+def rolls_back(tx, event):
+    bill_row(tx, event)
     tx.conn.rollback()
 
 
@@ -421,7 +426,8 @@ def breaks_the_transaction(tx, event):
         (returns_a_coroutine, "returned coroutine"),
         (exits, "SystemExit: 3"),
         (is_cancelled, "CancelledError: stop"),
-        (commits, "closed transaction"),
+        (commits, "do not commit"),
+        (rolls_back, "or roll back"),
         (breaks_the_transaction, ""),
     ],
     ids=lambda value: getattr(value, "__name__", ""),

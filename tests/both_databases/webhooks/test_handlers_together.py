@@ -200,6 +200,23 @@ def test_a_savepoint_that_is_rolled_back_takes_its_effect_along(
         assert waiting(made) == 3
 
 
+@pytest.mark.parametrize("change", ["cancel", "revise"])
+def test_an_effect_that_a_neighbour_asked_for_is_found(ledger_db: LedgerDb, change: str):
+    asked = []
+
+    def handler(tx, event):
+        if event.data.id != "i1":
+            asked.append(tx.request(made.collect, f"{event.data.id}/collect", Charge("x", 1)))
+        elif change == "cancel":
+            assert tx.cancel(made.collect, "i0/collect")
+        else:
+            tx.revise(asked[-1], made.collect, "i1/collect", Charge("x", 2))
+
+    with shop(ledger_db, handler) as made:
+        facts = handled(made, ["i0", "i1", "i2"])
+        assert (facts.splits, facts.outcomes) == (0, {"done": 3})
+
+
 def test_what_a_slow_handler_does_is_not_shared(ledger_db: LedgerDb, monkeypatch):
     monkeypatch.setattr(durations, "GROUP_S", 1e-9)
     with shop(ledger_db, lambda tx, event: bill_and_charge(made, tx, event)) as made:

@@ -137,16 +137,18 @@ class PendingEffects:
             event.remove(conn, "before_cursor_execute", _look)
 
     def write(self, db: LedgerConnection) -> None:
-        """Write them all.
+        """Write those that are not written yet.
 
         Raises:
             NotNewError: one of them was there already; the transaction must be rolled back.
         """
-        new = list(self._new.values())
-        inserted = _INSERT_EACH.run(db, [values for values, _, _ in new])
-        if self._is_spoiled or inserted != len(new):
+        new, self._new = list(self._new.values()), {}
+        # Until all of it is written: a handler may swallow the error.
+        was_spoiled, self._is_spoiled = self._is_spoiled, True
+        if was_spoiled or _INSERT_EACH.run(db, [values for values, _, _ in new]) != len(new):
             raise NotNewError("an effect that was taken for new is known")
         _follow(db, [(cause, work) for _, cause, work in new])
+        self._is_spoiled = False
 
 
 def _follow(db: LedgerConnection, new: Sequence[tuple[Cause, schedule.ScheduledWork]]) -> None:

@@ -50,8 +50,11 @@ class Tx:
         event: ReceivedEvent[Any] | None = None,
         session: Session | None = None,
         gathered: effects.PendingEffects | None = None,
+        is_shared: bool = False,
     ) -> None:
         self.conn = db.conn
+        self.is_shared = is_shared
+        """Other handlers write in it too; if it fails, each of them runs again alone."""
         self._session = session
         self._db = db
         self._registry = registry
@@ -63,7 +66,8 @@ class Tx:
     def session(self) -> Session:
         """An ORM session on this very transaction: the joined one, or one of its own.
 
-        Its ``commit`` commits nothing here: the transaction belongs to the code that began it.
+        Its ``commit`` commits nothing here: the transaction belongs to the code that began it. Its
+        ``rollback`` fails the handler; ``begin_nested`` undoes a part.
         """
         if self._session is None:
             self._session = Session(bind=self.conn, join_transaction_mode="rollback_only")
@@ -117,6 +121,7 @@ class Tx:
 
         One that is being sent is given up if that proves not to have acted.
         """
+        self._write_gathered()
         return self._run(
             lambda: settle.cancel(self._db, effect_type.recipient, effect_type.name, key)
         )
@@ -176,6 +181,7 @@ class Tx:
         Raises:
             PreviousStillOpenError: the one before may still act; settle, seal or cancel it first.
         """
+        self._write_gathered()
         before = previous.effect_id if isinstance(previous, EffectRef) else previous
         intent = self._intent(effect_type, key, payload, order, not_after, correlation)
         return self._noted(
@@ -304,6 +310,11 @@ class Tx:
                 f"{key!r} is the event's id, not the effect's meaning; name the operation and its "
                 "scope, or declare the type one_to_one_with_event"
             )
+
+    def _write_gathered(self) -> None:
+        """Before an effect is looked for: it may have been asked for in this transaction."""
+        if self._gathered is not None:
+            self._run(functools.partial(self._gathered.write, self._db))
 
     def _run(self, work: Callable[[], R]) -> R:
         try:

@@ -10,10 +10,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from functools import partial
 from typing import Final
 
 from sqlalchemy import Connection, Engine, text
-from sqlalchemy.orm import Session
+from sqlalchemy.orm import Session, sessionmaker
 
 from landed.effects.database.session import is_postgres
 from landed.effects.transactions.tx import Tx
@@ -110,6 +111,26 @@ class _WholeTransaction:
             self._undo()
 
     close = rollback
+
+
+@contextmanager
+def session_in(tx: Tx, sessions: sessionmaker[Session]) -> Iterator[Session]:
+    """A plain session of the program in a handler's transaction, committed with the end of the block."""
+    # A savepoint for each would cost handlers what sharing saves. So to undo anything is to undo
+    # the whole transaction: then each runs again alone, and has one.
+    mode = "rollback_only" if tx.is_shared else "create_savepoint"
+    with sessions(bind=tx.conn, join_transaction_mode=mode) as session:
+        if tx.is_shared:
+            vars(session).update(dict.fromkeys(("close", "reset"), partial(_undo, session)))
+        lend(session, tx)
+        yield session
+        session.commit()
+
+
+def _undo(session: Session) -> None:
+    """Close a session that has no savepoint: by itself it would keep what it has not committed."""
+    session.rollback()
+    session.expunge_all()
 
 
 def is_open() -> bool:

@@ -24,6 +24,7 @@ class HandlerDurations:
         self._transaction_s: float | None = None
         self._seconds: dict[str, float] = {}
         self._meets_known: set[str] = set()
+        self._alone: set[str] = set()
 
     def add(self, job: Job, seconds: float) -> None:
         """A handler was run."""
@@ -50,6 +51,10 @@ class HandlerDurations:
         """Some of these asked for effects that are known: from now on they are looked for at once."""
         self._meets_known |= {job.handler.name for job in jobs}
 
+    def keep_alone(self, job: Job) -> None:
+        """Its handler shares no transaction from now on."""
+        self._alone.add(job.handler.name)
+
     def may_gather(self, jobs: Sequence[Job]) -> bool:
         """Whether what these ask for may be taken for new, until it is written."""
         return len(jobs) > 1 and all(job.handler.name not in self._meets_known for job in jobs)
@@ -70,7 +75,9 @@ class HandlerDurations:
         left_s = GROUP_S
         for job in jobs:
             cost_s = self._seconds.get(job.handler.name)
-            is_alone = isinstance(job.handler.function, InSession)
+            is_alone = (
+                isinstance(job.handler.function, InSession) or job.handler.name in self._alone
+            )
             if (
                 is_alone
                 or cost_s is None

@@ -20,14 +20,14 @@ from landed.effects.queue import schedule
 from landed.effects.queue.agent import QueueAgent, WorkerRun
 from landed.effects.queue.leases import Leases
 from landed.effects.records import effects
-from landed.shared.errors import LandedError, StorageError
+from landed.shared.errors import ConfigurationError, LandedError, StorageError
 from landed.shared.instrumentation import Note, forget
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.handling.durations import GROUP_MAX, HandlerDurations
 from landed.webhooks.handling.failed_jobs import FailedJobs
 from landed.webhooks.handling.in_session import HandlerError, InSession
 from landed.webhooks.handling.jobs import Job, load
-from landed.webhooks.handling.running import HandlerRunner
+from landed.webhooks.handling.running import HandlerRunner, NotSharedError
 from landed.webhooks.handling.settings import HandlingSettings
 from landed.webhooks.records.receipts import HANDLE_QUEUE
 
@@ -136,6 +136,10 @@ class HandlerAgent(QueueAgent[Sequence[Job]]):
                 self._durations.asks_again(jobs)
                 self._note("handling.split", {"jobs": len(jobs), "why": "NotNewError"})
                 return False
+            except NotSharedError as e:
+                self._durations.keep_alone(e.job)
+                self._note("handling.split", {"jobs": len(jobs), "why": "NotSharedError"})
+                return False
             except (TimeoutError, HandlerError, LandedError, SQLAlchemyError) as e:
                 self._note("handling.split", {"jobs": len(jobs), "why": type(e).__name__})
                 return False
@@ -169,7 +173,7 @@ class HandlerAgent(QueueAgent[Sequence[Job]]):
                 await self._failed.put_off(job, str(e))
             else:
                 outcome = await self._failed.refused(job, e)
-        except SQLAlchemyError as e:
+        except (SQLAlchemyError, ConfigurationError) as e:
             outcome = await self._failed.refused(job, e)
         else:
             self._ended([job], handled, started_ms)

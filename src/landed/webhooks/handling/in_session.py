@@ -18,10 +18,11 @@ from sqlalchemy.exc import DBAPIError, SQLAlchemyError
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session
 
-from landed.effects.database.session import LedgerContext, as_retry, failure_of
+from landed.effects.database.session import LedgerContext, as_retry, failure_of, raise_durability
 from landed.effects.database.tables import schedule
 from landed.effects.errors import RetryTransactionError
 from landed.effects.queue import outbox
+from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
 from landed.effects.transactions.under_session import UnderSession, lend, opened
 from landed.webhooks.declaring.registry import Registry
@@ -81,7 +82,7 @@ async def run_in_session(
             begun, is_new = await session.run_sync(begin)
             if is_new:
                 with job.traced() as tell:
-                    await _call(handler, session, job.argument)
+                    await _call(handler, begun.conn, session, job.argument)
                     tell(outcome="returned")
         await session.run_sync(lambda _: finish(ledger_context.on(begun.conn), [job]))
         is_committing = True
@@ -118,17 +119,19 @@ async def try_in_session(
 
     try:
         begun = await session.run_sync(start)
-        await _call(handler, session, argument)
+        await _call(handler, begun.conn, session, argument)
         await session.run_sync(lambda _: look(begun.conn))
     finally:
         await asyncio.shield(asyncio.ensure_future(_close(session, lambda: under)))
 
 
-async def _call(handler: InSession, session: AsyncSession, argument: Any) -> None:
+async def _call(handler: InSession, conn: Connection, session: AsyncSession, argument: Any) -> None:
     try:
-        with opened():
+        with opened(), KeptOpen(conn) as kept:
             await handler.function(session, argument)
-        await session.commit()  # of its savepoint
+            await session.commit()  # of its savepoint
+        if kept.has_settings:
+            await session.run_sync(lambda _: raise_durability(conn))
     except (SQLAlchemyError, RetryTransactionError, asyncio.CancelledError):
         raise
     except (Exception, SystemExit) as e:

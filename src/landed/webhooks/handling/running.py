@@ -25,6 +25,7 @@ from landed.effects.database.session import (
 from landed.effects.errors import RetryTransactionError
 from landed.effects.queue import outbox
 from landed.effects.records import effects
+from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
 from landed.shared.instrumentation import Note
 from landed.webhooks.declaring.registry import Registry
@@ -33,6 +34,14 @@ from landed.webhooks.handling.jobs import Job, finish
 from landed.webhooks.handling.threads import on_thread
 
 _GRACE_S: Final = 1.0
+
+
+class NotSharedError(Exception):
+    """A handler changed a setting, which would hold for those behind it in the transaction."""
+
+    def __init__(self, job: Job) -> None:
+        super().__init__(job.handler.name)
+        self.job = job
 
 
 class HandlerRunner:
@@ -63,6 +72,8 @@ class HandlerRunner:
             TimeoutError: they ran for too long; nothing of them is kept.
             HandlerError: one of them raised; nothing of them is kept.
             NotNewError: an effect that was taken for new was there already; nothing of them is kept.
+            NotSharedError: one of several needs a transaction of its own; likewise.
+            ConfigurationError: one tried to end the transaction, and swallowed the refusal; likewise.
             StorageError: the database failed; perhaps at the commit, and then nobody knows.
         """
         async with self._database.turn:
@@ -116,19 +127,24 @@ class HandlerRunner:
         marked = outbox.mark_done(db, [job.row.outbox_id for job in jobs])
         gathered = effects.PendingEffects() if is_gathering else None
         handled: dict[UUID, float] = {}
-        with nullcontext() if gathered is None else gathered.watching(db.conn):
+        new_tx = functools.partial(
+            Tx, db, self._registry, gathered=gathered, is_shared=len(jobs) > 1
+        )
+        watching = nullcontext() if gathered is None else gathered.watching(db.conn)
+        with KeptOpen(db.conn) as kept, watching:
             for job in jobs:
                 if job.row.outbox_id not in marked:
                     continue
                 began_ms = self._database.monotonic_ms()
-                _call(
-                    job,
-                    Tx(db, self._registry, cause=job.cause, event=job.event, gathered=gathered),
-                )
+                _call(job, new_tx(cause=job.cause, event=job.event))
+                if kept.has_settings and len(jobs) > 1:
+                    raise NotSharedError(job)
                 took_ms = self._database.monotonic_ms() - began_ms
                 handled[job.row.outbox_id] = took_ms / 1000
         if gathered is not None:
             gathered.write(db)
+        if kept.has_settings:
+            raise_durability(db.conn)
         finish(db, jobs)
         if handled:
             self._note("crash_point", {"point": "crash-7"})

@@ -14,6 +14,7 @@ from landed.effects.database.tables import effect_causes
 from landed.effects.database.tables import effects as effect_rows
 from landed.effects.records import effects
 from landed.effects.records.origins import LIVE
+from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
 from landed.webhooks.deliveries.events import RejectedDelivery
 from landed.webhooks.handling.events import event_of, stored_rows
@@ -121,7 +122,8 @@ def _handle(
         nested = db.conn.begin_nested()
         try:
             tx = Tx(db, run_context.registry, cause=cause, event=event)
-            run_context.registry.handlers[name].function(tx, event)
+            with KeptOpen(db.conn):
+                run_context.registry.handlers[name].function(tx, event)
             tx.flush()
             nested.commit()
         except Exception as e:  # noqa: BLE001  # a user's handler; what it raises is the finding

@@ -15,6 +15,7 @@ from landed.effects.database.session import read, transact
 from landed.effects.database.tables import effects as effect_rows
 from landed.effects.declaring.events import ReceivedEvent
 from landed.effects.records import effects
+from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
 from landed.webhooks.declaring.registry import Handler
 from landed.webhooks.handling.events import StoredEvent, event_of, stored_rows
@@ -79,7 +80,8 @@ class DryRun:
 
         def work(conn: Connection) -> None:
             tx = begin(conn)
-            handler.function(tx, event)
+            with KeptOpen(conn):
+                handler.function(tx, event)
             tx.flush()
             self._note_effects(conn, since)
             raise _TakenBackError

@@ -1,0 +1,62 @@
+"""A transaction of ours stays open while the program's code runs in it.
+
+An early commit would keep a function's rows without its answer, or mark events as handled that were not.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Any, Final, NoReturn, Self
+
+from sqlalchemy import Connection, event
+
+from landed.shared.errors import ConfigurationError
+
+_START: Final = r"(?>\s|--[^\n]*|/\*.*?\*/)*"
+_ENDS: Final = re.compile(
+    rf"{_START}(?:commit|end|abort|rollback)\b(?!\s+(?:\w+\s+)?to\b)", re.DOTALL
+)
+_SETS: Final = re.compile(rf"{_START}(?:set|reset|pragma)\b", re.DOTALL)
+
+
+class KeptOpen:
+    """Within the block, refuse what ends a connection's transaction, and notice what changes its settings.
+
+    It sees how each statement begins: not what a stored function does, nor the driver's own connection.
+
+    Raises:
+        ConfigurationError: at the attempt, and at the end of the block if that one was swallowed.
+    """
+
+    def __init__(self, conn: Connection) -> None:
+        self._conn = conn
+        self._has_refused = False
+        self.has_settings = False
+        """A statement has set something that lasts as long as the transaction."""
+
+    def __enter__(self) -> Self:
+        event.listen(self._conn, "before_cursor_execute", self._look)
+        # Not by their events: if one of those raises, SQLAlchemy takes the transaction for ended.
+        vars(self._conn).update(commit=self._refuse, rollback=self._refuse)
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_rest: object) -> None:
+        event.remove(self._conn, "before_cursor_execute", self._look)
+        for name in ("commit", "rollback"):
+            vars(self._conn).pop(name, None)
+        if kind is None and self._has_refused:
+            self._refuse()
+
+    def _look(self, _conn: Connection, _cursor: Any, statement: str, *_rest: Any) -> None:
+        statement = statement.lower()
+        if _ENDS.match(statement):
+            self._refuse()
+        if _SETS.match(statement) or "set_config" in statement:
+            self.has_settings = True
+
+    def _refuse(self) -> NoReturn:
+        self._has_refused = True
+        raise ConfigurationError(
+            "Landed ends this transaction when the function has returned: do not commit or roll back "
+            "its connection. Write db.commit() or db.rollback() on the session, or raise to undo it all"
+        )
