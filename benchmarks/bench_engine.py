@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from benchmarks.report import Figure, Plan, Report, interleaved, micros, per_s, ratios
-from benchmarks.workload import Aggregates, calm_collector
+from benchmarks.workload import Aggregates, NewAggregates, calm_collector
 
 from landed.log.limits import Limits
 from landed.log.rules import Answer, Appended
@@ -72,7 +72,7 @@ TAIL: Final = 65_536
 
 def steps(plan: Plan) -> int:
     """How far the bar moves."""
-    return 2 + len(COMMITS) + plan.rounds * (len(SHAPES) + len(COMMITS) + 1)
+    return 2 + len(COMMITS) + plan.rounds * (len(SHAPES) + len(COMMITS) + 3)
 
 
 def run(plan: Plan, report: Report) -> None:
@@ -104,21 +104,33 @@ def run(plan: Plan, report: Report) -> None:
             limits = Limits(group_writes_max=rows)
             engine = Engine(runner.run(_warm(path, aggregates, limits)), path, aggregates)
             report.step()
-            shape = Shape(rows, commits)
-            found = interleaved(
-                plan.rounds,
-                {
-                    "engine": lambda one=engine, shape=shape: runner.run(one.busy_rate(shape)),
-                    "raw": partial(raw.rate, shape),
-                },
-                after=report.step,
-            )
+            found = _busy(plan, report, runner, engine, raw, Shape(rows, commits))
             subject = f"commits of {rows:,} over {len(aggregates.keys):,} warm aggregates"
             _add(report, subject, found, engine, raw, target=0.45 if rows == COMMIT else 0.35)
             report.add(_longest(rows, engine))
             runner.run(engine.writer.close())
         _reopen(plan, report, runner, path, aggregates)
+        for kind, some in (("uncached", aggregates), ("new", NewAggregates(0, seed=1))):
+            report.doing(f"engine: {kind} aggregates")
+            limits = Limits(group_writes_max=COMMIT, cached_heads_max=COMMIT)
+            writer = runner.run(open_sqlite(path, limits=limits, clock=SystemClock()))
+            engine = Engine(writer, path, some)
+            found = _busy(
+                plan, report, runner, engine, raw, Shape(COMMIT, 4 if plan.is_quick else 52)
+            )
+            _add(report, f"commits of {COMMIT:,} over {kind} aggregates", found, engine, raw)
+            runner.run(writer.close())
         raw.close()
+
+
+def _busy(
+    plan: Plan, report: Report, runner: asyncio.Runner, engine: Engine, raw: RawLog, shape: Shape
+) -> dict[str, list[float]]:
+    subjects = {
+        "engine": lambda: runner.run(engine.busy_rate(shape)),
+        "raw": partial(raw.rate, shape),
+    }
+    return interleaved(plan.rounds, subjects, after=report.step)
 
 
 def _add(
@@ -240,7 +252,7 @@ def time_commits(writer: GroupCommitWriter, into: list[float]) -> None:
 
 
 class Engine:
-    """An engine on a file, with every aggregate warm."""
+    """An engine on a file, and the aggregates that are written to."""
 
     def __init__(self, writer: GroupCommitWriter, path: Path, aggregates: Aggregates) -> None:
         self.writer = writer

@@ -44,6 +44,15 @@ class Aggregates:
         return [self.write(at) for at in self._rng.sample(range(len(self.keys)), count)]
 
 
+class NewAggregates(Aggregates):
+    """Each write is the first of its aggregate."""
+
+    def some(self, count: int) -> list[Write]:
+        self.keys = [AggregateKey(ORG, TYPE, random_id(self._rng)) for _ in range(count)]
+        self.versions = [0] * count
+        return [self.write(at) for at in range(count)]
+
+
 @contextmanager
 def calm_collector() -> Iterator[None]:
     """Collect as seldom as ``landed serve`` does, for both sides of a ratio alike."""
