@@ -218,7 +218,8 @@ class AggregateStore:
                 decision = None
             # A refusal must rest on what is true now. A write with events says so itself.
             if decision is not None and not decision.is_refusal and _has_news(states):
-                return await self._write(command, states, decision)
+                with suppress(LandedError):  # the log's refusal may rest on an old state too
+                    return await self._write(command, states, decision)
         # The key first: a retry of what landed must not be refused because of what it did.
         kept = await self._kept(command)
         if kept is not None:

@@ -332,3 +332,24 @@ def test_a_kept_state_belongs_to_all_code_that_made_it(monkeypatch):
     assert before == digest(1) != digest(2)
     monkeypatch.setitem(RATES, "tea", 3)
     assert before != digest(1)
+
+
+async def test_a_write_that_an_old_state_makes_too_large_does_not_hide_the_first_answer():
+    class Draft(Aggregate):
+        @event
+        def written(self, text: str) -> None: ...
+
+    async def write(store: AggregateStore, key: str) -> bytes:
+        async def decide(states):
+            is_old = key == "third" and states["draft"].version == 1
+            states["draft"].written("x" * (Limits().max_request_size if is_old else 1))
+            return Decision(key.encode())
+
+        request = Request("scope", key, bytes(32), {"draft": (Draft, "1")})
+        return (await store.decide_once(request, decide)).answer
+
+    async with await open_log() as log:
+        ahead, behind = AggregateStore("drafts", log), AggregateStore("drafts", log)
+        await write(behind, "first")
+        await write(ahead, "second")
+        assert await write(ahead, "third") == await write(behind, "third")
