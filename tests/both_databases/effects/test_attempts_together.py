@@ -151,6 +151,28 @@ class Away:
         monkeypatch.setattr(attempt, "_END_PAUSE_S", 0.0)
 
 
+async def test_an_answer_counts_that_comes_after_the_rescuer_and_after_a_failed_write(
+    ledger_db, monkeypatch
+):
+    """Guards against the rescuer's end of the attempt that is taken for this answer's."""
+
+    async def send(call):
+        return call.answer("200", result=b"ok")
+
+    async def fails(*_):
+        raise StorageError("the connection broke", is_outcome_known=False)
+
+    monkeypatch.setattr(attempt.Attempts, "_write", fails)
+    async with workers.acme(ledger_db, send=send, contract=worker_lives.NOTHING) as acme:
+        ids = acme.ask_many("ab")
+        made = await acme.executor.take(2)
+        acme.outdate(ids[0])
+        await acme.rescuer.run_once()
+        await asyncio.gather(*map(acme.executor.work, made))
+        assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
+        assert acme.attempts(ids[0])[0].late_outcome == "success"
+
+
 async def test_answers_in_hand_outlive_a_database_that_is_away(ledger_db, monkeypatch):
     """Where nobody can be asked later, an answer that was given up would be a doubt for ever."""
     with fake_recipients() as far:

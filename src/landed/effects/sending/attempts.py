@@ -338,13 +338,15 @@ def correlation_of(effect: EffectView) -> Mapping[str, str]:
 
 def _closed(conn: Connection, effect_id: UUID, attempt_no: int) -> EffectState | None:
     """Where the effect stands, if this attempt's end is on record already (crash-20)."""
-    ended_at = conn.execute(
-        select(attempt_rows.c.ended_at).where(
+    row = conn.execute(
+        select(attempt_rows.c.ended_at, attempt_rows.c.outcome, attempt_rows.c.late_outcome).where(
             attempt_rows.c.effect_id == effect_id, attempt_rows.c.attempt_no == attempt_no
         )
-    ).scalar()
-    if ended_at is None:
+    ).one_or_none()
+    if row is None or row.ended_at is None:
         return None
+    if row.outcome == outcome_of(Abandoned()) and row.late_outcome is None:
+        return None  # the rescuer ended it, without this answer
     found = view(conn, effect_id)
     return None if found is None else found.state
 
