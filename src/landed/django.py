@@ -11,12 +11,13 @@ from django.core.handlers.exception import response_for_exception
 from django.db import connection, transaction
 from django.http import Http404, HttpRequest, HttpResponse, HttpResponseBase, JsonResponse
 from django.http.request import RawPostDataException
-from sqlalchemy import URL, Engine, create_engine
+from sqlalchemy import URL, Engine, create_engine, event
 from sqlalchemy.orm import Session
 from sqlalchemy.pool import NullPool
 
 from landed.idempotency.checks import no_stream
 from landed.idempotency.guard import StoredAnswer
+from landed.idempotency.key_store import UndoneError
 from landed.idempotency.once import OnceFunction
 from landed.idempotency.tables import create_tables
 from landed.idempotency.transaction import has_tables
@@ -47,6 +48,18 @@ def answer(
         made.append(response)
         return StoredAnswer.of_headers(response.status_code, response.content, response.items())
 
+    def answer_of_returned(returned: Any) -> StoredAnswer:
+        stored = answer_of(returned)
+        if once.is_djangos and transaction.get_rollback():
+            # Django would undo rows and key without a word, and send this answer all the same.
+            if stored.status >= 400:
+                raise UndoneError(stored, is_final=stored.status < 500)
+            raise ConfigurationError(
+                f"{once.function.__name__} answers {stored.status}, but Django will roll its changes "
+                "back: to go on after a database error, catch it around `with transaction.atomic():`"
+            )
+        return stored
+
     def refusal_of(error: Exception) -> StoredAnswer | None:
         if isinstance(error, Http404):
             return answer_of(response_for_exception(request, error))
@@ -63,7 +76,7 @@ def answer(
             given,
         )
         with _session() if once.is_djangos else nullcontext() as session:
-            result = once.run(asked, given, answer_of, refusal_of, session=session)
+            result = once.run(asked, given, answer_of_returned, refusal_of, session=session)
     except Refused as refused:
         return _problem(refused)
     kept = result.answer
@@ -138,6 +151,14 @@ def _session() -> Iterator[Session]:
         conn.begin(),
         Session(conn) as session,
     ):
+        before = len(connection.run_on_commit)
+
+        @event.listens_for(conn, "rollback_savepoint")
+        def _undone(*_: object) -> None:
+            """Tell Django, which knows nothing of this savepoint."""
+            del connection.run_on_commit[before:]
+            transaction.set_rollback(False)
+
         yield session
 
 

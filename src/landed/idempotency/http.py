@@ -17,6 +17,7 @@ from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
 
 from landed.effects.errors import RetryTransactionError
+from landed.effects.transactions.kept_open import KeptOpen
 from landed.idempotency.contract import WELL_KNOWN, Promises, describe
 from landed.idempotency.guard import WAIT_S, StoredAnswer, guard
 from landed.idempotency.refusals import (
@@ -137,7 +138,8 @@ class IdempotentService:
             clock=self._clock,
         ) as op:
             if not op.replayed:
-                op.answer = work(conn, asked)
+                with KeptOpen(conn):
+                    op.answer = work(conn, asked)
         assert op.answer is not None, "the guard saw to it"
         return op.answer, op.replayed
 

@@ -222,6 +222,7 @@ class World:
             )
             with KeptOpen(conn):
                 job.handler.function(tx, job.argument)
+                tx.flush()
             finish(conn, [job.claim])
 
     def _due(self, conn: Connection) -> list[EffectView]:

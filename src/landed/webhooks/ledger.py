@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 from uuid import UUID
 
 from sqlalchemy import Connection, Engine
+from sqlalchemy.event import listen
 from sqlalchemy.orm import Session
 
 from landed.effects.database import stored_time
@@ -118,7 +119,10 @@ class Ledger(Declarations):
         database = self._database
         if isinstance(database, Engine) and database.dialect.name == "postgresql":
             return database
-        return open_engine(self._url)
+        engine = open_engine(self._url)
+        if isinstance(database, Engine):
+            _connect_like(engine, database)
+        return engine
 
     @cached_property
     def ledger_context(self) -> LedgerContext:
@@ -408,3 +412,14 @@ def _lines(headers: Given) -> dict[str, list[str]]:
     for name, value in pairs:
         lines.setdefault(name.lower(), []).append(value)
     return lines
+
+
+def _connect_like(ours: Engine, theirs: Engine) -> None:
+    """Set connections up as the program does, ``PRAGMA foreign_keys`` for one: its handlers run on ours.
+
+    Ours come last, so that no setting of the program makes a commit less durable.
+    """
+    for listener in reversed(list(theirs.pool.dispatch.connect)):
+        is_built_in = getattr(listener, "__module__", "").startswith(("sqlalchemy.", "landed."))
+        if not is_built_in and listener not in ours.pool.dispatch.connect:
+            listen(ours, "connect", listener, insert=True)

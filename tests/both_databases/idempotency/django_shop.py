@@ -6,6 +6,7 @@ Settings are a process's own, so the test starts this as one. It prints what was
 import json
 import sys
 import threading
+from contextlib import suppress
 from types import SimpleNamespace
 
 import django
@@ -21,7 +22,7 @@ settings.configure(
 )
 django.setup()
 
-from django.db import connection, models
+from django.db import IntegrityError, connection, models, transaction
 from django.http import Http404, HttpResponse, JsonResponse
 from django.test import Client
 from django.urls import path
@@ -35,6 +36,7 @@ def caller(request):
 
 
 landed = Landed("shop", caller=caller)
+mailed = []
 
 
 class Order(models.Model):
@@ -47,6 +49,12 @@ class Order(models.Model):
 @landed.once
 def place(request, item):
     order = Order.objects.create(item=item)
+    transaction.on_commit(lambda: mailed.append(item))
+    if item in {"swallows", "taken"}:
+        with suppress(IntegrityError):
+            Order.objects.create(id=order.id)
+    if item in {"taken", "busy"}:
+        return HttpResponse(status=409 if item == "taken" else 503)
     if item == "crash":
         raise ZeroDivisionError
     if item == "gone":
@@ -119,6 +127,8 @@ result = {
     "rest": post("1", "tea", at="rest"),
     "cards": [post(key, "x", at="cards") for key in ("5", "5", "6")],
     "copies": copies(6),
+    "undone": [post(item, item)[::2] for item in ("swallows", "busy", "taken", "taken")],
+    "mailed": mailed,
     "items": list(Order.objects.values_list("item", flat=True).order_by("id")),
 }
 print(json.dumps(result))

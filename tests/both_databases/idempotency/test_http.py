@@ -64,6 +64,8 @@ async def api(db):
         if b"broken" in asked.body:
             raise ZeroDivisionError
         conn.execute(insert(charges).values(key=asked.key))
+        if b"commits" in asked.body:
+            conn.commit()
         return StoredAnswer(201, b'{"charge":1}')
 
     async def charge(request):
@@ -238,3 +240,9 @@ async def test_a_caller_is_kept_as_a_digest_only(ledger_db):
         kept = [tuple(row) for table in (keys, fences) for row in conn.execute(select(table))]
     assert len(kept) == 5
     assert "s3cr3t" not in repr(kept)
+
+
+async def test_work_cannot_commit_its_rows_without_their_key(ledger_db):
+    async with api(ledger_db) as it:
+        assert (await it.charge("k", b'"commits"')).status_code == 500
+        assert it.count() == 0

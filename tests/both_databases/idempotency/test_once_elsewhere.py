@@ -136,7 +136,8 @@ def test_a_django_view_acts_once_in_djangos_own_transaction(ledger_db):
         (200, 5),
         (200, 10),
     ], "aggregates live in the project's database"
-    assert told["items"] == ["tea", "tea", "many"]
+    assert told["undone"] == [[500, None], [503, "false"], [409, "false"], [409, "true"]]
+    assert told["items"] == told["mailed"] == ["tea", "tea", "many"]
 
 
 @dataclass

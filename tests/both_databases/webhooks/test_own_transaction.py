@@ -7,7 +7,8 @@ from contextlib import suppress
 from typing import Any
 
 import pytest
-from sqlalchemy import insert, select, text
+from sqlalchemy import create_engine, insert, select, text
+from sqlalchemy import event as events
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
@@ -29,9 +30,11 @@ WAYS = [
 ]
 EACH_WAY = pytest.mark.parametrize(("ledger_db", "way"), WAYS, indirect=["ledger_db"])
 ON_POSTGRES = pytest.mark.parametrize(("ledger_db", "way"), WAYS[:3], indirect=["ledger_db"])
+ON_SQLITE = pytest.mark.parametrize(("ledger_db", "way"), WAYS[3:], indirect=["ledger_db"])
 ENDS: dict[str, Callable[[Session], Any]] = {
     "commit()": lambda db: db.connection().commit(),
     "rollback()": lambda db: db.connection().rollback(),
+    "its transaction": lambda db: db.connection().get_transaction().commit(),
     "COMMIT": lambda db: db.execute(text("\n commit")),
     "END": lambda db: db.execute(text("END TRANSACTION")),
     "ROLLBACK": lambda db: db.execute(text("ROLLBACK;")),
@@ -198,3 +201,79 @@ async def test_a_handler_that_lowers_durability_is_committed_durably(ledger_db, 
 
     await program.handle(work, ["a", "b"])
     assert program.notes() == ["on", "on"]
+
+
+@ON_SQLITE
+async def test_a_rollback_by_sqlite_itself_fails_one_handler_and_keeps_nothing_of_it(
+    ledger_db, way
+):
+    """After it, every statement would commit itself."""
+    program = Reminding(ledger_db, way)
+
+    def work(db: Session, id: str) -> None:
+        if id.startswith("writes"):
+            with suppress(IntegrityError):
+                db.execute(insert(notes).prefix_with("OR ROLLBACK"), [{"id": 999}] * 2)
+        if id != "writes no more":
+            program.write(db, id)
+
+    await program.handle(work, ["a", "writes on", "b"], ["c", "writes no more"])
+    assert sorted(program.notes()) == sorted(program.sent) == ["a", "b", "c"]
+
+
+@ON_SQLITE
+async def test_a_handler_has_what_the_program_sets_on_each_connection(ledger_db, way):
+    program = Reminding(ledger_db, way)
+    engine = program.sessions.kw["bind"]
+
+    @events.listens_for(getattr(engine, "sync_engine", engine), "connect")
+    def prepare(connection: Any, _: object) -> None:
+        connection.cursor().execute("PRAGMA foreign_keys = ON")
+
+    await program.handle(
+        lambda db, _: db.execute(note(db.scalar(text("PRAGMA foreign_keys")))), ["a"]
+    )
+    assert program.notes() == ["1"]
+
+
+@ON_SQLITE
+async def test_a_listener_hears_of_one_commit_although_a_neighbour_fails(ledger_db, way):
+    program, heard = Reminding(ledger_db, way), []
+
+    def work(db: Session, id: str) -> None:
+        assert id != "fails"
+        events.listen(db, "after_commit", lambda _: heard.append(id))
+
+    await program.handle(work, ["a", "fails"])
+    assert heard == ["a"]
+
+
+@EACH_WAY
+async def test_a_session_that_chooses_its_engine_stays_in_the_transaction(
+    ledger_db, way, monkeypatch
+):
+    """As Flask-SQLAlchemy's does, and one that routes to replicas."""
+    program = Reminding(ledger_db, way)
+    engine = program.sessions.kw["bind"]
+    engines = {None: getattr(engine, "sync_engine", engine), "other": create_engine("sqlite://")}
+    monkeypatch.setattr(Session, "get_bind", lambda _, to=None, **__: engines[to])
+
+    def work(db: Session, id: str) -> None:
+        db.execute(note(id))
+        db.commit()
+        if id == "elsewhere":
+            db.execute(select(1), bind_arguments={"to": "other"})
+
+    await program.handle(work, ["a", "elsewhere", "b"])
+    assert sorted(program.notes()) == ["a", "b"]
+
+
+@pytest.mark.parametrize(("ledger_db", "way"), WAYS[5:], indirect=["ledger_db"])
+async def test_what_was_not_awaited_is_dropped_with_a_session_that_is_closed(ledger_db, way):
+    async with Reminding(ledger_db, way) as program, program.sessions() as db:
+        program.remind.later(db, "dropped")
+        await db.close()
+        program.remind.later(db, "kept")
+        await db.commit()
+        await program.work()
+    assert program.sent == ["kept"]

@@ -113,6 +113,12 @@ class CancellableConnection(sqlite3.Connection):
         finally:
             self._turn.release()
 
+    @property
+    def in_transaction(self) -> bool:
+        """See ``sqlite3.Connection``."""
+        with self._turn:
+            return super().in_transaction
+
     def cursor(self, factory: Any = None) -> Any:
         """See ``sqlite3.Connection``."""
         return self.call(self._made, _Cursor if factory is None else factory)

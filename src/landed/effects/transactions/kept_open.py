@@ -8,9 +8,10 @@ from __future__ import annotations
 import re
 from typing import Any, Final, NoReturn, Self
 
-from sqlalchemy import Connection, event
+from sqlalchemy import Connection, RootTransaction, event
+from sqlalchemy.exc import SQLAlchemyError
 
-from landed.shared.errors import ConfigurationError
+from landed.shared.errors import ConfigurationError, StorageError
 
 _START: Final = r"(?>\s|--[^\n]*|/\*.*?\*/)*"
 _ENDS: Final = re.compile(
@@ -26,28 +27,51 @@ class KeptOpen:
 
     Raises:
         ConfigurationError: at the attempt, and at the end of the block if that one was swallowed.
+        StorageError: SQLite has rolled it back by itself, and the code went on.
     """
 
     def __init__(self, conn: Connection) -> None:
         self._conn = conn
         self._has_refused = False
+        self._seen_open: RootTransaction | None = None
         self.has_settings = False
         """A statement has set something that lasts as long as the transaction."""
 
     def __enter__(self) -> Self:
+        self._check_open()
         event.listen(self._conn, "before_cursor_execute", self._look)
-        # Not by their events: if one of those raises, SQLAlchemy takes the transaction for ended.
+        event.listen(self._conn, "commit", self._undo)
+        # Ahead of their events, after which the transaction cannot go on.
         vars(self._conn).update(commit=self._refuse, rollback=self._refuse)
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_rest: object) -> None:
         event.remove(self._conn, "before_cursor_execute", self._look)
+        event.remove(self._conn, "commit", self._undo)
         for name in ("commit", "rollback"):
             vars(self._conn).pop(name, None)
-        if kind is None and self._has_refused:
+        if self._has_refused and (kind is None or issubclass(kind, SQLAlchemyError)):
             self._refuse()
+        if kind is None:
+            self._check_open()
+
+    def _undo(self, conn: Connection) -> None:
+        conn.connection.rollback()  # after a commit that raises, SQLAlchemy does not
+        self._refuse()
+
+    def _check_open(self) -> None:
+        """Some errors end SQLite's transaction; from then on each statement would commit itself."""
+        conn = self._conn
+        begun = conn.get_transaction()
+        if conn.dialect.name != "sqlite" or begun is None or conn.invalidated:
+            return
+        if getattr(conn.connection.driver_connection, "in_transaction", True):
+            self._seen_open = begun
+        elif begun is self._seen_open:
+            raise StorageError("SQLite rolled the whole transaction back at an error before this")
 
     def _look(self, _conn: Connection, _cursor: Any, statement: str, *_rest: Any) -> None:
+        self._check_open()
         statement = statement.lower()
         if _ENDS.match(statement):
             self._refuse()

@@ -35,6 +35,7 @@ class Soon(Awaitable[T]):
             session.info[_SOON] = []
             event.listen(session, "before_commit", _do_all)
             event.listen(session, "after_soft_rollback", _forget)
+            event.listen(session, "after_transaction_end", _forget_at_close)
         session.info[_SOON].append(self)
 
     def __await__(self) -> Generator[Any, None, T]:
@@ -59,3 +60,9 @@ def _do_all(session: Session) -> None:
 
 def _forget(session: Session, rolled_back: SessionTransaction) -> None:
     session.info[_SOON] = [one for one in session.info[_SOON] if not one.is_within(rolled_back)]
+
+
+def _forget_at_close(session: Session, ended: SessionTransaction) -> None:
+    """``close`` tells of no rollback. After a commit nothing is left to forget."""
+    if ended.parent is None:
+        _forget(session, ended)

@@ -11,13 +11,14 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import partial
-from typing import Final
+from typing import Any, Final
 
 from sqlalchemy import Connection, Engine, text
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed.effects.database.session import is_postgres
 from landed.effects.transactions.tx import Tx
+from landed.shared.errors import ConfigurationError
 
 _TX: Final = "landed.tx"
 _OPEN: Final[ContextVar[bool]] = ContextVar("landed_transaction_is_open", default=False)
@@ -28,6 +29,10 @@ _PREPARE: Final = text(
     " pg_catalog.set_config('statement_timeout', :ms, true),"
     " pg_catalog.set_config('idle_in_transaction_session_timeout', :ms, true)"
 )
+
+
+class NotSharedError(Exception):
+    """A handler needs a transaction of its own. Its argument, once that is known: the handler's name."""
 
 
 class UnderSession:
@@ -50,6 +55,7 @@ class UnderSession:
         is_inner = self.conn.in_transaction()
         self._transaction = self.conn.begin_nested() if is_inner else self.conn.begin()
         session.bind, session.join_transaction_mode = self.conn, "create_savepoint"
+        _keep_on(session, self.conn, bind)
         if limit_s is not None and self._is_connected_here and is_postgres(self.conn.dialect):
             self.conn.execute(_PREPARE, {"ms": str(max(1, int(limit_s * 1000)))})
 
@@ -83,10 +89,14 @@ class UnderSession:
     def end(self) -> None:
         """Undo what was not committed, also what the session has committed; the session is as it was."""
         self._is_ending = True
+        has_failed = self.conn.get_transaction() is not None and not self.conn.in_transaction()
         try:
+            if has_failed and (savepoint := self._session.get_transaction()) is not None:
+                savepoint.close()  # a commit that failed took it along: there is nothing to roll back
             self._session.rollback()
         finally:
             self._session.bind, self._session.join_transaction_mode = self._own
+            vars(self._session).pop("get_bind", None)
             if self._is_connected_here:
                 self.conn.close()
             elif self._transaction.is_active:
@@ -122,9 +132,33 @@ def session_in(tx: Tx, sessions: sessionmaker[Session]) -> Iterator[Session]:
     with sessions(bind=tx.conn, join_transaction_mode=mode) as session:
         if tx.is_shared:
             vars(session).update(dict.fromkeys(("close", "reset"), partial(_undo, session)))
+        _keep_on(session, tx.conn, sessions.kw["bind"])
         lend(session, tx)
+        _check_listeners(tx, session)
         yield session
+        _check_listeners(tx, session)
         session.commit()
+
+
+def _check_listeners(tx: Tx, session: Session) -> None:
+    """What listens for commits would hear of this one twice, whenever a neighbour fails."""
+    if tx.is_shared and session.dispatch.after_commit:
+        raise NotSharedError
+
+
+def _keep_on(session: Session, conn: Connection, own: Engine | Connection) -> None:
+    """Give a session this connection for its ``own`` engine, also if its class ignores ``bind``."""
+    chosen = session.get_bind
+
+    def get_bind(*given: Any, **named: Any) -> Connection:
+        if chosen(*given, **named).engine not in (conn.engine, own.engine):
+            raise ConfigurationError(
+                "this session turns to a second engine, which Landed's transaction does not cover: "
+                "give Landed a sessionmaker with one engine"
+            )
+        return conn
+
+    vars(session)["get_bind"] = get_bind
 
 
 def _undo(session: Session) -> None:

@@ -51,9 +51,9 @@ class HandlerDurations:
         """Some of these asked for effects that are known: from now on they are looked for at once."""
         self._meets_known |= {job.handler.name for job in jobs}
 
-    def keep_alone(self, job: Job) -> None:
-        """Its handler shares no transaction from now on."""
-        self._alone.add(job.handler.name)
+    def keep_alone(self, handler: str) -> None:
+        """This handler shares no transaction from now on."""
+        self._alone.add(handler)
 
     def may_gather(self, jobs: Sequence[Job]) -> bool:
         """Whether what these ask for may be taken for new, until it is written."""

@@ -20,6 +20,7 @@ from landed.effects.queue import schedule
 from landed.effects.queue.agent import QueueAgent, WorkerRun
 from landed.effects.queue.leases import Leases
 from landed.effects.records import effects
+from landed.effects.transactions.under_session import NotSharedError
 from landed.shared.errors import ConfigurationError, LandedError, StorageError
 from landed.shared.instrumentation import Note, forget
 from landed.webhooks.declaring.registry import Registry
@@ -27,7 +28,7 @@ from landed.webhooks.handling.durations import GROUP_MAX, HandlerDurations
 from landed.webhooks.handling.failed_jobs import FailedJobs
 from landed.webhooks.handling.in_session import HandlerError, InSession
 from landed.webhooks.handling.jobs import Job, load
-from landed.webhooks.handling.running import HandlerRunner, NotSharedError
+from landed.webhooks.handling.running import HandlerRunner
 from landed.webhooks.handling.settings import HandlingSettings
 from landed.webhooks.records.receipts import HANDLE_QUEUE
 
@@ -137,7 +138,7 @@ class HandlerAgent(QueueAgent[Sequence[Job]]):
                 self._note("handling.split", {"jobs": len(jobs), "why": "NotNewError"})
                 return False
             except NotSharedError as e:
-                self._durations.keep_alone(e.job)
+                self._durations.keep_alone(str(e))
                 self._note("handling.split", {"jobs": len(jobs), "why": "NotSharedError"})
                 return False
             except (TimeoutError, HandlerError, LandedError, SQLAlchemyError) as e:

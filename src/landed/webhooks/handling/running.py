@@ -27,6 +27,7 @@ from landed.effects.queue import outbox
 from landed.effects.records import effects
 from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
+from landed.effects.transactions.under_session import NotSharedError
 from landed.shared.instrumentation import Note
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.handling.in_session import HandlerError, InSession, run_in_session
@@ -34,14 +35,6 @@ from landed.webhooks.handling.jobs import Job, finish
 from landed.webhooks.handling.threads import on_thread
 
 _GRACE_S: Final = 1.0
-
-
-class NotSharedError(Exception):
-    """A handler changed a setting, which would hold for those behind it in the transaction."""
-
-    def __init__(self, job: Job) -> None:
-        super().__init__(job.handler.name)
-        self.job = job
 
 
 class HandlerRunner:
@@ -138,7 +131,7 @@ class HandlerRunner:
                 began_ms = self._database.monotonic_ms()
                 _call(job, new_tx(cause=job.cause, event=job.event))
                 if kept.has_settings and len(jobs) > 1:
-                    raise NotSharedError(job)
+                    raise NotSharedError(job.handler.name)  # they would hold for those behind
                 took_ms = self._database.monotonic_ms() - began_ms
                 handled[job.row.outbox_id] = took_ms / 1000
         if gathered is not None:
@@ -198,8 +191,10 @@ def _call(job: Job, tx: Tx) -> None:
             returned = job.handler.function(tx, job.argument)
             tx.flush()
             tell(outcome="returned")
-    except RetryTransactionError:
+    except (RetryTransactionError, effects.NotNewError):
         raise
+    except NotSharedError:
+        raise NotSharedError(job.handler.name) from None
     except SQLAlchemyError:
         # The transaction's wrapper knows which of these ask for another run.
         raise

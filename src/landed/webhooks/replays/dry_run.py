@@ -124,7 +124,7 @@ def _handle(
             tx = Tx(db, run_context.registry, cause=cause, event=event)
             with KeptOpen(db.conn):
                 run_context.registry.handlers[name].function(tx, event)
-            tx.flush()
+                tx.flush()
             nested.commit()
         except Exception as e:  # noqa: BLE001  # a user's handler; what it raises is the finding
             nested.rollback()

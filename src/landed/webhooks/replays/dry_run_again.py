@@ -82,7 +82,7 @@ class DryRun:
             tx = begin(conn)
             with KeptOpen(conn):
                 handler.function(tx, event)
-            tx.flush()
+                tx.flush()
             self._note_effects(conn, since)
             raise _TakenBackError
 
