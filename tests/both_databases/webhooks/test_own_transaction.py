@@ -277,3 +277,21 @@ async def test_what_was_not_awaited_is_dropped_with_a_session_that_is_closed(led
         await db.commit()
         await program.work()
     assert program.sent == ["kept"]
+
+
+@pytest.mark.parametrize(("ledger_db", "way"), WAYS[2::3], indirect=["ledger_db"])
+async def test_what_was_not_awaited_outlives_a_later_savepoint_that_fails(ledger_db, way):
+    """Guards against rows that are committed without their effect."""
+    async with Reminding(ledger_db, way) as program, program.sessions() as db:
+        await db.execute(note("order"))
+        program.remind.later(db, "kept")
+        outer = await db.begin_nested()
+        async with db.begin_nested():
+            program.remind.later(db, "dropped")
+        await outer.rollback()
+        program.remind.later(db, "cancelled")
+        async with db.begin_nested():
+            program.remind.cancel(db, "cancelled")
+        await db.commit()
+        await program.work()
+    assert program.sent == ["kept"]

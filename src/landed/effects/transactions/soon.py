@@ -30,7 +30,8 @@ class Soon(Awaitable[T]):
         self._db, self._work = db, work
         if not session.in_transaction():
             session.begin()
-        self._within = session.get_nested_transaction() or session.get_transaction()
+        self._within = _innermost(session)
+        self._done_within: SessionTransaction | None = None
         if _SOON not in session.info:
             session.info[_SOON] = []
             event.listen(session, "before_commit", _do_all)
@@ -45,24 +46,39 @@ class Soon(Awaitable[T]):
         session.info[_SOON] = [other for other in session.info[_SOON] if other is not self]
         return self._work(session)
 
-    def is_within(self, transaction: SessionTransaction) -> bool:
-        """Whether it was asked for in a transaction, or in a savepoint of it."""
-        found = self._within
-        while found is not None and found is not transaction:
-            found = found.parent
-        return found is not None
+    def do_at_commit(self, session: Session) -> None:
+        """That may be the commit of a later savepoint, which can still be undone."""
+        if self._done_within is None:
+            self._work(session)
+            self._done_within = _innermost(session)
+
+    def outlives(self, rolled_back: SessionTransaction) -> bool:
+        """Whether it was asked for outside of what is undone; if it was done inside, it is due again."""
+        if _is_within(self._done_within, rolled_back):
+            self._done_within = None
+        return not _is_within(self._within, rolled_back)
+
+
+def _innermost(session: Session) -> SessionTransaction | None:
+    return session.get_nested_transaction() or session.get_transaction()
+
+
+def _is_within(found: SessionTransaction | None, transaction: SessionTransaction) -> bool:
+    while found is not None and found is not transaction:
+        found = found.parent
+    return found is not None
 
 
 def _do_all(session: Session) -> None:
     for one in session.info[_SOON]:
-        one.do(session)
+        one.do_at_commit(session)
 
 
 def _forget(session: Session, rolled_back: SessionTransaction) -> None:
-    session.info[_SOON] = [one for one in session.info[_SOON] if not one.is_within(rolled_back)]
+    session.info[_SOON] = [one for one in session.info[_SOON] if one.outlives(rolled_back)]
 
 
 def _forget_at_close(session: Session, ended: SessionTransaction) -> None:
-    """``close`` tells of no rollback. After a commit nothing is left to forget."""
+    """``close`` tells of no rollback. After a commit all of it is done."""
     if ended.parent is None:
         _forget(session, ended)
