@@ -295,3 +295,16 @@ async def test_what_was_not_awaited_outlives_a_later_savepoint_that_fails(ledger
         await db.commit()
         await program.work()
     assert program.sent == ["kept"]
+
+
+@pytest.mark.parametrize(("ledger_db", "way"), WAYS[3:5], indirect=["ledger_db"])
+async def test_a_plain_handler_may_have_a_session_that_never_begins_by_itself(ledger_db, way):
+    program = Reminding(ledger_db, way)
+    program.sessions.configure(autobegin=False)
+
+    def work(db: Session, id: str) -> None:
+        with db.begin():
+            program.write(db, id)
+
+    await program.handle(work, ["a", "b"])
+    assert sorted(program.notes()) == sorted(program.sent) == ["a", "b"]

@@ -137,7 +137,8 @@ def session_in(tx: Tx, sessions: sessionmaker[Session]) -> Iterator[Session]:
         _check_listeners(tx, session)
         yield session
         _check_listeners(tx, session)
-        session.commit()
+        if session.autobegin or session.in_transaction():  # else it has nothing, and would raise
+            session.commit()
 
 
 def _check_listeners(tx: Tx, session: Session) -> None:
