@@ -318,6 +318,8 @@ class Tx:
 
     def _run(self, work: Callable[[], R]) -> R:
         try:
+            if self._session is not None and self._session.in_nested_transaction():
+                self._session.connection()  # only now it sets the savepoint that is to undo this
             return work()
         except DBAPIError as e:
             raise (as_retry(e) or e) from e.__cause__
