@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
@@ -308,3 +309,18 @@ async def test_a_plain_handler_may_have_a_session_that_never_begins_by_itself(le
 
     await program.handle(work, ["a", "b"])
     assert sorted(program.notes()) == sorted(program.sent) == ["a", "b"]
+
+
+@pytest.mark.skipif(sys.version_info < (3, 12), reason="sqlite3 has no autocommit before")
+@pytest.mark.parametrize(("ledger_db", "way"), WAYS[4:5], indirect=["ledger_db"])
+@pytest.mark.parametrize("autocommit", [False, True])
+async def test_how_the_program_begins_transactions_does_not_reach_ours(ledger_db, way, autocommit):
+    """SQLAlchemy's manual sets it in a listener."""
+    program = Reminding(ledger_db, way)
+
+    @events.listens_for(program.sessions.kw["bind"], "connect")
+    def prepare(connection: Any, _: object) -> None:
+        connection.autocommit = autocommit
+
+    await program.handle(program.write, ["a"])
+    assert program.notes() == program.sent == ["a"]

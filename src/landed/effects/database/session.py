@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 import random
+import sqlite3
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import lru_cache, reduce
@@ -277,6 +279,10 @@ def configure_sqlite(engine: Engine) -> None:
 
     @event.listens_for(engine, "connect")
     def _prepare(connection: object, _entry: ConnectionPoolEntry) -> None:
+        if sys.version_info >= (3, 12) and isinstance(connection, CancellableConnection):
+            # A listener of the program may have set it: then BEGIN fails, or commit() does nothing.
+            connection.autocommit = True  # ends the transaction that False has begun
+            connection.autocommit = sqlite3.LEGACY_TRANSACTION_CONTROL
         connection.isolation_level = None  # type: ignore[attr-defined]  # the driver must not begin
         cursor = connection.cursor()  # type: ignore[attr-defined]
         cursor.execute(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_MS}")
