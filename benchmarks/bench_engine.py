@@ -192,16 +192,10 @@ def _reopen(
     writer = runner.run(open_sqlite(path, limits=limits, clock=SystemClock()))
     runner.run(Engine(writer, path, aggregates).busy_rate(Shape(COMMIT, uncommitted // COMMIT)))
     times, cpu = [], []
-    killed = path.with_name("killed.sqlite")
     for _ in range(plan.rounds):
-        for end in ("", "-wal"):
-            shutil.copy(f"{path}{end}", f"{killed}{end}")
-        store = SqliteStore(killed, limits=limits)
-        began, spent = time.perf_counter(), time.thread_time()
-        store.open()
-        times.append(time.perf_counter() - began)
-        cpu.append(time.thread_time() - spent)
-        store.close()
+        took_s, cpu_s = open_as_killed(path, limits)
+        times.append(took_s)
+        cpu.append(cpu_s)
         report.step()
     runner.run(writer.close())
     report.add(
@@ -215,6 +209,22 @@ def _reopen(
             is_more_better=False,
         )
     )
+
+
+def open_as_killed(path: Path, limits: Limits) -> tuple[float, float]:
+    """Open a copy of what a kill would leave now; returns the seconds, and those of the processor."""
+    killed = path.with_name(f"killed-{path.name}")
+    for end in ("", "-wal"):
+        # Flushed, as the log's own files are: else opening would wait for the copy to reach the disk.
+        with Path(shutil.copy(f"{path}{end}", f"{killed}{end}")).open("rb") as copy:
+            os.fsync(copy.fileno())
+    store = SqliteStore(killed, limits=limits)
+    began, spent = time.perf_counter(), time.thread_time()
+    store.open()
+    took = time.perf_counter() - began, time.thread_time() - spent
+    store.close()
+    killed.unlink()
+    return took
 
 
 def _taken(cpu_us: list[float]) -> str:

@@ -8,15 +8,13 @@ while the log is open.
 from __future__ import annotations
 
 import asyncio
-import shutil
 import sqlite3
 import statistics
 import time
 from contextlib import closing
-from pathlib import Path
 from typing import Final
 
-from benchmarks.bench_engine import COMMIT, check, time_commits
+from benchmarks.bench_engine import COMMIT, check, open_as_killed, time_commits
 from benchmarks.report import Figure, Plan, Report
 from benchmarks.workload import Aggregates, calm_collector
 
@@ -24,7 +22,7 @@ from landed.log.limits import Limits
 from landed.log.rules import Answer
 from landed.log.storage.ask import ask_all
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.log.storage.sqlite import SqliteStore, open_sqlite
+from landed.log.storage.sqlite import open_sqlite
 from landed.shared.clock import SystemClock
 
 TENTHS: Final = 10
@@ -55,7 +53,7 @@ def run(plan: Plan, report: Report) -> None:
             report.doing(f"growth: {number * tenth:,} events")
             rates.append(runner.run(growing.rate(tenth)))
             report.step()
-        took_s = _reopened(path)
+        took_s, _ = open_as_killed(path, LIMITS)
         runner.run(writer.close())
     report.step()
     commits = growing.commits_s
@@ -111,20 +109,6 @@ def _figure(
         target=target,
         is_more_better=is_more_better,
     )
-
-
-def _reopened(path: Path) -> float:
-    """Seconds to open what a kill would leave now."""
-    killed = path.with_name("growth-killed.sqlite")
-    for end in ("", "-wal"):
-        shutil.copy(f"{path}{end}", f"{killed}{end}")
-    store = SqliteStore(killed, limits=LIMITS)
-    began = time.perf_counter()
-    store.open()
-    took_s = time.perf_counter() - began
-    store.close()
-    killed.unlink()
-    return took_s
 
 
 class Growing:
