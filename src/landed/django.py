@@ -56,7 +56,8 @@ def answer(
                 raise UndoneError(stored, is_final=stored.status < 500)
             raise ConfigurationError(
                 f"{once.function.__name__} answers {stored.status}, but Django will roll its changes "
-                "back: to go on after a database error, catch it around `with transaction.atomic():`"
+                "back: catch a database error around `with transaction.atomic():`, and call "
+                "set_rollback(True) within such a block, so that only the block is undone"
             )
         return stored
 
