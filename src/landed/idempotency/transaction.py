@@ -15,7 +15,7 @@ from sqlalchemy.orm import InstanceState, Session
 
 from landed.effects.errors import RetryTransactionError
 from landed.effects.transactions.kept_open import KeptOpen
-from landed.effects.transactions.under_session import UnderSession, opened
+from landed.effects.transactions.under_session import UnderSession, commit_session, opened
 from landed.idempotency.guard import Guard, StoredAnswer, guard
 from landed.idempotency.locks import become_writer
 from landed.idempotency.refusals import RequestRefusedError
@@ -100,7 +100,7 @@ class KeyedTransaction:
     def commit(self, session: Session, answer: StoredAnswer) -> None:
         """Keep the function's changes and its answer, or neither."""
         try:
-            session.commit()
+            commit_session(session)
             if self._guard and self._operation:
                 self._operation.answer = answer
                 self._guard.__exit__(None, None, None)

@@ -298,8 +298,8 @@ async def test_what_was_not_awaited_outlives_a_later_savepoint_that_fails(ledger
     assert program.sent == ["kept"]
 
 
-@pytest.mark.parametrize(("ledger_db", "way"), WAYS[3:5], indirect=["ledger_db"])
-async def test_a_plain_handler_may_have_a_session_that_never_begins_by_itself(ledger_db, way):
+@ON_SQLITE
+async def test_a_handler_may_have_a_session_that_never_begins_by_itself(ledger_db, way):
     program = Reminding(ledger_db, way)
     program.sessions.configure(autobegin=False)
 
@@ -309,6 +309,25 @@ async def test_a_plain_handler_may_have_a_session_that_never_begins_by_itself(le
 
     await program.handle(work, ["a", "b"])
     assert sorted(program.notes()) == sorted(program.sent) == ["a", "b"]
+
+
+@pytest.mark.parametrize(("ledger_db", "way"), WAYS[4:], indirect=["ledger_db"])
+async def test_so_may_a_function_that_acts_once(ledger_db, way):
+    program = Reminding(ledger_db, way)
+    program.sessions.configure(autobegin=False)
+
+    def plain(db: Session) -> None:
+        with db.begin():
+            db.execute(note("paid"))
+
+    async def awaited(db: AsyncSession) -> None:
+        await db.run_sync(plain)
+
+    pay = program.landed.once(awaited if program.is_async else plain)
+    async with program:
+        for _ in range(2):
+            await program.landed.do(pay, key="k")
+    assert program.notes() == ["paid"]
 
 
 @pytest.mark.skipif(sys.version_info < (3, 12), reason="sqlite3 has no autocommit before")

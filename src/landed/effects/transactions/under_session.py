@@ -137,8 +137,13 @@ def session_in(tx: Tx, sessions: sessionmaker[Session]) -> Iterator[Session]:
         _check_listeners(tx, session)
         yield session
         _check_listeners(tx, session)
-        if session.autobegin or session.in_transaction():  # else it has nothing, and would raise
-            session.commit()
+        commit_session(session)
+
+
+def commit_session(session: Session) -> None:
+    """Commit what the program has left open; with ``autobegin=False`` and nothing open that would raise."""
+    if session.autobegin or session.in_transaction():
+        session.commit()
 
 
 def _check_listeners(tx: Tx, session: Session) -> None:

@@ -24,7 +24,7 @@ from landed.effects.errors import RetryTransactionError
 from landed.effects.queue import outbox
 from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
-from landed.effects.transactions.under_session import UnderSession, lend, opened
+from landed.effects.transactions.under_session import UnderSession, commit_session, lend, opened
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.handling.jobs import Job, finish
 
@@ -129,7 +129,7 @@ async def _call(handler: InSession, conn: Connection, session: AsyncSession, arg
     try:
         with opened(), KeptOpen(conn) as kept:
             await handler.function(session, argument)
-            await session.commit()  # of its savepoint
+            await session.run_sync(commit_session)  # of its savepoint
         if kept.has_settings:
             await session.run_sync(lambda _: raise_durability(conn))
     except (SQLAlchemyError, RetryTransactionError, asyncio.CancelledError):
