@@ -15,7 +15,7 @@ from contextlib import closing
 from typing import Final
 
 from benchmarks.bench_engine import COMMIT, check, open_as_killed, time_commits
-from benchmarks.report import Figure, Plan, Report
+from benchmarks.report import Figure, Plan, Report, interleaved
 from benchmarks.workload import Aggregates, calm_collector
 
 from landed.log.limits import Limits
@@ -42,19 +42,35 @@ def run(plan: Plan, report: Report) -> None:
     """Measure, and add to the report."""
     if not plan.is_big:
         return
-    tenth = SLICE * COMMIT * (1 if plan.is_quick else 15)
+    slices = 1 if plan.is_quick else 15
+    tenth = slices * SLICE * COMMIT
     events = TENTHS * tenth
     path = plan.folder / "growth.sqlite"
     with asyncio.Runner() as runner, calm_collector():
-        writer = runner.run(open_sqlite(path, limits=LIMITS, clock=SystemClock()))
-        growing = Growing(writer, Aggregates(events // HISTORY))
-        rates = []
-        for number in range(TENTHS):
+        growing, young = (
+            Growing(
+                runner.run(open_sqlite(one, limits=LIMITS, clock=SystemClock())),
+                Aggregates(events // HISTORY),
+            )
+            for one in (path, path.with_name("young.sqlite"))
+        )
+        for number in range(TENTHS - 1):
             report.doing(f"growth: {number * tenth:,} events")
-            rates.append(runner.run(growing.rate(tenth)))
+            for _ in range(slices):
+                runner.run(growing.rate())
             report.step()
+        # The first tenth once more, in turn with the last: minutes apart, the machine is another one.
+        report.doing("growth: the last tenth")
+        subjects = {
+            "last": lambda: runner.run(growing.rate()),
+            "first": lambda: runner.run(young.rate()),
+        }
+        found = interleaved(slices, subjects, after=lambda: None)
+        last, first = (statistics.harmonic_mean(found[name]) for name in subjects)
+        report.step()
         took_s, _ = open_as_killed(path, LIMITS)
-        runner.run(writer.close())
+        for one in (growing, young):
+            runner.run(one.writer.close())
     report.step()
     commits = growing.commits_s
     with closing(sqlite3.connect(path)) as connection:
@@ -64,10 +80,10 @@ def run(plan: Plan, report: Report) -> None:
     for figure in (
         _figure(
             f"the last tenth {of}, against the first",
-            rates[-1] / rates[0],
+            last / first,
             0.9,
-            f"{rates[-1]:,.0f}/s",
-            f"{rates[0]:,.0f}/s",
+            f"{last:,.0f}/s",
+            f"{first:,.0f}/s",
             is_more_better=True,
         ),
         _figure(
@@ -115,23 +131,20 @@ class Growing:
     """A log that is written to without a pause."""
 
     def __init__(self, writer: GroupCommitWriter, aggregates: Aggregates) -> None:
-        self._writer = writer
+        self.writer = writer
         self._aggregates = aggregates
         self.commits_s: list[float] = []
         time_commits(writer, self.commits_s)
 
-    async def rate(self, events: int) -> float:
-        """Writes a second, without the time to make them."""
-        took_s = 0.0
-        for _ in range(events // (SLICE * COMMIT)):
-            groups = [self._aggregates.some(COMMIT) for _ in range(SLICE)]
-            began = time.perf_counter()
-            pending: list[asyncio.Future[list[Answer]]] = []
-            for group in groups:
-                pending.append(ask_all(self._writer, group))
-                if len(pending) == 3:
-                    check(await pending.pop(0))
-            for rest in pending:
-                check(await rest)
-            took_s += time.perf_counter() - began
-        return events / took_s
+    async def rate(self) -> float:
+        """Writes a second over one slice, without the time to make them."""
+        groups = [self._aggregates.some(COMMIT) for _ in range(SLICE)]
+        began = time.perf_counter()
+        pending: list[asyncio.Future[list[Answer]]] = []
+        for group in groups:
+            pending.append(ask_all(self.writer, group))
+            if len(pending) == 3:
+                check(await pending.pop(0))
+        for rest in pending:
+            check(await rest)
+        return SLICE * COMMIT / (time.perf_counter() - began)
