@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
+from uuid import UUID
 
 import pytest
 from msgspec import structs
@@ -17,7 +21,15 @@ from landed.effects.database.tables import metadata as metadata_of_ledger
 from landed.effects.database.tables import outbox as outbox_rows
 from landed.effects.queue import outbox, schedule
 from landed.effects.reconciling import evidence
-from landed.effects.records import beginning, effect_view, effects, ending, reconcile, settle
+from landed.effects.records import (
+    beginning,
+    deadlines,
+    effect_view,
+    effects,
+    ending,
+    reconcile,
+    settle,
+)
 from landed.effects.rules.answers import Absent, Ambiguous, NotSent, Present, Success
 from landed.effects.rules.ordering import OrderPolicy
 from landed.effects.rules.states import EffectState, Method
@@ -208,7 +220,7 @@ _MANY = {
         ),
         (
             "{id}, 'shop', {digest}, 'webhook-id', 't', n, 'jcs-1', {digest}, 1, 'hmac', 'k',"
-            " 'verified', 'http', 'accepted', n, 0, 2"
+            " 'verified', 'http', 'accepted', n, 0, {level}"
         ),
     ),
     "landed_outbox": (
@@ -227,7 +239,7 @@ _MANY = {
         ),
         (
             "{id}, 'acme', 'collect', 'jcs-1', {digest}, {id}, {digest}, 'd', 'k', n, {no},"
-            " 'confirmed', {no}, {no}, {no}, {no}, n, n, 0, 2, n"
+            " 'confirmed', {no}, {no}, {no}, {no}, n, n, 0, {level}, n"
         ),
     ),
     "landed_effect_causes": (
@@ -249,7 +261,7 @@ _MANY = {
 }
 
 
-def fill(db, rows):
+def fill(db, rows, *, level="2"):
     """Terminal rows in every table that grows, and as many waiting rows of another queue."""
     if db.is_postgres:
         words = {
@@ -272,7 +284,7 @@ def fill(db, rows):
     with db.engine.begin() as conn:
         for table, (columns, values) in _MANY.items():
             conn.exec_driver_sql(
-                f"INSERT INTO {schema}{table} ({columns}) SELECT {values.format(**words)} FROM {source}".replace(
+                f"INSERT INTO {schema}{table} ({columns}) SELECT {values.format(**words, level=level)} FROM {source}".replace(
                     "%", "%%" if db.is_postgres else "%"
                 )
             )
@@ -305,6 +317,8 @@ _WALKS = re.compile(
     r"|SCAN (?:main\.)?(landed_(?:receipts|outbox|effects|effect_causes|quarantine|reviews|schedule)|other|older)"
     r"(?! USING INDEX)"
 )
+AGES_US = 10**17
+"""Longer than any row has been there."""
 _TIMED = {
     "claim": lambda ledger_context: (
         lambda conn: schedule.claim(ledger_context.on(conn), queue="handle", owner="w", limit=10)
@@ -348,6 +362,18 @@ _TIMED = {
             ),
         )
     ),
+    "nothing to erase": lambda ledger_context: (
+        lambda conn: retention.erase_due(
+            ledger_context.on(conn),
+            retention.RetentionPolicy(
+                payload_us=AGES_US,
+                receipts_us={"shop": AGES_US, "bank": 1},
+                effects_us={"acme": AGES_US, "mail": 1},
+            ),
+        )
+    ),
+    "deadlines": lambda ledger_context: lambda conn: _look_at_time(ledger_context.on(conn)),
+    "versions": lambda ledger_context: lambda conn: _look_at_versions(ledger_context.on(conn)),
     "quarantine": lambda ledger_context: quarantine.open_events,
     "evidence": lambda ledger_context: (
         lambda conn: evidence.proof_of(conn, _doubted(ledger_context.on(conn)), ("paid",))
@@ -363,12 +389,28 @@ def _send_several(db):
     ending.end_all(db, [ending.AnsweredAttempt(one.effect, *rest) for one in begun])
 
 
+def _look_at_time(db):
+    deadlines.expired(db, limit=10)
+    deadlines.doubtful(db.conn, limit=10)
+    deadlines.doubtful(db.conn, limit=10, after=UUID(int=0))
+    deadlines.doubt_ages(db)
+    deadlines.alert_age_us(db)
+
+
+def _look_at_versions(db):
+    effect = effect_view.view_by_key(db, worker_lives.RECIPIENT, "collect", "t")
+    deadlines.newer_confirmed_us(db.conn, effect)
+    deadlines.is_overtaken(db.conn, effect, SimpleNamespace(seal=True, fence=None))
+    deadlines.is_newer_waiting(db.conn, effect)
+    deadlines.wake_older(db, effect)
+
+
 def _doubted(db):
     found = effect_view.view_by_key(db, worker_lives.RECIPIENT, "collect", "d")
     return structs.replace(found, recipient="shop")
 
 
-def walks(db, rows):
+def walks(db, rows, *, level="2"):
     ledger_context = db.ledger_context
 
     def some(conn):
@@ -382,7 +424,7 @@ def walks(db, rows):
         effects.request(ledger_context.on(conn), worker_lives.intent("t", order=later))
 
     db.transact(some)
-    fill(db, rows)
+    fill(db, rows, level=level)
     return {
         name: [plan for plan in plans(db, timed(ledger_context)) if _WALKS.search(plan)]
         for name, timed in _TIMED.items()
@@ -391,6 +433,25 @@ def walks(db, rows):
 
 def test_timed_queries_never_walk_through_terminal_rows(ledger_db):
     assert walks(ledger_db, 20_000) == {name: [] for name in _TIMED}
+
+
+@pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+@pytest.mark.parametrize("has_statistics", [False, True])
+def test_nor_do_they_take_a_step_for_each_row_of_an_index(ledger_db, has_statistics):
+    """Guards against a worker that holds SQLite's one writer's place longer with every event there was."""
+    rows, steps = 5_000, Counter()
+    walks(ledger_db, rows, level="n % 2")  # not erased yet
+    with ledger_db.engine.begin() as conn:
+        conn.exec_driver_sql("ANALYZE" if has_statistics else "DROP TABLE sqlite_stat1")
+    ledger_db.engine.dispose()  # a connection keeps the statistics that it has read
+    for name in _TIMED.keys() - {"erase"}:
+        with ledger_db.engine.connect() as conn:
+            driver = conn.connection.driver_connection
+            driver.set_progress_handler(partial(steps.update, {name: 10}), 10)
+            _TIMED[name](ledger_db.ledger_context)(conn)
+            driver.set_progress_handler(None, 0)
+    assert steps.keys() == _TIMED.keys() - {"erase"}
+    assert {name: count for name, count in steps.items() if count > 2 * rows} == {}
 
 
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)

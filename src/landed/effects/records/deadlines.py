@@ -6,15 +6,16 @@ Time never settles a doubt and never makes anything sendable.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Final, NamedTuple
 from uuid import UUID
 
-from sqlalchemy import ColumnElement, Connection, and_, exists, func, or_, select, update
+from sqlalchemy import ColumnElement, Connection, and_, exists, func, select, update
 
 from landed.effects.database.session import LedgerConnection
+from landed.effects.database.statements import spelled_out
 from landed.effects.database.tables import effects, order_heads, outbox, schedule
 from landed.effects.records import settle
-from landed.effects.records.effect_view import EffectView, moved
+from landed.effects.records.effect_view import EffectView, is_unsettled, moved
 from landed.effects.records.effects import EFFECT
 from landed.effects.rules.contract import Contract
 from landed.effects.rules.doubt import resend_limit_us, situation_of
@@ -22,8 +23,11 @@ from landed.effects.rules.ordering import OrderPolicy
 from landed.effects.rules.states import Certainty, EffectReason, EffectState
 from landed.effects.rules.transitions import Happening, VerdictKind, decide
 
-_EXPIRING = [EffectState.PENDING.value, EffectState.RETRY.value, EffectState.PARKED.value]
-_DOUBTFUL = [EffectState.UNKNOWN.value, EffectState.ACCEPTED.value]
+# Each in the words of a partial index: else every look would walk through all effects there ever were.
+_MAY_EXPIRE: Final = effects.c.state.in_(spelled_out("pending", "retry", "parked"))
+IS_IN_DOUBT: Final = effects.c.state.in_(spelled_out("unknown", "accepted"))
+_IS_CONFIRMED: Final = effects.c.state.in_(spelled_out("confirmed"))
+_IS_UNSETTLED: Final = is_unsettled(effects.c.state)
 
 
 def expired(db: LedgerConnection, *, limit: int) -> list[UUID]:
@@ -32,7 +36,7 @@ def expired(db: LedgerConnection, *, limit: int) -> list[UUID]:
         select(effects.c.effect_id)
         .where(
             effects.c.not_after.is_not(None),
-            effects.c.state.in_(_EXPIRING),
+            _MAY_EXPIRE,
             effects.c.not_after <= db.now,
         )
         .order_by(effects.c.not_after)
@@ -70,7 +74,7 @@ def expire(
 
 def doubtful(conn: Connection, *, limit: int, after: UUID | None = None) -> list[UUID]:
     """Effects that wait for an answer, in the order of their ids; ``after`` goes on from a page."""
-    conditions: list[ColumnElement[bool]] = [effects.c.state.in_(_DOUBTFUL)]
+    conditions: list[ColumnElement[bool]] = [IS_IN_DOUBT]
     if after is not None:
         conditions.append(effects.c.effect_id > after)
     rows = conn.execute(
@@ -121,7 +125,7 @@ def newer_confirmed_us(conn: Connection, effect: EffectView) -> int | None:
             effects.c.order_key == effect.order_key,
             effects.c.version > effect.version,
             effects.c.recipient == effect.recipient,  # another's order says nothing here
-            effects.c.state == EffectState.CONFIRMED.value,
+            _IS_CONFIRMED,
         )
     ).scalar()
     return since
@@ -148,16 +152,18 @@ def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bo
         )
         .with_for_update()
     )
-    may_have_acted = or_(
-        effects.c.state == EffectState.CONFIRMED.value,
-        and_(
-            effects.c.key_known_since.is_not(None),
-            effects.c.state.in_(
-                [EffectState.SENDING.value, EffectState.UNKNOWN.value, EffectState.ACCEPTED.value]
-            ),
+    may_have_acted = and_(
+        _IS_UNSETTLED,
+        effects.c.key_known_since.is_not(None),
+        effects.c.state.in_(
+            [EffectState.SENDING.value, EffectState.UNKNOWN.value, EffectState.ACCEPTED.value]
         ),
     )
-    return _any_newer(conn, effect, and_(effects.c.recipient == effect.recipient, may_have_acted))
+    # Each has an index of its own. In this order: one that is confirmed meanwhile is seen by the second look.
+    return any(
+        _any_newer(conn, effect, and_(effects.c.recipient == effect.recipient, condition))
+        for condition in (may_have_acted, _IS_CONFIRMED)
+    )
 
 
 def is_newer_waiting(conn: Connection, effect: EffectView) -> bool:
@@ -165,7 +171,7 @@ def is_newer_waiting(conn: Connection, effect: EffectView) -> bool:
     if effect.order_domain is None:
         return False
     waiting = effects.c.state.in_([EffectState.PENDING.value, EffectState.RETRY.value])
-    return _any_newer(conn, effect, waiting)
+    return _any_newer(conn, effect, and_(_IS_UNSETTLED, waiting))
 
 
 def wake_older(db: LedgerConnection, effect: EffectView) -> int:
@@ -179,6 +185,7 @@ def wake_older(db: LedgerConnection, effect: EffectView) -> int:
         effects.c.order_domain == effect.order_domain,
         effects.c.order_key == effect.order_key,
         effects.c.version < effect.version,
+        _IS_UNSETTLED,
         effects.c.state == EffectState.UNKNOWN.value,
     )
     woken = db.conn.execute(
@@ -210,7 +217,7 @@ def doubt_ages(db: LedgerConnection) -> Sequence[DoubtAge]:
             (db.now - since).label("age"),
             func.count().label("n"),
         )
-        .where(effects.c.state.in_(_DOUBTFUL))
+        .where(IS_IN_DOUBT)
         .group_by(effects.c.recipient)
     )
     return [DoubtAge(row.recipient, max(0, int(row.age)), row.n) for row in rows]
@@ -220,7 +227,7 @@ def alert_age_us(db: LedgerConnection) -> int:
     """How old the oldest alert is that was not sent yet; 0: none."""
     age = db.conn.execute(
         select(db.now - func.min(outbox.c.created_at)).where(
-            outbox.c.kind == "alert", or_(outbox.c.state == "queued", outbox.c.state == "parked")
+            outbox.c.kind == "alert", outbox.c.state.in_(spelled_out("queued", "parked"))
         )
     ).scalar()
     return 0 if age is None else max(0, int(age))

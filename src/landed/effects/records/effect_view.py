@@ -10,11 +10,11 @@ from typing import Any, Final
 from uuid import UUID
 
 from msgspec import Struct
-from sqlalchemy import ColumnElement, Connection, Row, literal_column, select, update
+from sqlalchemy import ColumnElement, Connection, Row, select, update
 
 from landed.effects.database.metadata import installation
 from landed.effects.database.session import LedgerConnection
-from landed.effects.database.statements import ID, Prepared
+from landed.effects.database.statements import ID, Prepared, spelled_out
 from landed.effects.database.tables import effects
 from landed.effects.rules.doubt import Doubt
 from landed.effects.rules.keys import idempotency_key, key_after
@@ -107,9 +107,7 @@ def view_by_key(
 
 def is_unsettled(state: ColumnElement[str]) -> ColumnElement[bool]:
     """An effect that is not settled: in the words and the order of the index, or no planner uses it."""
-    return state.not_in(
-        [literal_column(f"'{state.value}'") for state in EffectState if state in TERMINAL]
-    )
+    return state.not_in(spelled_out(*(one.value for one in EffectState if one in TERMINAL)))
 
 
 def moved(conn: Connection, effect: EffectView, to: EffectState, values: dict[str, object]) -> bool:

@@ -20,7 +20,7 @@ from sqlalchemy import (
     and_,
     exists,
     insert,
-    or_,
+    literal_column,
     select,
     update,
 )
@@ -230,18 +230,13 @@ def _old_enough(db: LedgerConnection, table: Table) -> _Age:
     return holds
 
 
-def _ages(
-    ages: _Ages,
-    column: Column[str],
-    old_enough: _Age,
-) -> ColumnElement[bool] | None:
-    """Whether a row is old enough by the age for its name; None if no age is known."""
-    known = [
+def _ages(ages: _Ages, column: Column[str], old_enough: _Age) -> list[ColumnElement[bool]]:
+    """For each age that is known, whether a row has that name and is so old."""
+    return [
         old_enough(age) if name is None else and_(column == name, old_enough(age))
         for name, age in ages
         if age is not None
     ]
-    return or_(*known) if known else None
 
 
 def _due_receipts(db: LedgerConnection, ages: _Ages, *, level: int, limit: int) -> list[UUID]:
@@ -268,28 +263,24 @@ def _due(
     conn: Connection,
     table: Table,
     id: Column[UUID],
-    *conditions: ColumnElement[bool] | None,
+    ages: Sequence[ColumnElement[bool]],
+    condition: ColumnElement[bool],
+    *,
     level: int,
     limit: int,
 ) -> list[UUID]:
-    """What is settled and looked at by nobody, the eldest first; nothing where no age is known."""
-    known = [condition for condition in conditions if condition is not None]
-    if len(known) < len(conditions):
-        return []
-    return list(
-        conn.execute(
-            select(id)
-            .where(
-                table.c.settled_at.is_not(None),
-                table.c.erased_level == level,
-                table.c.erased_level < 2,
-                _nobody_looks(conn, id),
-                *known,
-            )
-            .order_by(table.c.settled_at)
-            .limit(limit)
-        ).scalars()
+    """What is settled and looked at by nobody, the eldest of each age first."""
+    settled = select(id).where(
+        table.c.settled_at.is_not(None),
+        table.c.erased_level == literal_column(str(level)),  # as its index has it
+        _nobody_looks(conn, id),
+        condition,
     )
+    found: list[UUID] = []
+    for is_old in ages:  # one by one: for all at once, what is still young would be walked through
+        eldest = settled.where(is_old).order_by(table.c.settled_at).limit(limit - len(found))
+        found += conn.execute(eldest).scalars()
+    return found
 
 
 def _has_open_outbox(cause: Column[UUID]) -> ColumnElement[bool]:

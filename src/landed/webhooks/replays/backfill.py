@@ -18,6 +18,7 @@ from sqlalchemy import Engine, RowMapping, func, select
 from landed.effects.database.session import LedgerConnection, LedgerContext, transact
 from landed.effects.database.tables import effects, outbox, schedule
 from landed.effects.errors import ActionRefusedError, CeilingReachedError, TooOldError
+from landed.effects.records.deadlines import IS_IN_DOUBT
 from landed.effects.records.origins import LIVE, origin_of
 from landed.effects.rules.states import EffectState
 from landed.shared.instrumentation import Note, forget
@@ -301,6 +302,7 @@ def _pause_on_doubt(db: LedgerConnection, run: RowMapping) -> bool:
         return False
     doubts = db.conn.execute(
         select(func.count()).where(
+            IS_IN_DOUBT,
             effects.c.state == EffectState.UNKNOWN.value,
             effects.c.origin == origin_of(run["kind"], run["run_id"]),
         )

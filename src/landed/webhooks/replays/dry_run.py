@@ -134,6 +134,7 @@ def _handle(
         select(effect_rows.c.recipient, effect_rows.c.effect_type, effect_rows.c.effect_key)
         .join(effect_causes, effect_causes.c.effect_id == effect_rows.c.effect_id)
         .where(
+            effect_causes.c.cause_kind == "receipt",
             effect_causes.c.cause_id == str(receipt_id),
             ~exists().where(
                 other.c.effect_id == effect_rows.c.effect_id, other.c.cause_id != str(receipt_id)

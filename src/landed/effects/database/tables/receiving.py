@@ -74,12 +74,17 @@ Index(
     receipts.c.received_at,
     **only("settled_at IS NULL"),
 )
+# Payloads have one age, and identities one for each namespace.
 Index(
     PREFIX + "receipts_to_erase",
-    receipts.c.namespace,
-    receipts.c.erased_level,
     receipts.c.settled_at,
-    **only("settled_at IS NOT NULL AND erased_level < 2"),
+    **only("settled_at IS NOT NULL AND erased_level = 0"),
+)
+Index(
+    PREFIX + "receipts_to_forget",
+    receipts.c.namespace,
+    receipts.c.settled_at,
+    **only("settled_at IS NOT NULL AND erased_level = 1"),
 )
 # For events that prove what became of an effect: newest first, of one producer and type.
 Index(PREFIX + "receipts_evidence", receipts.c.namespace, receipts.c.type, receipts.c.received_at)

@@ -171,6 +171,13 @@ Index(
     postgresql_where=_OPEN_EFFECTS,
 )
 Index(
+    PREFIX + "effects_confirmed_order",
+    effects.c.order_domain,
+    effects.c.order_key,
+    effects.c.version,
+    **only("order_domain IS NOT NULL AND state IN ('confirmed')"),
+)
+Index(
     PREFIX + "effects_sending",
     effects.c.send_deadline,
     **only("state = 'sending'"),
@@ -180,6 +187,9 @@ Index(
     effects.c.recipient,
     effects.c.key_known_since,
     **only("state IN ('unknown','accepted')"),
+)
+Index(
+    PREFIX + "effects_unknown_ids", effects.c.effect_id, **only("state IN ('unknown','accepted')")
 )
 Index(PREFIX + "effects_retry", effects.c.created_at, **only("state = 'retry'"))
 Index(PREFIX + "effects_business_key", effects.c.effect_key)
@@ -196,12 +206,17 @@ Index(
     effects.c.not_after,
     **only("not_after IS NOT NULL AND state IN ('pending','retry','parked')"),
 )
+# Payloads have one age, and identities one for each recipient.
 Index(
     PREFIX + "effects_to_erase",
-    effects.c.recipient,
-    effects.c.erased_level,
     effects.c.settled_at,
-    **only("settled_at IS NOT NULL AND erased_level < 2"),
+    **only("settled_at IS NOT NULL AND erased_level = 0"),
+)
+Index(
+    PREFIX + "effects_to_forget",
+    effects.c.recipient,
+    effects.c.settled_at,
+    **only("settled_at IS NOT NULL AND erased_level = 1"),
 )
 keep_columns(
     effects,
