@@ -69,6 +69,7 @@ class Writer:
         if self.acknowledged:
             assert isinstance(await peer.ask(self.write(self.acknowledged)), SequenceTaken)
         for seq in range(self.acknowledged + 1, self.attempted + 2):
+            self.attempted = max(self.attempted, seq)  # the kill may come before its answer
             answer = await peer.ask(self.write(seq))
             assert not isinstance(answer, SequenceInFlight)
             if isinstance(answer, Appended):
