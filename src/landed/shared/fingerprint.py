@@ -2,7 +2,7 @@
 
 A fingerprint answers "is this the same payload?" across spellings: member order, white
 space, escapes and number spelling of a JSON document do not matter (RFC 8785), anything else is
-taken byte for byte. A number that a double cannot hold exactly is refused rather than rounded.
+taken byte for byte. Unlike in RFC 8785, an integer keeps all its digits, so 64-bit ids are never rounded.
 """
 
 from __future__ import annotations
@@ -13,13 +13,17 @@ import json
 import math
 import re
 from collections.abc import Iterable, Mapping, Sequence
+from decimal import Decimal
 from json.encoder import encode_basestring
 from typing import Final, NamedTuple
 
 JCS: Final = "jcs-1"
 RAW: Final = "raw-1"
 EXACT_INTEGER_MAX: Final = 2**53 - 1
-"""Up to here no two integers share a double (RFC 7493); beyond, write them as text."""
+"""Up to here no two integers share a double (RFC 7493), so ``1.0`` and ``1`` are the same number."""
+_DIGITS_MAX: Final = 600
+"""Digits of an integer. Python's limit for converting integers cannot be set below 640."""
+_INTEGER_LIMIT: Final[int] = 10**_DIGITS_MAX
 DEPTH_MAX: Final = 64
 """Nesting of a JSON document; deep enough for people, shallow enough for the parser's stack."""
 
@@ -53,7 +57,7 @@ def parse_json(data: bytes, *, depth_max: int = DEPTH_MAX) -> Json:
 
     Raises:
         NotExactError: not UTF-8, not JSON, a member twice in one object, nested too deep, or a
-            number that a double cannot hold exactly.
+            number that would lose digits before its decimal point.
     """
     _check_depth(data, depth_max)
     try:
@@ -133,15 +137,16 @@ def _unrepeated(pairs: list[tuple[str, Json]]) -> dict[str, Json]:
 
 
 def _exact_int(text: str) -> int:
-    # Sixteen digits and a sign hold every exact integer; a longer text is not even converted.
-    if len(text) > 17 or abs(number := int(text)) > EXACT_INTEGER_MAX:
+    if len(text.lstrip("-")) > _DIGITS_MAX:
         raise NotExactError("number_out_of_domain", text[:20])
-    return number
+    return int(text)
 
 
 def _finite_float(text: str) -> float:
     number = float(text)
-    if math.isinf(number) or (number.is_integer() and abs(number) > EXACT_INTEGER_MAX):
+    if math.isinf(number) or (
+        abs(number) > EXACT_INTEGER_MAX and Decimal(text) != Decimal(repr(number))
+    ):
         raise NotExactError("number_out_of_domain", text[:20])
     return number
 
@@ -189,13 +194,15 @@ def _write(value: Json, depth: int, pieces: list[str]) -> None:
 
 
 def _number(value: float) -> str:
-    """A number as ECMAScript prints it, which RFC 8785 prescribes."""
-    if isinstance(value, int) or (math.isfinite(value) and value.is_integer()):
-        if abs(value) > EXACT_INTEGER_MAX:
-            raise NotExactError("number_out_of_domain", str(value)[:20])
+    """Format a number as RFC 8785 prescribes, or with all its digits if it is beyond 2**53."""
+    if isinstance(value, int):
+        if abs(value) >= _INTEGER_LIMIT:
+            raise NotExactError("number_out_of_domain", f"more than {_DIGITS_MAX} digits")
         return str(int(value))
     if not math.isfinite(value):
         raise NotExactError("number_out_of_domain", str(value))
+    if value.is_integer():
+        return str(int(value)) if abs(value) <= EXACT_INTEGER_MAX else repr(value)
     mantissa, _, exponent = repr(value).partition("e")
     if not exponent:
         return mantissa

@@ -20,7 +20,6 @@ from landed.effects.records import beginning, deadlines, effect_view, effects
 from landed.effects.rules.answers import Ambiguous, RefusedByRecipient, Success
 from landed.effects.rules.ordering import OrderPolicy
 from landed.effects.rules.states import EffectState
-from landed.shared.fingerprint import NotExactError
 from tests.both_databases import worker_lives
 
 
@@ -70,15 +69,12 @@ def test_another_payload_under_a_known_key_is_refused_before_any_write(ledger_db
         assert (worker_lives.counts(conn), conn.execute(select(effect_rows)).all()) == before
 
 
-def test_spellings_of_one_payload_are_one_effect_and_inexact_numbers_are_refused(ledger_db):
+def test_spellings_of_one_payload_are_one_effect_and_large_integers_are_exact(ledger_db):
     assert ask(ledger_db, "k", {"a": 1, "b": "é"}).is_created
     assert not ask(ledger_db, "k", {"b": "\u00e9", "a": 1.0}).is_created
-    for number in (2**53, 2**53 + 1):
-        with pytest.raises(NotExactError):
-            worker_lives.intent("n", {"n": number})
-    assert ask(ledger_db, "t", {"n": str(2**53)}).is_created
+    assert ask(ledger_db, "t", {"n": 2**53}).is_created
     with pytest.raises(PayloadMismatchError):
-        ask(ledger_db, "t", {"n": str(2**53 + 1)})
+        ask(ledger_db, "t", {"n": 2**53 + 1})
 
 
 def test_a_revision_waits_until_the_one_before_can_act_no_more(ledger_db):

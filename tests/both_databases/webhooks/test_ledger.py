@@ -282,7 +282,7 @@ def test_any_payload_model_checks_what_arrives(made_of: Any):
         check({"invoice": "i1"})
 
 
-@pytest.mark.parametrize("bad", [float("nan"), 2**53 + 1, object()])
+@pytest.mark.parametrize("bad", [float("nan"), object()])
 def test_a_payload_that_exact_json_cannot_hold_is_refused(ledger_db: LedgerDb, bad: Any):
     with shop(ledger_db) as made, begun(made.ledger) as tx:
         with pytest.raises(ConfigurationError, match="exact JSON"):

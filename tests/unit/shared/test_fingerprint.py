@@ -10,7 +10,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from landed.shared.fingerprint import (
-    EXACT_INTEGER_MAX,
     NotExactError,
     canonical_json,
     fingerprint_json,
@@ -22,8 +21,8 @@ from landed.shared.fingerprint import (
 DOCUMENTS = st.recursive(
     st.none()
     | st.booleans()
-    | st.integers(-EXACT_INTEGER_MAX, EXACT_INTEGER_MAX)
-    | st.floats(allow_nan=False, allow_infinity=False, min_value=-1e15, max_value=1e15)
+    | st.integers(-(2**130), 2**130)
+    | st.floats(allow_nan=False, allow_infinity=False)
     | st.text(st.characters(exclude_categories=["Cs"])),
     lambda inner: (
         st.lists(inner) | st.dictionaries(st.text(st.characters(exclude_categories=["Cs"])), inner)
@@ -57,6 +56,9 @@ def test_spelling_does_not_matter(document) -> None:
         (333333333.33333329, "333333333.3333333"),
         (1.0, "1"),
         (1e2, "100"),
+        (2**53 + 1, "9007199254740993"),
+        (-(2**64), "-18446744073709551616"),
+        (1e300, "1e+300"),
     ],
 )
 def test_numbers_are_printed_as_ecmascript_prints_them(number: float, printed: str) -> None:
@@ -76,8 +78,7 @@ def test_members_are_sorted_by_utf16_code_units() -> None:
         (b"[" * 65 + b"]" * 65, "too_deep"),
         (b'{"a":1,"b":2,"a":1}', "repeated_member"),
         (b'[{"a":{"x":1,"x":1}}]', "repeated_member"),
-        (b"9007199254740992", "number_out_of_domain"),
-        (b"-9007199254740993", "number_out_of_domain"),
+        (b"9007199254740993.0", "number_out_of_domain"),
         (b"1e400", "number_out_of_domain"),
         (b"NaN", "number_out_of_domain"),
         (b"9" * 100_000, "number_out_of_domain"),

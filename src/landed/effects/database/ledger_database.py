@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractAsyncContextManager, nullcontext
+from functools import partial
 from typing import TypeVar
 
 from sqlalchemy import Connection, Engine
@@ -25,6 +28,8 @@ class LedgerDatabase:
         self.engine = engine
         self.context = context
         self._lock = asyncio.Lock() if engine.dialect.name == "sqlite" else None
+        # Not the loop's default pool: the application's blocking calls and DNS lookups can fill that.
+        self._threads = ThreadPoolExecutor(thread_name_prefix="landed database")
 
     @property
     def turn(self) -> AbstractAsyncContextManager[object]:
@@ -47,7 +52,8 @@ class LedgerDatabase:
         def on_connection(conn: Connection) -> T:
             return work(self.context.on(conn))
 
+        run = partial(transact, self.engine, on_connection, is_durable=is_durable)
         async with self.turn:
-            return await asyncio.to_thread(
-                transact, self.engine, on_connection, is_durable=is_durable
+            return await asyncio.get_running_loop().run_in_executor(
+                self._threads, contextvars.copy_context().run, run
             )

@@ -42,6 +42,16 @@ class HttpResponse(Protocol):
     def content(self) -> bytes: ...
 
 
+class HostSlot(Protocol):
+    """An attempt's access to the concurrency limit and circuit breaker of each host."""
+
+    async def enter(self, host: str) -> bool:
+        """Reserve a call at ``host``. On ``False``, send nothing; the attempt is repeated later."""
+
+    def enter_sync(self, host: str) -> bool:
+        """Call ``enter`` from another thread."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Call:
     """One attempt. Send ``body`` with ``headers``, within ``timeout_s``, and pass the answer on."""
@@ -57,6 +67,7 @@ class Call:
     """On the monotonic clock; ends before the attempt counts as abandoned."""
     version: int | None
     contract: Contract
+    slot: HostSlot | None = None
 
     def http(self, response: HttpResponse, *, recipient_ref: str | None = None) -> AttemptAnswer:
         """Say what an HTTP answer means, under the contract."""

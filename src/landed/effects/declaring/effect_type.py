@@ -55,6 +55,8 @@ class EffectType(Generic[P]):
     sealer: Sealer | None = None
     correlate: Callable[[P], Mapping[str, str]] | None = None
     """What of a payload tells its effect apart in an event that proves it, where the request does not say."""
+    mismatch: Callable[[bytes], str | None] | None = None
+    """Returns why this release cannot execute a stored payload, or ``None`` if it can."""
     settled_handlers: dict[str, Callable[..., object]] = field(default_factory=dict)
     _is_frozen: bool = False
 
@@ -107,8 +109,7 @@ class EffectType(Generic[P]):
             body = canonical_json(to_json(payload))
         except NotExactError as e:
             raise ConfigurationError(
-                f"effect {self.recipient}.{self.name}: the payload is not exact JSON ({e}); write large "
-                "numbers as text"
+                f"effect {self.recipient}.{self.name}: the payload is not exact JSON ({e})"
             ) from None
         return body, fingerprint_canonical(body)
 

@@ -7,6 +7,7 @@ release, and come back as the types that its annotations name.
 from __future__ import annotations
 
 import inspect
+import json
 import typing
 from collections.abc import Callable, Mapping, MutableMapping, Sequence
 from dataclasses import dataclass
@@ -17,16 +18,17 @@ from string import Formatter
 from typing import Any
 from uuid import UUID
 
-import msgspec
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed.effects.declaring.effect_type import to_json
+from landed.effects.declaring.codec import Codec, Encoded, describe
 from landed.shared.errors import ConfigurationError
-from landed.shared.fingerprint import Json, NotExactError
+from landed.shared.fingerprint import Json
 
 RESERVED = {"after": "how long it waits first", "wait_s": "how long its answer is waited for"}
 """The keywords that ``later`` and ``now`` take for themselves."""
+_UNSET = "$unset"
+"""The member of a stored document that lists the unset fields of its Pydantic models."""
 
 
 @dataclass(frozen=True)
@@ -89,7 +91,7 @@ class Arguments:
         self, name: str, parameters: Sequence[inspect.Parameter], key: str | None = None
     ) -> None:
         self._name = name
-        self._types = {parameter.name: parameter.annotation for parameter in parameters}
+        self._types = {parameter.name: Codec(parameter.annotation) for parameter in parameters}
         variable = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
         if not parameters or any(p.kind in variable for p in parameters):
             raise ConfigurationError(
@@ -114,11 +116,10 @@ class Arguments:
         self._in_key = [name for _, name, _, _ in Formatter().parse(self._key) if name]
 
     def kept(self, args: Sequence[Any], given: Mapping[str, Any]) -> tuple[str, dict[str, Json]]:
-        """The key and the arguments as they are kept.
+        """Return the key, and the arguments as a JSON document.
 
         Raises:
-            TypeError: the function could not be called with them.
-            ConfigurationError: one of them is no JSON.
+            TypeError: The function does not accept the arguments, or one would not arrive unchanged.
         """
         try:
             bound = self._signature.bind(*args, **given).arguments
@@ -127,11 +128,15 @@ class Arguments:
             raise TypeError(f"{asked}: {e}; `later` takes the session before these") from None
         for name in self._in_key:  # also where it has a default, which another release may change
             bound.setdefault(name, self._signature.parameters[name].default)
-        try:
-            document = {name: to_json(value) for name, value in bound.items()}
-        except NotExactError as e:
-            raise ConfigurationError(f"{self._name}: an argument cannot be kept: {e}") from None
-        self.typed(document)
+        document: dict[str, Json] = {}
+        unset: dict[str, Json] = {}
+        for name, value in bound.items():
+            try:
+                document[name], unset[name] = self._types[name].encode(value)
+            except TypeError as e:
+                raise TypeError(f"{self._name}({name}=…): {e}") from None
+        if any(unset.values()):
+            document[_UNSET] = {name: fields for name, fields in unset.items() if fields}
         named = {name: _in_key(value) for name, value in bound.items()}
         return self._key.format(**named), document
 
@@ -140,18 +145,33 @@ class Arguments:
         return {name: str(document[name]) for name in self._in_key}
 
     def typed(self, document: Mapping[str, Json]) -> dict[str, Any]:
-        """The arguments as the function takes them.
+        """Return the stored arguments as their annotated types.
 
         Raises:
-            TypeError: one of them is not of its declared type, perhaps since a newer release.
+            TypeError: An argument does not match its annotation, which another release may have changed.
         """
         found = {}
+        unset: Any = document.get(_UNSET, {})
         for name, value in document.items():
+            if name == _UNSET:
+                continue
             try:
-                found[name] = _typed(value, self._types.get(name, Any))
-            except ValueError as e:  # of msgspec and of pydantic
-                raise TypeError(f"{self._name}({name}=…): {e}") from None
+                codec = self._types.get(name) or Codec(Any)
+                found[name] = codec.decode(Encoded(value, unset.get(name)))
+            except Exception as e:  # noqa: BLE001  # the application's validators may raise anything
+                raise TypeError(f"{self._name}({name}=…): {describe(e)}") from None
         return found
+
+    def mismatch(self, stored: bytes) -> str | None:
+        """Return why this release cannot call the function with stored arguments, or ``None`` if it can."""
+        try:
+            self._signature.bind(**self.typed(json.loads(stored)))
+        except TypeError as e:
+            return (
+                f"The stored arguments do not match {self._name}({', '.join(self._types)}): {e}. Give a new "
+                "parameter a default value, and keep an old one until the waiting work is done"
+            )
+        return None
 
 
 def delay(given: MutableMapping[str, Any]) -> timedelta | None:
@@ -164,13 +184,6 @@ def delay(given: MutableMapping[str, Any]) -> timedelta | None:
     if after is None or isinstance(after, timedelta):
         return after
     raise TypeError(f"after={after!r} is no length of time: write after=timedelta(minutes=10)")
-
-
-def _typed(value: Json, kind: Any) -> Any:
-    validate = getattr(kind, "model_validate", None)
-    if validate is not None:
-        return validate(value)
-    return msgspec.convert(value, type=kind, str_keys=True)
 
 
 class _NoKey:

@@ -216,6 +216,7 @@ class QueueAgent(ABC, Generic[W]):
         self.is_alone = False
         """Whether what was taken last may end the process: nothing is taken beside it."""
         self._note = note
+        self._has_room = asyncio.Event()
 
     @abstractmethod
     async def take(self, limit: int) -> Sequence[W]:
@@ -233,6 +234,10 @@ class QueueAgent(ABC, Generic[W]):
     def room(self, held: int) -> int:
         """How many slots are free, while so many are taken up."""
         return self.slots - held
+
+    def notify_room(self) -> None:
+        """Report that ``room`` has grown although no item has finished."""
+        self._has_room.set()
 
     async def run_once(self) -> int:
         """Claim what the slots allow, do it, and return how much it was."""
@@ -302,14 +307,17 @@ class QueueAgent(ABC, Generic[W]):
         except Exception as e:  # noqa: BLE001  # one item's failure must not stop the others
             note_failure(self._note, self.name, e)
 
-    @staticmethod
     async def _until_a_slot_is_free(
-        running: set[asyncio.Future[None]], worker_run: WorkerRun
+        self, running: set[asyncio.Future[None]], worker_run: WorkerRun
     ) -> None:
         stopped = asyncio.ensure_future(worker_run.stopped())
+        self._has_room.clear()
+        has_room = asyncio.ensure_future(self._has_room.wait())
         try:
-            await asyncio.wait({*running, stopped}, return_when="FIRST_COMPLETED")
+            waited: set[asyncio.Future[Any]] = {*running, stopped, has_room}
+            await asyncio.wait(waited, return_when="FIRST_COMPLETED")
         finally:
+            has_room.cancel()
             stopped.cancel()
 
 

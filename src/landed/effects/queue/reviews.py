@@ -140,6 +140,7 @@ def close_subjects(
     by: str = "",
     note: str = "",
     but: str = "",
+    only: str | None = None,
 ) -> int:
     """These subjects need nobody any more; returns how many reviews that ends.
 
@@ -149,11 +150,13 @@ def close_subjects(
         by: the person who decided it; empty: it came about by itself.
         note: why.
         but: a kind that stays open.
+        only: the one kind to close; ``None`` closes all.
     """
+    is_chosen = reviews.c.kind != but if only is None else reviews.c.kind == only
     return sum(
         db.conn.execute(
             update(reviews)
-            .where(IS_OPEN, reviews.c.subject_id.in_(page), reviews.c.kind != but)
+            .where(IS_OPEN, reviews.c.subject_id.in_(page), is_chosen)
             .values(
                 state="closed",
                 closed_by=by or "the program",

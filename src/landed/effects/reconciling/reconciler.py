@@ -46,7 +46,13 @@ from landed.effects.rules.states import (
 )
 from landed.effects.sending.attempts import correlation_of
 from landed.effects.sending.context import WorkerContext
-from landed.effects.sending.executor import UNDECLARED_US, ClaimedEffect, RecipientAgent, take
+from landed.effects.sending.executor import (
+    UNDECLARED_US,
+    ClaimedEffect,
+    RecipientAgent,
+    mismatch_of,
+    take,
+)
 from landed.effects.sending.rate_limit import RateLimiter
 
 _LATER_US: Final = 5_000_000
@@ -226,6 +232,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             timeout_s=contract.timeout_s,
             contract=contract,
         )
+        await self._rate_limiter.pace()
         try:
             async with asyncio.timeout(contract.timeout_s):
                 answer: object = await looker(ask)
@@ -282,7 +289,12 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
 
     async def _has_resent(self, claimed: ClaimedEffect, doubt: OpenDoubt) -> bool:
         """Send again under the same key. True if an attempt was made, or is only put off."""
-        if not self._rate_limiter.take():
+        limiter = self._rate_limiter
+        if (
+            mismatch_of(doubt.effect, doubt.effect_type) is not None
+            or limiter.is_host_blocked(doubt.effect.effect_id)
+            or not limiter.take()
+        ):
             await self._worker_context.transact(
                 lambda db: schedule.move(
                     db,
@@ -331,6 +343,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             idempotency_key=effect.idempotency_key,
             timeout_s=doubt.contract.timeout_s,
         )
+        await self._rate_limiter.pace()
         try:
             async with asyncio.timeout(doubt.contract.timeout_s):
                 answer: object = await sealer(ask)

@@ -18,6 +18,7 @@ from landed.effects.queue import outbox, reviews, schedule
 from landed.effects.records.effect_view import EffectView, is_unsettled, moved, view_by_key, views
 from landed.effects.records.effects import EFFECT, effect_queue, reconcile_queue
 from landed.effects.rules.answers import (
+    DEFERRED,
     Abandoned,
     AttemptAnswer,
     InFlight,
@@ -304,6 +305,7 @@ def _non_acts(conn: Connection, effect_id: UUID) -> int:
             attempts.c.effect_id == effect_id,
             attempts.c.attempt_no > effects.c.budget_from,
             attempts.c.outcome.in_(["not_sent", "not_executed", "abandoned"]),
+            attempts.c.answer_code.is_distinct_from(DEFERRED),
         )
     ).scalar_one()
 

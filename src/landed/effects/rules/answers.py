@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from landed.effects.rules.states import Finality
 
@@ -42,6 +42,10 @@ class NotExecuted(NamedTuple):
 
     retry_after_s: float | None = None
     code: str = ""
+
+
+DEFERRED: Final = "deferred"
+"""The code of a ``NotExecuted`` attempt that Landed itself held back. It does not count as a retry."""
 
 
 class NotSent(NamedTuple):

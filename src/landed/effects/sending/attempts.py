@@ -19,7 +19,7 @@ from sqlalchemy.exc import InterfaceError, InternalError, OperationalError
 
 from landed.effects.database.session import LedgerConnection
 from landed.effects.database.tables import attempts as attempt_rows
-from landed.effects.declaring.calls import Call
+from landed.effects.declaring.calls import Call, HostSlot
 from landed.effects.declaring.effect_type import EffectType
 from landed.effects.records import beginning, ending, reconcile
 from landed.effects.records.answers import kept, outcome_of
@@ -27,12 +27,14 @@ from landed.effects.records.beginning import AttemptNotBegun, BegunAttempt
 from landed.effects.records.effect_view import EffectView, view
 from landed.effects.records.ending import AttemptEnd
 from landed.effects.rules.answers import (
+    DEFERRED,
     Abandoned,
     Accepted,
     Ambiguous,
     AttemptAnswer,
     Inconclusive,
     InFlight,
+    NotExecuted,
     NotSent,
     Success,
 )
@@ -40,7 +42,7 @@ from landed.effects.rules.contract import Contract
 from landed.effects.rules.headers import FenceText, expires_text, fence_text
 from landed.effects.rules.states import EffectState, Method
 from landed.effects.sending.context import WorkerContext
-from landed.effects.sending.rate_limit import RateLimiter
+from landed.effects.sending.rate_limit import RateLimiter, Slot
 from landed.effects.sending.results import AttemptCompleter, Waiting
 from landed.shared.errors import StorageError
 from landed.shared.payload_keys import UnreadablePayload
@@ -133,13 +135,16 @@ class Attempts:
         is_resend: bool,
     ) -> AttemptEnd:
         worker_context, effect = self._worker_context, begun.effect
+        slot = Slot(self._rate_limiter, effect.effect_id)
         try:
-            answer = await self._sent(begun, contract, effect_type, started_ms=started_ms)
+            answer = await self._sent(begun, contract, effect_type, slot, started_ms=started_ms)
         except BaseException:
             # We are being stopped: the attempt stays open, and is rescued.
-            self._rate_limiter.give_back()
+            slot.release(None)
             raise
-        self._rate_limiter.answered(answer)
+        slot.release(answer)
+        if slot.is_denied and isinstance(answer, NotSent | NotExecuted):
+            answer = NotExecuted(code=DEFERRED)
         outcome = outcome_of(answer)
         is_good = isinstance(answer, Success | Accepted)
         tell(outcome=outcome, error=None if is_good else getattr(answer, "detail", "") or outcome)
@@ -187,6 +192,7 @@ class Attempts:
         begun: BegunAttempt,
         contract: Contract,
         effect_type: EffectType[Any],
+        slot: Slot,
         *,
         started_ms: float,
     ) -> AttemptAnswer:
@@ -197,7 +203,7 @@ class Attempts:
         if left_s <= 0:
             # The worker was paused after the begin: it has sent nothing, and does not.
             return NotSent("its time was over before it could be sent")
-        call = call_of(begun, contract, effect_type, timeout_s=left_s)
+        call = call_of(begun, contract, effect_type, timeout_s=left_s, slot=slot)
         assert effect_type.sender is not None, "checked at the start"
         self._worker_context.crash_point("crash-16")
         try:
@@ -288,7 +294,12 @@ class Attempts:
 
 
 def call_of(
-    begun: BegunAttempt, contract: Contract, effect_type: EffectType[Any], *, timeout_s: float
+    begun: BegunAttempt,
+    contract: Contract,
+    effect_type: EffectType[Any],
+    *,
+    timeout_s: float,
+    slot: HostSlot | None = None,
 ) -> Call:
     """What a sender is given: the exact bytes, the same key, the version, the deadline."""
     effect = begun.effect
@@ -303,6 +314,7 @@ def call_of(
         timeout_s=timeout_s,
         version=effect.version,
         contract=contract,
+        slot=slot,
     )
 
 

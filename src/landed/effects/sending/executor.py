@@ -17,7 +17,7 @@ from landed.effects.declaring.effect_type import EffectType
 from landed.effects.queue import reviews, schedule, stopped_queues
 from landed.effects.queue.agent import QueueAgent
 from landed.effects.queue.unreadable import wait_for_key
-from landed.effects.records import beginning, deadlines
+from landed.effects.records import beginning, deadlines, settle
 from landed.effects.records.beginning import BegunAttempt
 from landed.effects.records.effect_view import EffectView, view, views
 from landed.effects.records.effects import effect_queue, reconcile_queue
@@ -28,7 +28,7 @@ from landed.effects.rules.states import TERMINAL, EffectState
 from landed.effects.sending.attempts import Attempts
 from landed.effects.sending.context import WorkerContext
 from landed.effects.sending.rate_limit import RateLimiter
-from landed.shared.payload_keys import UnreadablePayload
+from landed.shared.payload_keys import UnreadablePayload, if_readable
 
 W = TypeVar("W")
 
@@ -36,7 +36,10 @@ UNDECLARED_US: Final = 60_000_000
 """How long an effect waits whose type or contract this program does not know."""
 WAIT_US: Final = 1_000_000
 """How long a newer effect waits before it is looked at again behind an older one."""
-
+HOSTS_MAX: Final = 32
+"""Hosts of one recipient that can each use their full concurrency at the same time."""
+MISMATCH: Final = "arguments_mismatch"
+"""The incident of an effect whose stored arguments do not match the function of this release."""
 
 BATCH_MAX: Final = 100
 """Effects begun in one transaction: enough for its cost to be shared, few enough for it to be short."""
@@ -59,6 +62,9 @@ class AttemptToSend(Struct, frozen=True, gc=False):
     effect_type: EffectType[Any] | None
     started_ms: float
     """On the monotonic clock, before it was begun."""
+    mismatch: str | None = None
+    """Why this release cannot execute it."""
+    is_host_blocked: bool = False
 
 
 class RecipientAgent(QueueAgent[W]):
@@ -94,6 +100,22 @@ class Executor(RecipientAgent[AttemptToSend]):
     """The agent of the queue ``effect:<recipient>``."""
 
     queue_of = staticmethod(effect_queue)
+
+    def __init__(
+        self,
+        worker_context: WorkerContext,
+        recipient: str,
+        rate_limiter: RateLimiter,
+        *,
+        slots: int | None = None,
+    ) -> None:
+        super().__init__(worker_context, recipient, rate_limiter, slots=slots)
+        self._total_max = self.slots * HOSTS_MAX if slots is None else slots
+        rate_limiter.on_moved = self.notify_room
+
+    def room(self, held: int) -> int:
+        """Return the free slots. An attempt that has moved to another host holds none."""
+        return min(self.slots + self._rate_limiter.elsewhere, self._total_max) - held
 
     async def take(self, limit: int) -> Sequence[AttemptToSend]:
         """Claim and begin what may be sent now; nothing while the recipient is left alone.
@@ -156,25 +178,15 @@ class Executor(RecipientAgent[AttemptToSend]):
             lease_us=self._lease_us,
             is_idle=self.is_idle,
         )
-        made = {
-            attempt.claim.work_id: AttemptToSend(
-                attempt.claim,
-                attempt.effect,
-                None,
-                None
-                if attempt.effect is None
-                else worker_context.contract(db.conn, attempt.effect),
-                None if attempt.effect is None else worker_context.effect_type(attempt.effect),
-                started_ms,
-            )
-            for attempt in claimed
-        }
+        made = {one.claim.work_id: self._inspect(db, one, started_ms) for one in claimed}
         ready = [
             (one, one.effect, one.contract)
             for one in _newest(list(made.values()))
             if one.effect is not None
             and one.contract is not None
             and one.effect_type is not None
+            and one.mismatch is None
+            and not one.is_host_blocked
             and not isinstance(one.effect.payload, UnreadablePayload)
             and not deadlines.is_overtaken(db.conn, one.effect, one.contract)
         ]
@@ -191,9 +203,30 @@ class Executor(RecipientAgent[AttemptToSend]):
             if one.effect is not None and one.claim.claims > 1 and one.effect.attempt_no == 0
         ]
         reviews.close_subjects(db, waited)
+        retried = [effect.effect_id for _, effect, _ in ready if effect.attempt_no > 0]
+        reviews.close_subjects(db, retried, only=MISMATCH)
         if any(one.begun is not None for one in made.values()):
             worker_context.crash_point("crash-14")
         return list(made.values())
+
+    def _inspect(
+        self, db: LedgerConnection, claimed: ClaimedEffect, started_ms: float
+    ) -> AttemptToSend:
+        """Load what an attempt needs, and check whether it can be made."""
+        effect = claimed.effect
+        if effect is None:
+            return AttemptToSend(claimed.claim, None, None, None, None, started_ms)
+        effect_type = self._worker_context.effect_type(effect)
+        return AttemptToSend(
+            claimed.claim,
+            effect,
+            None,
+            self._worker_context.contract(db.conn, effect),
+            effect_type,
+            started_ms,
+            mismatch=mismatch_of(effect, effect_type),
+            is_host_blocked=self._rate_limiter.is_host_blocked(effect.effect_id),
+        )
 
     def _reschedule(self, db: LedgerConnection, attempt: AttemptToSend, seen: EffectView) -> None:
         """Say where claimed work belongs that could not be begun, by what stands now."""
@@ -225,10 +258,29 @@ class Executor(RecipientAgent[AttemptToSend]):
             schedule.rearm(db, claim, delay_us=0, queue=reconcile_queue(effect.recipient))
         elif isinstance(effect.payload, UnreadablePayload):
             wait_for_key(db, claim, effect.payload.why)
+        elif attempt.mismatch is not None or attempt.is_host_blocked:
+            if attempt.mismatch is not None:
+                cause = reviews.cause_of(MISMATCH, effect.recipient, effect.effect_type)
+                settle.review(
+                    db, effect, MISMATCH, attempt.mismatch, severity="warning", cause=cause
+                )
+            # Soon at first: during a rolling deploy, a worker of the other release can execute it.
+            longest_us = min(WAIT_US << min(claim.claims - 1, 32), UNDECLARED_US)
+            schedule.rearm(
+                db, claim, delay_us=worker_context.chance.randint(longest_us // 2, longest_us)
+            )
         else:
             if contract is not None and contract.seal is not None:
                 deadlines.wake_older(db, effect)
             schedule.rearm(db, claim, delay_us=WAIT_US)
+
+
+def mismatch_of(effect: EffectView, effect_type: EffectType[Any] | None) -> str | None:
+    """Return why this release cannot execute an effect, or ``None`` if it can."""
+    if effect_type is None or effect_type.mismatch is None:
+        return None
+    payload = if_readable(effect.payload)
+    return None if payload is None else effect_type.mismatch(payload)
 
 
 def _newest(made: Sequence[AttemptToSend]) -> list[AttemptToSend]:

@@ -93,6 +93,13 @@ KINDS: Final[Mapping[str, Kind]] = {
         what_many="were refused: {act}",
         says_many="{recipient} said no: nothing was done. It is asked anew if you do them again.",
     ),
+    "arguments_mismatch": Kind(
+        "{act} cannot be called by this release",
+        "{detail}. The effect stays pending, and runs when a release accepts its arguments.",
+        (_DROP,),
+        what_many="cannot be called by this release: {act}",
+        says_many="{detail}. The effects stay pending, and run when a release accepts their arguments.",
+    ),
     "held": Kind(
         "{act} is held",
         "{detail}. Nothing is sent while it is.",

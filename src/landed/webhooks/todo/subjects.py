@@ -52,6 +52,7 @@ KIND_OF: Final[Mapping[str, str]] = {
     QuarantineReason.ORDER_CONFLICT.value: "failing",
     "unreadable": "unreadable",
     NO_KEY: "no_key",
+    "arguments_mismatch": "arguments_mismatch",
     "publisher_parked": "undelivered",
     "publisher_skipped": "skipped",
     "receipt_conflict": "conflict",

@@ -70,7 +70,7 @@ def test_what_is_ignored_says_why():
         (event(b"{"), QuarantineReason.SCHEMA_INVALID),
         (event(b"[" * 99 + b"]" * 99), QuarantineReason.SCHEMA_INVALID),
         (event(b'{"cents":1,"cents":2}'), QuarantineReason.AMBIGUOUS_JSON),
-        (event(b'{"cents":9007199254740993}'), QuarantineReason.NUMBER_OUT_OF_DOMAIN),
+        (event(b'{"cents":9007199254740993.0}'), QuarantineReason.NUMBER_OUT_OF_DOMAIN),
         (event(b'"\xff"'), QuarantineReason.PAYLOAD_ENCODING),
         (event(b"5"), QuarantineReason.SCHEMA_INVALID),
     ],
