@@ -233,6 +233,7 @@ class Effect(Generic[P]):
         found = registry.recipients.get(recipient) or registry.add_recipient(recipient, contract)
         self.type = found.effect(self.name, dict)
         self.type.send(self.attempt)
+        self.type.mismatch = self._arguments.mismatch
         if contract.evidence_of(self.name):
             self.type.correlate = self._arguments.in_key
         return self.type

@@ -44,6 +44,7 @@ class Job(Generic[P]):
             )
         self._arguments = Arguments(self.name, self.function.parameters, key)
         self.about = self._arguments.about
+        self.mismatch = self._arguments.mismatch
         self._plain: Callable[..., Any] = function
         self.__name__ = self.name
         self.__doc__ = function.__doc__ or type(self).__doc__

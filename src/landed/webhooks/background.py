@@ -164,7 +164,9 @@ class Background:
                 declared.settled_handlers[f"{effect.name}.{function.name}"] = handler
         for job in self.jobs.values():
             run = in_transaction(job.function, self.sessions, job.run)
-            ledger.registry.jobs[job.name] = Handler(name=job.name, function=run)
+            ledger.registry.jobs[job.name] = Handler(
+                name=job.name, function=run, mismatch=job.mismatch
+            )
         for hook in self.todo_hooks:
             ledger.alerts(TodoHook(ledger, hook))
         return ledger

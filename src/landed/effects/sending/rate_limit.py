@@ -153,6 +153,7 @@ class RateLimiter:
                 self._occupy(host, 1)
                 self._vacate(slot.host or self._own, 1)
                 slot.host = host
+                self._own.failures = 0  # or its breaker would hold back the calls to other hosts
                 self.on_moved()
                 return True
             # Waiting holds the old slot, which stops the executor from claiming more for a busy host.

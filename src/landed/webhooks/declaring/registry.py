@@ -24,6 +24,8 @@ class Handler:
     event_type: str | None = None
     serial: Callable[[Any], str] | None = None
     """Over the handler's data, like ``when``: handled one at a time per key, in receipt order."""
+    mismatch: Callable[[bytes], str | None] | None = None
+    """For a job: returns why this release cannot call it with stored arguments, or ``None``."""
     aliases: tuple[str, ...] = ()
     """Names it had before: work that was stored under them is still its own."""
 

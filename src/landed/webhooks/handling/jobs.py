@@ -158,6 +158,9 @@ def _own(claim: schedule.Claim, row: outbox.OutboxRow, registry: Registry) -> Jo
     handler = registry.jobs.get(row.type)
     if handler is None:
         raise ConfigurationError(f"no job {row.type} is declared")
+    mismatch = handler.mismatch and handler.mismatch(readable(row.body) or b"{}")
+    if mismatch:
+        raise ConfigurationError(mismatch)
     cause = effects.Cause(kind="job", id=f"{row.type}/{row.message_id}", handler=row.type)
     return Job(claim, row, handler, cause, None, readable(row.body), "installation", 0.0)
 

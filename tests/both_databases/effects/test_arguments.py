@@ -1,0 +1,240 @@
+"""The arguments of effects and jobs arrive as they were passed, or ``later`` raises."""
+
+import json
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from decimal import Decimal
+from enum import StrEnum
+from typing import Any
+from uuid import UUID, uuid4
+from zoneinfo import ZoneInfo
+
+import pytest
+from pydantic import BaseModel, ConfigDict, Field, HttpUrl, SecretStr, field_validator
+from sqlalchemy import select, update
+from sqlalchemy.orm import Session
+
+from landed.effects.database.tables import effects, outbox, reviews, schedule
+from landed.effects.errors import PayloadMismatchError
+from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
+from tests.both_databases.programs import Program
+
+
+@pytest.fixture(autouse=True)
+def _key(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+
+
+class Refund(BaseModel):
+    cents: int | None = Field(None, alias="amountCents")
+    reason: str = Field("", validation_alias="why", serialization_alias="because")
+
+
+class Patch(BaseModel):
+    model_config = ConfigDict(strict=True)
+    id: UUID = Field(default_factory=uuid4)
+    name: str | None = None
+    refunds: dict[str, Refund] = {}
+
+
+class LooseDefault(BaseModel):
+    count: int = None  # type: ignore[assignment]
+
+
+class Login(BaseModel):
+    password: SecretStr
+
+
+class Price(BaseModel):
+    cents: int
+
+    @field_validator("cents")
+    @classmethod
+    def add_tax(cls, cents: int) -> int:
+        return cents * 120 // 100
+
+
+@dataclass
+class Line:
+    price: Decimal
+    refund: Refund | None = None
+
+
+class Plan(StrEnum):
+    PRO = "pro"
+
+
+UNCHANGED: list[tuple[Any, Any]] = [
+    (Refund, Refund(amountCents=500, why="late")),
+    (Refund | None, Refund()),
+    (list[Refund], [Refund(), Refund(amountCents=None)]),
+    (Patch, Patch(name=None, refunds={"b": Refund(), "a": Refund(amountCents=1)})),
+    (Refund | Patch, Patch(name="x")),
+    (LooseDefault, LooseDefault()),
+    (Line, Line(Decimal("12.50"), Refund(amountCents=1))),
+    (HttpUrl, HttpUrl("https://example.org/a")),
+    (Decimal, Decimal("12.50")),
+    (Plan, Plan.PRO),
+    (bytes, b"\x00\xff"),
+    (str, "a\x00b"),
+    (int, 616581622363398143),
+    (float, 1e300),
+    (Any, {"id": 2**64 + 1}),
+    (dict[int, set[str]], {1: {"a", "b"}}),
+    (Sequence[int], [1, 2]),
+]
+CHANGED: list[tuple[Any, Any]] = [
+    (Login, Login(password="hunter2")),
+    (SecretStr, SecretStr("hunter2")),
+    (Price, Price(cents=1000)),
+    (Any, Decimal("12.50")),
+    (Any, Plan.PRO),
+    (Any, Refund(amountCents=500)),
+    (Any, {1: "a"}),
+    (dict[str, Any], {"at": datetime(2026, 1, 2, tzinfo=ZoneInfo("UTC"))}),
+    (float, float("nan")),
+    (int, "7"),
+    (Any, object()),
+]
+
+
+def declare(program: Program, cases: list[tuple[Any, Any]], arrived: dict[str, Any]) -> list[Any]:
+    """Return an effect and a job for each case, with the value to pass."""
+    declared = []
+    for number, (annotation, value) in enumerate(cases):
+
+        def send(api: object, key: str, what: Any) -> None:
+            arrived[key] = what
+
+        def store(db: Session, key: str, what: Any) -> None:
+            arrived[key] = what
+
+        send.__annotations__["what"] = store.__annotations__["what"] = annotation
+        declared.append((program.landed.effect(name=f"send{number}")(send), value))
+        declared.append((program.landed.job(name=f"store{number}")(store), value))
+    return declared
+
+
+def given_fields(value: Any) -> Any:
+    if isinstance(value, list):
+        return [given_fields(item) for item in value]
+    return value.model_dump(exclude_unset=True) if isinstance(value, BaseModel) else value
+
+
+async def test_arguments_arrive_equal_and_with_the_same_unset_fields(ledger_db: LedgerDb) -> None:
+    program, arrived = Program(ledger_db), {}
+    declared = declare(program, UNCHANGED, arrived)
+    async with program:
+        with program.sessions.begin() as db:
+            for function, value in declared:
+                function.later(db, function.name, value)
+        await program.work()
+    for function, value in declared:
+        assert (type(arrived[function.name]), arrived[function.name]) == (type(value), value)
+        assert given_fields(arrived[function.name]) == given_fields(value)
+
+
+@pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+async def test_later_rejects_an_argument_that_would_change(ledger_db: LedgerDb) -> None:
+    program = Program(ledger_db)
+    declared = declare(program, CHANGED, {})
+    async with program:
+        with program.sessions.begin() as db:
+            for function, value in declared:
+                with pytest.raises(TypeError, match=rf"{function.name}\(what=") as raised:
+                    function.later(db, "key", value)
+                assert "hunter2" not in str(raised.value)
+
+
+@pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+async def test_a_time_in_the_repeated_hour_of_daylight_saving_is_accepted(
+    ledger_db: LedgerDb,
+) -> None:
+    program, arrived = Program(ledger_db), {}
+    moment = datetime(2026, 10, 25, 2, 30, fold=1, tzinfo=ZoneInfo("Europe/Berlin"))
+    (send, _), _ = declare(program, [(datetime, moment)], arrived)
+    async with program:
+        with program.sessions.begin() as db:
+            send.later(db, "key", moment)
+        await program.work()
+    assert arrived["key"].isoformat() == "2026-10-25T02:30:00+01:00"
+
+
+async def test_integers_that_share_a_double_are_different_arguments(ledger_db: LedgerDb) -> None:
+    program = Program(ledger_db)
+    declared = declare(program, [(int, 2**53)], {})
+    async with program:
+        with program.sessions.begin() as db:
+            for function, value in declared:
+                function.later(db, "key", value)
+                with pytest.raises(PayloadMismatchError):
+                    function.later(db, "key", value + 1)
+
+
+async def test_an_event_with_a_large_integer_is_recognized_in_another_spelling(
+    ledger_db: LedgerDb,
+) -> None:
+    program, seen = Program(ledger_db), []
+
+    @program.stripe.on("charge.refunded")
+    def refunded(event: Any, db: Session) -> None:
+        seen.append(event.object["user"])
+
+    async with program:
+        for data in ({"id": "a", "user": 2**63 + 1}, {"user": 2**63 + 1, "id": "a"}):
+            assert await program.deliver("charge.refunded", json.loads(json.dumps(data))) == 200
+        await program.work()
+    assert (seen, open_incidents(ledger_db)) == ([2**63 + 1], [])
+
+
+def open_incidents(db: LedgerDb) -> list[str]:
+    with db.engine.connect() as conn:
+        return list(
+            conn.execute(select(reviews.c.note).where(reviews.c.state != "closed")).scalars()
+        )
+
+
+async def test_work_that_a_release_cannot_call_stays_pending_with_an_incident(
+    ledger_db: LedgerDb,
+) -> None:
+    old, new, called = Program(ledger_db), Program(ledger_db), []
+
+    @old.landed.effect(name="thank")
+    def thank(api: object, order: int) -> None:
+        called.append("thank")
+
+    @old.landed.job(name="expire")
+    def expire(db: Session, order: int) -> None:
+        called.append("expire")
+
+    @new.landed.effect(name="thank")
+    def new_thank(api: object, order: int, language: str) -> None:
+        called.append("new thank")
+
+    @new.landed.job(name="expire")
+    def new_expire(db: Session, order: int, reason: str) -> None:
+        called.append("new expire")
+
+    async def work_when_due(program: Program) -> None:
+        ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
+        await program.work()
+
+    async with old, new:
+        with old.sessions.begin() as db:
+            thank.later(db, 7)
+            expire.later(db, 7)
+        for _ in range(2):
+            await work_when_due(new)
+        with ledger_db.engine.connect() as conn:
+            assert conn.execute(select(effects.c.state, effects.c.attempt_no)).one() == (
+                "pending",
+                0,
+            )
+            job = select(outbox.c.state, outbox.c.tries).where(outbox.c.kind == "job")
+            assert conn.execute(job).one() == ("queued", 0)
+        notes = " ".join(open_incidents(ledger_db))
+        assert "missing a required argument: 'language'" in notes
+        assert "missing a required argument: 'reason'" in notes
+        await work_when_due(old)
+    assert (sorted(called), open_incidents(ledger_db)) == (["expire", "thank"], [])
