@@ -9,7 +9,17 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequen
 from contextlib import AsyncExitStack, asynccontextmanager
 from datetime import timedelta
 from functools import cached_property, lru_cache
-from typing import TYPE_CHECKING, Any, Concatenate, Final, Literal, ParamSpec, TypeVar, overload
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Concatenate,
+    Final,
+    Literal,
+    ParamSpec,
+    TypeVar,
+    Unpack,
+    overload,
+)
 
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
@@ -25,6 +35,7 @@ from landed.decisions import (
     log_beside,
     log_beside_django,
 )
+from landed.effects.declaring.limits import LimitOptions
 from landed.effects.effect import Effect
 from landed.effects.job import Job
 from landed.idempotency.key_store import KeyStore
@@ -301,10 +312,16 @@ class Landed:
     def job(self, function: Callable[Concatenate[D, P], Any], /) -> Job[P]: ...
     @overload
     def job(
-        self, /, *, name: str | None = None, key: str | None = None
+        self, /, *, name: str | None = None, key: str | None = None, **limits: Unpack[LimitOptions]
     ) -> Callable[[Callable[Concatenate[D, P], Any]], Job[P]]: ...
     def job(
-        self, function: Any = None, /, *, name: str | None = None, key: str | None = None
+        self,
+        function: Any = None,
+        /,
+        *,
+        name: str | None = None,
+        key: str | None = None,
+        **limits: Unpack[LimitOptions],
     ) -> Any:
         """Let a function that only writes to your database be done later, once for each key.
 
@@ -312,10 +329,12 @@ class Landed:
             function: its first parameter is the session.
             name: for ever, if the function may be renamed; its own name by default.
             key: how the key is made of its arguments, as ``{order}/{part}``; the first one by default.
+            limits: ``retries`` (9), ``backoff`` (about 1 second), ``timeout`` (30 seconds) and
+                ``concurrency`` (per worker process). See :class:`LimitOptions`.
         """
 
         def declare(found: Callable[..., Any]) -> Job[Any]:
-            job: Job[Any] = Job(self.background, found, name=name, key=key)
+            job: Job[Any] = Job(self.background, found, name=name, key=key, limits=limits)
             self.background.add(job)
             return job
 

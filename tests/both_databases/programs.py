@@ -23,7 +23,7 @@ notes = Table("notes", MetaData(), Column("id", Integer, primary_key=True), Colu
 class Program:
     """A program named ``tests``, with Stripe's webhooks and an API that answers as a test says."""
 
-    def __init__(self, db: LedgerDb, driver: str | None = None) -> None:
+    def __init__(self, db: LedgerDb, driver: str | None = None, *, is_pooled: bool = False) -> None:
         """With async sessions on a driver, or with plain ones."""
         self.db = db
         sessions: Any
@@ -31,7 +31,9 @@ class Program:
             sessions = sessionmaker(create_engine(db.url))
         else:
             sessions = async_sessionmaker(
-                create_async_engine(async_url(db.url, driver), poolclass=NullPool)
+                create_async_engine(
+                    async_url(db.url, driver), poolclass=None if is_pooled else NullPool
+                )
             )
         self.sessions = sessions
         self.landed = Landed("tests", sessions, caller="everybody")

@@ -8,7 +8,7 @@ import logging
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Any, Concatenate, Final, Generic, ParamSpec, Protocol, TypeVar, overload
+from typing import Any, Concatenate, Final, Generic, ParamSpec, Protocol, TypeVar, Unpack, overload
 
 import httpx
 import msgspec
@@ -19,6 +19,7 @@ from landed.effects.declaring.calls import RESULT_BYTES_MAX, Call
 from landed.effects.declaring.effect_type import EffectType, to_json
 from landed.effects.declaring.events import Settlement
 from landed.effects.declaring.functions import Arguments, Taken, delay, taken
+from landed.effects.declaring.limits import LimitOptions
 from landed.effects.declaring.registry import EffectRegistry
 from landed.effects.rules.answers import AttemptAnswer, NotSent
 from landed.effects.rules.states import TERMINAL, EffectState
@@ -212,10 +213,21 @@ class Effect(Generic[P]):
 
         return within(db, give_up)
 
-    def done(self, function: F) -> F:
-        """Say what to do in your database once it is known how it ended: ``(result, db)``."""
-        self.handlers.append(taken(function))
-        return function
+    @overload
+    def done(self, function: F, /) -> F: ...
+    @overload
+    def done(self, /, **limits: Unpack[LimitOptions]) -> Callable[[F], F]: ...
+    def done(self, function: Any = None, /, **limits: Unpack[LimitOptions]) -> Any:
+        """Register a function ``(result, db)`` that runs in a transaction once the outcome is final.
+
+        ``limits`` apply to that function, as they do to a job. See :class:`LimitOptions`.
+        """
+
+        def register(found: F) -> F:
+            self.handlers.append(taken(found, limits=limits))
+            return found
+
+        return register if function is None else register(function)
 
     def _declared(self) -> EffectType[Any]:
         if self.type is None:

@@ -11,6 +11,7 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed.effects.declaring.functions import Arguments, Taken, delay, taken
+from landed.effects.declaring.limits import LimitOptions
 from landed.effects.effect import Program, Requested
 from landed.effects.transactions.soon import within
 from landed.shared.errors import ConfigurationError
@@ -33,9 +34,10 @@ class Job(Generic[P]):
         *,
         name: str | None = None,
         key: str | None = None,
+        limits: LimitOptions | None = None,
     ) -> None:
         self._program = program
-        self.function: Taken = taken(function, name=name)
+        self.function: Taken = taken(function, name=name, limits=limits)
         self.name = self.function.name
         if self.function.session is None:
             raise ConfigurationError(

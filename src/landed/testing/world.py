@@ -207,7 +207,9 @@ class World:
         ledger = self._background.ledger
         try:
             if isinstance(job.handler.function, InSession):
-                await run_in_session(job, ledger.ledger_context, ledger.registry, limit_s=_LIMIT_S)
+                await run_in_session(
+                    job, ledger.ledger_context, ledger.registry, timeout_s=_LIMIT_S, note=forget
+                )
             else:
                 await self.run(lambda conn: self._call(conn, job))
         except HandlerError as e:

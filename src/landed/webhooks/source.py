@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any, TypeVar, Unpack
 
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed.effects.declaring.events import ReceivedEvent
 from landed.effects.declaring.functions import Taken, taken
+from landed.effects.declaring.limits import LimitOptions, Limits
 from landed.effects.transactions.tx import Tx
 from landed.effects.transactions.under_session import opened, session_in
 from landed.shared.errors import ConfigurationError
@@ -43,7 +44,9 @@ class Source:
         self.vendor = vendor
         self._handlers: list[_Handler] = []
 
-    def on(self, *types: str, name: str | None = None) -> Callable[[F], F]:
+    def on(
+        self, *types: str, name: str | None = None, **limits: Unpack[LimitOptions]
+    ) -> Callable[[F], F]:
         """Have a function ``(event, db)`` called once for each event of these types, in one transaction.
 
         If it raises, nothing of it is kept, and it is called again.
@@ -51,12 +54,14 @@ class Source:
         Args:
             types: as the vendor names them.
             name: for ever, if the function may be renamed; its own name by default.
+            limits: ``retries`` (9), ``backoff`` (about 1 second), ``timeout`` (30 seconds) and
+                ``concurrency`` (per worker process). See :class:`LimitOptions`.
         """
         if not types or callable(types[0]):
             raise ConfigurationError(f'name the event: @{self.vendor.name}.on("…")')
 
         def declare(function: F) -> F:
-            read = taken(function, name=name)
+            read = taken(function, name=name, limits=limits)
             if len(read.parameters) != 1:
                 raise ConfigurationError(
                     f"{read.name} handles an event: write `{read.name}(event: ReceivedEvent, "
@@ -116,15 +121,23 @@ def in_transaction(
         async def run_async(session: AsyncSession, argument: Any) -> None:
             await call(session, argument)
 
-        return InSession(run_async, sessions)
+        return InSession(run_async, sessions, function.limits)
     if function.is_async:
         raise _other_kind(function, "plain", "def")
+    return _SyncHandler(call, sessions, function.limits)
 
-    def run(tx: Tx, argument: Any) -> None:
-        with session_in(tx, sessions) as session, opened():
-            call(session, argument)
 
-    return run
+@dataclass(frozen=True)
+class _SyncHandler:
+    """Calls a synchronous function with a session of the application, in the handler's transaction."""
+
+    call: Callable[[Any, Any], Any]
+    sessions: sessionmaker[Session]
+    limits: Limits
+
+    def __call__(self, tx: Tx, argument: Any) -> None:
+        with session_in(tx, self.sessions) as session, opened():
+            self.call(session, argument)
 
 
 def _other_kind(function: Taken, kind: str, write: str) -> ConfigurationError:

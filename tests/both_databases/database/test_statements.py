@@ -582,12 +582,10 @@ def handle_many(db, start, end):
     def work(conn):
         ids = [str(n) for n in range(start, end)]
         kept = receipts.keep(db.on(conn), [worker_lives.arrival(id) for id in ids])
-        pending = effects.PendingEffects()
         for id, one in zip(ids, kept, strict=True):
             cause = effects.Cause(kind="receipt", id=str(one.receipt_id))
             intent = worker_lives.intent(id, cause=cause)
-            effects.request(db.on(conn), intent, gathered=pending)
-        pending.write(db.on(conn))
+            effects.request(db.on(conn), intent)
         handled = outbox_rows.c.cause_id.in_([one.receipt_id for one in kept[::2]])
         conn.execute(update(outbox_rows).where(handled).values(state="done"))
         conn.execute(update(effect_rows).values(state="confirmed"))

@@ -415,7 +415,7 @@ def test_an_outbox_row_twice_under_one_message_id_is_an_error(ledger_db):
         assert conn.execute(select(outbox_rows.c.state)).scalars().all() == ["queued"]
 
 
-def test_what_is_written_together_reaches_the_database_as_it_was(ledger_db):
+def test_unusual_keys_and_payloads_reach_the_database_unchanged(ledger_db):
     """PostgreSQL is handed it as one document: nothing in it may be taken for something else."""
     texts = ['a"b\\c', "{1,NULL}", "é☃\N{GRINNING FACE}", " ", "null", "\\x41", "line\nbreak\ttab"]
     payloads = [bytes(range(256)), b"", b"\\x41"]
@@ -428,18 +428,15 @@ def test_what_is_written_together_reaches_the_database_as_it_was(ledger_db):
     asked = {
         Word(text): payloads[number % len(payloads)] for number, text in enumerate(texts, start=1)
     }
-    gathered = effects.PendingEffects()
 
     def _write(conn):
         requested = [
             effects.request(
                 ledger_db.on(conn),
                 structs.replace(worker_lives.intent(key), payload=body),
-                gathered=gathered,
             )
             for key, body in asked.items()
         ]
-        gathered.write(ledger_db.on(conn))
         return effect_view.views(conn, [one.effect_id for one in requested])
 
     found = {view.effect_key: (view.payload, view.not_after) for view in ledger_db.transact(_write)}

@@ -6,6 +6,7 @@ import asyncio
 import socket
 import threading
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -181,7 +182,7 @@ def test_two_workers_that_hold_one_event_run_its_handler_once(ledger_db: LedgerD
             (mine,) = await first.take(9)
             expire_leases(made)
             (yours,) = await second.take(9)
-            assert mine[0].row.outbox_id == yours[0].row.outbox_id
+            assert mine.row.outbox_id == yours.row.outbox_id
             await asyncio.gather(first.work(mine), second.work(yours))
 
         asyncio.run(both())
@@ -678,14 +679,10 @@ async def test_events_of_one_serial_key_are_handled_one_at_a_time_in_receipt_ord
 
         # Nobody works yet, so whatever a second claim got would be worked on beside the first.
         held = await asyncio.gather(*(agent.take(16) for agent in agents))
-        ids = sorted(job.event.id for groups in held for jobs in groups for job in jobs)
+        ids = sorted(job.event.id for jobs in held for job in jobs)
         assert ids == ["a1", "b1"], "the head of each key, and nothing behind it"
         await asyncio.gather(
-            *(
-                agent.work(jobs)
-                for agent, groups in zip(agents, held, strict=True)
-                for jobs in groups
-            )
+            *(agent.work(job) for agent, jobs in zip(agents, held, strict=True) for job in jobs)
         )
         while sum(await asyncio.gather(*(agent.run_once() for agent in agents))):
             pass
@@ -768,3 +765,28 @@ def test_a_handler_is_bounded_by_the_server_too(ledger_db: LedgerDb):
         assert "statement timeout" in row_of(made).last_error
         work(made)
         assert row_of(made).state == "done"
+
+
+def test_a_lease_is_renewed_while_a_handler_runs_and_ends_with_its_worker(ledger_db: LedgerDb):
+    """Renewed: nobody takes over. On SQLite nobody could: the handler holds the one writer's place."""
+    settings = replace(QUICK, takeover_s=0.3)
+    taken: list[Any] = []
+
+    def handler(_tx, event):
+        if ledger_db.is_postgres and not taken:
+            taken.append(event)
+            deadline = made.ledger_context.clock.monotonic_ms() + 1000
+            other = made.agent(owner="w2", settings=settings)
+            while made.ledger_context.clock.monotonic_ms() < deadline:
+                assert asyncio.run(other.take(100)) == []
+
+    with shop(ledger_db, handler) as made:
+        made.receive("i1")
+        assert asyncio.run(made.agent(settings=settings).run_once()) == 1
+        made.receive("i2")
+        first, second = made.agent(settings=settings), made.agent(owner="w2", settings=settings)
+        assert len(asyncio.run(first.take(9))) == 1, "and it is killed"
+        deadline = made.ledger_context.clock.monotonic_ms() + 20_000
+        while not (found := asyncio.run(second.take(9))):
+            assert made.ledger_context.clock.monotonic_ms() < deadline
+        assert found[0].event.data.id == "i2"

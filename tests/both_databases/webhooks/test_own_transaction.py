@@ -1,4 +1,4 @@
-"""A function's transaction behaves as its own: plain or async, alone or shared with other handlers."""
+"""A function's transaction behaves as its own: sync or async."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
+from uuid import uuid4
 
 import pytest
 from sqlalchemy import create_engine, insert, select, text
@@ -17,21 +18,18 @@ from sqlalchemy.orm import Session
 from landed.effects.database.tables import outbox
 from landed.shared.errors import ConfigurationError
 from landed.webhooks import ReceivedEvent
-from landed.webhooks.handling import durations
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program, note, notes
 
 WAYS = [
-    ("postgres", "shared"),
-    ("postgres", "alone"),
+    ("postgres", "sync"),
     ("postgres", "postgresql+asyncpg"),
-    ("sqlite", "shared"),
-    ("sqlite", "alone"),
+    ("sqlite", "sync"),
     ("sqlite", "sqlite+aiosqlite"),
 ]
 EACH_WAY = pytest.mark.parametrize(("ledger_db", "way"), WAYS, indirect=["ledger_db"])
-ON_POSTGRES = pytest.mark.parametrize(("ledger_db", "way"), WAYS[:3], indirect=["ledger_db"])
-ON_SQLITE = pytest.mark.parametrize(("ledger_db", "way"), WAYS[3:], indirect=["ledger_db"])
+ON_POSTGRES = pytest.mark.parametrize(("ledger_db", "way"), WAYS[:2], indirect=["ledger_db"])
+ON_SQLITE = pytest.mark.parametrize(("ledger_db", "way"), WAYS[2:], indirect=["ledger_db"])
 ENDS: dict[str, Callable[[Session], Any]] = {
     "commit()": lambda db: db.connection().commit(),
     "rollback()": lambda db: db.connection().rollback(),
@@ -43,18 +41,16 @@ ENDS: dict[str, Callable[[Session], Any]] = {
 
 
 @pytest.fixture(autouse=True)
-def _settings(monkeypatch, way):
+def _settings(monkeypatch):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    monkeypatch.setattr(durations, "GROUP_S", 1_000.0)
-    monkeypatch.setattr(durations.HandlerDurations, "is_worth_sharing", lambda *_: way == "shared")
 
 
 class Reminding(Program):
     """One effect, and one handler that does with its session what a test says."""
 
-    def __init__(self, db: LedgerDb, way: str) -> None:
-        self.is_async = way not in {"shared", "alone"}
-        super().__init__(db, way if self.is_async else None)
+    def __init__(self, db: LedgerDb, way: str, *, is_pooled: bool = False) -> None:
+        self.is_async = way != "sync"
+        super().__init__(db, way if self.is_async else None, is_pooled=is_pooled)
         self.sent: list[str] = []
 
         @self.landed.effect()
@@ -68,11 +64,10 @@ class Reminding(Program):
         db.execute(note(id))
 
     async def handle(self, work: Callable[[Session, str], Any], *groups: list[str]) -> None:
-        """Each group of events at once, by a worker that has found the handler quick."""
+        """Deliver each group of events, then handle it."""
 
         def plain(event: ReceivedEvent, db: Session) -> None:
-            if event.object["id"] != "warm":
-                work(db, event.object["id"])
+            work(db, event.object["id"])
 
         async def awaited(event: ReceivedEvent, db: AsyncSession) -> None:
             await db.run_sync(lambda session: plain(event, session))
@@ -80,7 +75,7 @@ class Reminding(Program):
         self.stripe.on("x")(awaited if self.is_async else plain)
         async with self:
             worker = self.landed.ledger.worker()
-            for group in (["warm"], *groups):
+            for group in groups:
                 for id in group:
                     assert await self.deliver("x", {"id": id}, f"evt {id}") == 200
                 await worker.run_until_idle()
@@ -121,8 +116,7 @@ async def test_a_handler_cannot_end_the_transaction_that_marks_it_done(ledger_db
             with suppress(Exception):
                 ENDS[id](db)
 
-    # After a failure the handler runs alone once.
-    groups = [ids for end in ENDS for ids in ([f"a {end}", end, f"b {end}"], [f"c {end}"])]
+    groups = [[end, f"after {end}"] for end in ENDS]
     await program.handle(work, *groups)
     kept = sorted(id for ids in groups for id in ids if id not in ENDS)
     assert sorted(program.notes()) == sorted(program.sent) == kept
@@ -131,7 +125,7 @@ async def test_a_handler_cannot_end_the_transaction_that_marks_it_done(ledger_db
     assert ["db.commit()" in error for error in errors] == [True] * len(ENDS)
 
 
-@pytest.mark.parametrize(("ledger_db", "way"), WAYS[1:3] + WAYS[4:], indirect=["ledger_db"])
+@pytest.mark.parametrize(("ledger_db", "way"), WAYS, indirect=["ledger_db"])
 async def test_nor_can_a_function_end_the_one_that_keeps_its_answer(ledger_db, way):
     """Guards against rows that are committed without their key, and made again by the retry."""
     program = Reminding(ledger_db, way)
@@ -165,24 +159,60 @@ async def test_an_effect_is_cancelled_in_the_transaction_that_asked_for_it(ledge
     assert (program.notes(), sorted(program.sent)) == (["cancelled: True"], ["a", "b"])
 
 
+ENTER_TENANT: dict[str, Callable[[Session], Any]] = {
+    "local": lambda db: db.execute(text("SET LOCAL search_path TO tenant")),
+    "session": lambda db: db.execute(text("SET search_path TO tenant")),
+    "stored function": lambda db: db.execute(text("SELECT public.enter_tenant()")),
+    "translate map": lambda db: db.connection().execution_options(
+        schema_translate_map={None: "tenant"}
+    ),
+}
+
+
 @ON_POSTGRES
-@pytest.mark.parametrize(
-    "setting", ["SET LOCAL app.tenant = 'acme'", "SELECT set_config('app.tenant', 'acme', true)"]
-)
-async def test_a_setting_reaches_no_other_handler(ledger_db, way, setting):
-    """Guards against one event's rows in another event's tenant."""
-    program, runs = Reminding(ledger_db, way), []
+async def test_a_tenant_selected_by_one_handler_does_not_apply_to_others(ledger_db, way):
+    program, transactions = Reminding(ledger_db, way, is_pooled=True), []
+    with ledger_db.engine.begin() as conn:
+        conn.exec_driver_sql("""
+            CREATE SCHEMA tenant; CREATE TABLE tenant.notes (LIKE notes INCLUDING ALL);
+            CREATE FUNCTION enter_tenant() RETURNS text LANGUAGE sql
+              AS $$ SELECT set_config('search_path', 'tenant', true) $$""")
 
     def work(db: Session, id: str) -> None:
-        runs.append(id)
-        if id.startswith("sets"):
-            db.execute(text(setting))
-        if db.scalar(text("SELECT current_setting('app.tenant', true)")):
-            db.execute(note(id))
+        transactions.append(db.scalar(text("SELECT txid_current()")))
+        if id in ENTER_TENANT:
+            ENTER_TENANT[id](db)
+        db.execute(note(id))
 
-    await program.handle(work, ["a", "sets", "b"], ["c", "sets again", "d"])
-    assert program.notes() == ["sets", "sets again"]
-    assert runs.count("sets again") == 1, "it is not tried with others a second time"
+    others = [f"other {number}" for number in range(6)]
+    await program.handle(work, others[:2], [*ENTER_TENANT, *others[2:4]], others[4:])
+    assert sorted(program.notes()) == others
+    with ledger_db.engine.connect() as conn:
+        assert set(conn.scalars(text("SELECT text FROM tenant.notes"))) == set(ENTER_TENANT)
+    assert len(set(transactions)) == len(transactions) == 10
+
+
+@ON_POSTGRES
+@pytest.mark.parametrize("scope", ["LOCAL", "SESSION"])
+async def test_a_role_applies_until_the_commit_but_not_to_landed(ledger_db, way, scope):
+    """The role has no rights on Landed's tables. The deferred trigger runs during the commit."""
+    program, role = Reminding(ledger_db, way, is_pooled=True), f"tenant_{uuid4().hex}"
+    with ledger_db.engine.begin() as conn:
+        conn.exec_driver_sql(f"""
+            CREATE ROLE {role}; GRANT ALL ON notes, notes_id_seq TO {role};
+            CREATE FUNCTION at_commit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+              UPDATE notes SET text = current_setting('role') WHERE id = NEW.id;
+              RETURN NULL; END $$;
+            CREATE CONSTRAINT TRIGGER at_commit AFTER INSERT ON notes INITIALLY DEFERRED
+              FOR EACH ROW EXECUTE FUNCTION at_commit()""")
+
+    def work(db: Session, id: str) -> None:
+        if id == "tenant":
+            db.execute(text(f"SET {scope} ROLE {role}"))
+        db.execute(note(id))
+
+    await program.handle(work, ["tenant"], ["a", "b"])
+    assert program.notes() == [role, "none", "none"]
 
 
 @ON_POSTGRES
@@ -269,7 +299,7 @@ async def test_a_session_that_chooses_its_engine_stays_in_the_transaction(
     assert sorted(program.notes()) == ["a", "b"]
 
 
-@pytest.mark.parametrize(("ledger_db", "way"), WAYS[5:], indirect=["ledger_db"])
+@pytest.mark.parametrize(("ledger_db", "way"), WAYS[3:], indirect=["ledger_db"])
 async def test_what_was_not_awaited_is_dropped_with_a_session_that_is_closed(ledger_db, way):
     async with Reminding(ledger_db, way) as program, program.sessions() as db:
         program.remind.later(db, "dropped")
@@ -280,7 +310,7 @@ async def test_what_was_not_awaited_is_dropped_with_a_session_that_is_closed(led
     assert program.sent == ["kept"]
 
 
-@pytest.mark.parametrize(("ledger_db", "way"), WAYS[2::3], indirect=["ledger_db"])
+@pytest.mark.parametrize(("ledger_db", "way"), WAYS[1::2], indirect=["ledger_db"])
 async def test_what_was_not_awaited_outlives_a_later_savepoint_that_fails(ledger_db, way):
     """Guards against rows that are committed without their effect."""
     async with Reminding(ledger_db, way) as program, program.sessions() as db:
@@ -311,7 +341,7 @@ async def test_a_handler_may_have_a_session_that_never_begins_by_itself(ledger_d
     assert sorted(program.notes()) == sorted(program.sent) == ["a", "b"]
 
 
-@pytest.mark.parametrize(("ledger_db", "way"), WAYS[4:], indirect=["ledger_db"])
+@pytest.mark.parametrize(("ledger_db", "way"), WAYS[2:], indirect=["ledger_db"])
 async def test_so_may_a_function_that_acts_once(ledger_db, way):
     program = Reminding(ledger_db, way)
     program.sessions.configure(autobegin=False)
@@ -331,7 +361,7 @@ async def test_so_may_a_function_that_acts_once(ledger_db, way):
 
 
 @pytest.mark.skipif(sys.version_info < (3, 12), reason="sqlite3 has no autocommit before")
-@pytest.mark.parametrize(("ledger_db", "way"), WAYS[4:5], indirect=["ledger_db"])
+@pytest.mark.parametrize(("ledger_db", "way"), WAYS[2:3], indirect=["ledger_db"])
 @pytest.mark.parametrize("autocommit", [False, True])
 async def test_how_the_program_begins_transactions_does_not_reach_ours(ledger_db, way, autocommit):
     """SQLAlchemy's manual sets it in a listener."""

@@ -64,10 +64,6 @@ _RAISE: Final = (
     # Compiling a statement costs far more than any of ours.
     " pg_catalog.set_config('jit', 'off', true)"
 )
-_RAISE_AND_BOUND: Final = (
-    f"{_RAISE}, pg_catalog.set_config('statement_timeout', %(ms)s, true),"
-    " pg_catalog.set_config('idle_in_transaction_session_timeout', %(ms)s, true)"
-)
 
 _READS: Final = "landed_reads"
 """The option of a connection whose transaction never writes."""
@@ -342,19 +338,10 @@ def check_durability(conn: Connection, *, is_relaxed: bool = False) -> None:
         )
 
 
-def raise_durability(conn: Connection, *, limit_ms: int | None = None) -> None:
-    """See that this transaction's commit is durable before it is answered.
-
-    Args:
-        conn: at the begin of the transaction.
-        limit_ms: PostgreSQL ends a statement of it, or a pause between two, that takes longer.
-    """
-    if not is_postgres(conn.dialect):
-        return
-    if limit_ms is None:
+def raise_durability(conn: Connection) -> None:
+    """Make this transaction's commit durable, whatever the server's default is."""
+    if is_postgres(conn.dialect):
         conn.exec_driver_sql(_RAISE)
-    else:
-        conn.exec_driver_sql(_RAISE_AND_BOUND, {"ms": str(limit_ms)})
 
 
 def transact(

@@ -22,6 +22,7 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed.effects.declaring.codec import Codec, Encoded, describe
+from landed.effects.declaring.limits import Limits
 from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import Json
 
@@ -41,6 +42,7 @@ class Taken:
     session: str | None
     parameters: tuple[inspect.Parameter, ...]
     """All others, with resolved annotations."""
+    limits: Limits
 
     def call(self, session: object, *first: Any, **given: Any) -> Any:
         """Call it; ``first`` are its first parameters besides the session."""
@@ -51,8 +53,13 @@ class Taken:
         return self.function(**arguments)
 
 
-def taken(function: Callable[..., Any], *, name: str | None = None) -> Taken:
-    """Read what a function takes."""
+def taken(
+    function: Callable[..., Any],
+    *,
+    name: str | None = None,
+    limits: Mapping[str, object] | None = None,
+) -> Taken:
+    """Inspect a function's signature, and validate the ``**limits`` of its decorator."""
     hints = typing.get_type_hints(function)
     parameters = [
         p.replace(annotation=hints.get(p.name, Any))
@@ -72,6 +79,7 @@ def taken(function: Callable[..., Any], *, name: str | None = None) -> Taken:
         is_async=is_async,
         session=sessions[0].name if sessions else None,
         parameters=tuple(p for p in parameters if p not in sessions),
+        limits=Limits.parse(name or function.__name__, limits or {}),
     )
 
 

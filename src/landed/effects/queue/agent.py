@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import traceback
 from abc import ABC, abstractmethod
-from collections.abc import Coroutine, Mapping, Sequence
+from collections.abc import Coroutine, Sequence
 from typing import Any, Final, Generic, Protocol, TypeVar
 
 from landed.shared.errors import StorageError
@@ -226,11 +226,6 @@ class QueueAgent(ABC, Generic[W]):
     async def work(self, item: W) -> None:
         """Do one item. What it cannot finish is claimed again when its lease ends."""
 
-    def size(self, item: W) -> int:
-        """How many slots an item takes up."""
-        del item
-        return 1
-
     def room(self, held: int) -> int:
         """How many slots are free, while so many are taken up."""
         return self.slots - held
@@ -243,7 +238,7 @@ class QueueAgent(ABC, Generic[W]):
         """Claim what the slots allow, do it, and return how much it was."""
         items = await self.take(self.room(0))
         await asyncio.gather(*(self._guarded(item) for item in items))
-        return sum(map(self.size, items))
+        return len(items)
 
     async def run(self, worker_run: WorkerRun) -> None:
         """Claim as slots become free, until the stop; then let open work finish within the grace.
@@ -252,10 +247,10 @@ class QueueAgent(ABC, Generic[W]):
         rewritten to be sent again.
         """
         rest = IdleBackoff(worker_run)
-        running: dict[asyncio.Future[None], int] = {}
+        running: set[asyncio.Future[None]] = set()
 
         def _done(task: asyncio.Future[None]) -> None:
-            del running[task]
+            running.remove(task)
             if running:
                 worker_run.nudge()
             else:
@@ -268,7 +263,7 @@ class QueueAgent(ABC, Generic[W]):
                 items = await self._taken(self._free_beside(running))
                 for item in items:
                     task: asyncio.Future[None] = asyncio.ensure_future(self._guarded(item))
-                    running[task] = self.size(item)
+                    running.add(task)
                     task.add_done_callback(_done)
                 if items:
                     rest.found()
@@ -286,10 +281,10 @@ class QueueAgent(ABC, Generic[W]):
             if left:
                 self._note("agent.left_open", {"agent": self.name, "count": len(left)})
 
-    def _free_beside(self, running: Mapping[asyncio.Future[None], int]) -> int:
+    def _free_beside(self, running: set[asyncio.Future[None]]) -> int:
         """How many slots may be filled beside what is at work."""
         self.is_idle = not running
-        return 0 if running and self.is_alone else self.room(sum(running.values()))
+        return 0 if running and self.is_alone else self.room(len(running))
 
     async def _taken(self, limit: int) -> Sequence[W]:
         if limit <= 0:

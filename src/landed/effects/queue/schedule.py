@@ -6,6 +6,7 @@ A claim says only who works next, never whether an effect may act or has acted. 
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from functools import lru_cache
 from itertools import takewhile
 from operator import itemgetter
 from typing import Any, Final, NamedTuple
@@ -28,7 +29,7 @@ from sqlalchemy import (
 
 from landed.effects.database.session import LedgerConnection, is_postgres
 from landed.effects.database.statements import ID, NUMBER, TEXT, Each, Prepared, StatementParts
-from landed.effects.database.tables import schedule
+from landed.effects.database.tables import outbox, schedule
 
 _PAGE: Final = 500
 LEASE_US: Final = 30_000_000
@@ -66,6 +67,13 @@ class Claim(Struct, frozen=True, gc=False):
     """How many claims in a row never came back: each may have ended its process."""
 
 
+class Destinations(NamedTuple):
+    """Restricts a claim to the outbox rows with these destinations, or to all others."""
+
+    names: tuple[str, ...]
+    is_excluded: bool
+
+
 def put(db: LedgerConnection, works: Sequence[ScheduledWork]) -> None:
     """Put work on the schedule; work that is there already is left as it is."""
     if not works:
@@ -95,6 +103,7 @@ def claim(
     limit: int,
     lease_us: int = LEASE_US,
     is_idle: bool = True,
+    only: Destinations | None = None,
 ) -> list[Claim]:
     """Claim due work of a queue, oldest first, one row of a group at a time.
 
@@ -109,9 +118,11 @@ def claim(
         limit: how much at most.
         lease_us: how long the claim lasts, microseconds.
         is_idle: whether the claimant holds nothing else of this queue.
+        only: skip other work. The cost grows with the number of due rows that are skipped.
     """
     token = db.new_id()
-    claimed = _CLAIM.execute(
+    statement = _CLAIM if only is None else _claim_filtered(only)
+    claimed = statement.execute(
         db, queue=queue, owner=owner, token=token, limit=limit, lease_us=lease_us
     )
     rows: list[Any] = sorted(claimed.all(), key=itemgetter(0))
@@ -129,12 +140,29 @@ def _kept_apart(conn: Connection, claims: list[Claim], *, is_idle: bool) -> list
     kept = list(takewhile(lambda claim: not claim.lost, claims))
     if not kept and is_idle:
         kept = claims[:1]
-    if len(kept) < len(claims):
-        _FREE.execute(conn, **_ours(claims[len(kept) :]))
+    release(conn, claims[len(kept) :])
     return kept
 
 
-def _claiming(shape: StatementParts) -> Update:
+def release(conn: Connection, claims: Sequence[Claim]) -> None:
+    """Undo claims that were not worked on. The rows keep their place in the queue."""
+    if claims:
+        _FREE.execute(conn, **_ours(claims))
+
+
+@lru_cache(maxsize=256)
+def _claim_filtered(only: Destinations) -> Prepared:
+    # A scalar subquery keeps the planner on the queue's index; it could turn EXISTS into a hash join.
+    destination = (
+        select(outbox.c.destination)
+        .where(outbox.c.outbox_id == schedule.c.subject_id)
+        .scalar_subquery()
+    )
+    wanted = destination.not_in(only.names) if only.is_excluded else destination.in_(only.names)
+    return Prepared(lambda shape: _claiming(shape, wanted), **_CLAIM_VALUES)
+
+
+def _claiming(shape: StatementParts, *conditions: ColumnElement[bool]) -> Update:
     other = schedule.alias("other")
     is_head = or_(
         schedule.c.group_key.is_(None),
@@ -151,6 +179,7 @@ def _claiming(shape: StatementParts) -> Update:
             schedule.c.ready_at <= shape.at,
             or_(schedule.c.lease_until.is_(None), schedule.c.lease_until < shape.at),
             is_head,
+            *conditions,
         )
         .order_by(schedule.c.ready_at)
         .limit(shape["limit"])
@@ -227,7 +256,14 @@ _PUT: Final = Each(
     group_seq=NUMBER,
     after_us=NUMBER,
 )
-_CLAIM: Final = Prepared(_claiming, queue=TEXT, owner=TEXT, token=ID, limit=NUMBER, lease_us=NUMBER)
+_CLAIM_VALUES: Final[dict[str, Any]] = {
+    "queue": TEXT,
+    "owner": TEXT,
+    "token": ID,
+    "limit": NUMBER,
+    "lease_us": NUMBER,
+}
+_CLAIM: Final = Prepared(_claiming, **_CLAIM_VALUES)
 _FINISH: Final = Prepared(lambda shape: delete(schedule).where(_are_ours(shape)))
 _FREE: Final = Prepared(
     lambda shape: (

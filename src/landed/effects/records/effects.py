@@ -5,15 +5,12 @@ effect_view.py reads them, and moves them on.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
 from msgspec import Struct
 from sqlalchemy import (
-    Connection,
-    event,
     literal,
     select,
     update,
@@ -99,75 +96,10 @@ class EffectRef(NamedTuple):
     """False: it was there already, and is shared."""
 
 
-class NotNewError(Exception):
-    """Of what was gathered something is not new after all: roll back, and ask for it one by one."""
-
-
-class PendingEffects:
-    """New effects of several handlers, written together at the end of their transaction.
-
-    Each is taken to be new, and answered so. ``write`` finds out, and then nothing of it may be kept.
-    """
-
-    def __init__(self) -> None:
-        self._new: dict[UUID, tuple[Mapping[str, object], Cause, schedule.ScheduledWork]] = {}
-        self._is_spoiled = False
-
-    def takes(self, identity: UUID) -> bool:
-        """Whether an effect may be one of these: the second one of an identity is not new."""
-        return identity not in self._new
-
-    def add(self, values: Mapping[str, object], cause: Cause, work: schedule.ScheduledWork) -> None:
-        """One new effect."""
-        self._new[values["idempotency_key"]] = (values, cause, work)  # type: ignore[index]  # a UUID
-
-    @contextmanager
-    def watching(self, conn: Connection) -> Iterator[None]:
-        """Within the block, a savepoint spoils it: what it takes back may have been gathered."""
-
-        def _look(*seen: Any) -> None:
-            if str(seen[2]).lstrip()[:9].upper() == "SAVEPOINT":
-                self._is_spoiled = True
-                raise NotNewError("a savepoint is set while effects are gathered")
-
-        event.listen(conn, "before_cursor_execute", _look)
-        try:
-            yield
-        finally:
-            event.remove(conn, "before_cursor_execute", _look)
-
-    def write(self, db: LedgerConnection) -> None:
-        """Write those that are not written yet.
-
-        Raises:
-            NotNewError: one of them was there already; the transaction must be rolled back.
-        """
-        new, self._new = list(self._new.values()), {}
-        # Until all of it is written: a handler may swallow the error.
-        was_spoiled, self._is_spoiled = self._is_spoiled, True
-        if was_spoiled or _INSERT_EACH.run(db, [values for values, _, _ in new]) != len(new):
-            raise NotNewError("an effect that was taken for new is known")
-        _follow(db, [(cause, work) for _, cause, work in new])
-        self._is_spoiled = False
-
-
-def _follow(db: LedgerConnection, new: Sequence[tuple[Cause, schedule.ScheduledWork]]) -> None:
-    """What a new effect brings with it: its cause, and its work on the schedule."""
-    _add_causes(db, [(work.subject_id, cause) for cause, work in new])
-    schedule.put(db, [work for _, work in new])
-
-
-def request(
-    db: LedgerConnection, intent: EffectRequest, *, gathered: PendingEffects | None = None
-) -> EffectRef:
+def request(db: LedgerConnection, intent: EffectRequest) -> EffectRef:
     """Find or create the one effect of a type and key, before any call can exist.
 
     Transaction: effect, cause, order head and schedule row, or nothing; inside the caller's.
-
-    Args:
-        intent: what is asked for.
-        gathered: takes a new effect, to be written at the end of the transaction by the code that
-            commits it; None writes it now.
 
     Raises:
         PayloadMismatchError: the key is known with another payload; nothing was written.
@@ -204,8 +136,7 @@ def request(
         "supersedes": None if intent.after is None else intent.after.effect_id,
         "origin": intent.cause.origin,
     }
-    is_gathered = gathered is not None and intent.order is None and gathered.takes(identity)
-    if not is_gathered and not _insert_once(db, values):
+    if not _insert_once(db, values):
         found = view_by_identity(db.conn, identity)
         assert found is not None, (
             "a row that hindered an insert can be read in the same transaction"
@@ -225,10 +156,8 @@ def request(
         group_seq=version if group else None,
         delay_us=intent.after_us or 0,
     )
-    if gathered is not None and is_gathered:
-        gathered.add(values, intent.cause, work)
-    else:
-        _follow(db, [(intent.cause, work)])
+    _add_causes(db, [(effect_id, intent.cause)])
+    schedule.put(db, [work])
     return EffectRef(effect_id, intent.effect_key, identity, EffectState.PENDING, is_created=True)
 
 
@@ -347,7 +276,6 @@ _NEW: Final[Mapping[str, TypeEngine[Any]]] = {
     "origin": TEXT,
 }
 _INSERT: Final = Prepared(lambda shape: _inserting(shape).returning(effects.c.effect_id), **_NEW)
-_INSERT_EACH: Final = Each(_inserting, **_NEW)
 _CAUSE: Final = Each(
     lambda each: each.insert(effect_causes, requested_at=each.at).on_conflict_do_nothing(),
     effect_id=ID,

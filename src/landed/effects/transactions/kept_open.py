@@ -17,11 +17,10 @@ _START: Final = r"(?>\s|--[^\n]*|/\*.*?\*/)*"
 _ENDS: Final = re.compile(
     rf"{_START}(?:commit|end|abort|rollback)\b(?!\s+(?:\w+\s+)?to\b)", re.DOTALL
 )
-_SETS: Final = re.compile(rf"{_START}(?:set|reset|pragma)\b", re.DOTALL)
 
 
 class KeptOpen:
-    """Within the block, refuse what ends a connection's transaction, and notice what changes its settings.
+    """Within the block, refuse what ends a connection's transaction.
 
     It sees how each statement begins: not what a stored function does, nor the driver's own connection.
 
@@ -34,8 +33,6 @@ class KeptOpen:
         self._conn = conn
         self._has_refused = False
         self._seen_open: RootTransaction | None = None
-        self.has_settings = False
-        """A statement has set something that lasts as long as the transaction."""
 
     def __enter__(self) -> Self:
         self._check_open()
@@ -75,8 +72,6 @@ class KeptOpen:
         statement = statement.lower()
         if _ENDS.match(statement):
             self._refuse()
-        if _SETS.match(statement) or "set_config" in statement:
-            self.has_settings = True
 
     def _refuse(self) -> NoReturn:
         self._has_refused = True

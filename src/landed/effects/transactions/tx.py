@@ -49,18 +49,13 @@ class Tx:
         cause: effects.Cause,
         event: ReceivedEvent[Any] | None = None,
         session: Session | None = None,
-        gathered: effects.PendingEffects | None = None,
-        is_shared: bool = False,
     ) -> None:
         self.conn = db.conn
-        self.is_shared = is_shared
-        """Other handlers write in it too; if it fails, each of them runs again alone."""
         self._session = session
         self._db = db
         self._registry = registry
         self._cause = cause
         self._event = event
-        self._gathered = gathered
 
     @property
     def session(self) -> Session:
@@ -113,7 +108,7 @@ class Tx:
             intent = replace(intent, after_us=int(after.total_seconds() * 1_000_000))
         return self._noted(
             effect_type.name,
-            self._run(lambda: effects.request(self._db, intent, gathered=self._gathered)),
+            self._run(lambda: effects.request(self._db, intent)),
         )
 
     def cancel(self, effect_type: EffectType[Any], key: str) -> bool:
@@ -121,7 +116,6 @@ class Tx:
 
         One that is being sent is given up if that proves not to have acted.
         """
-        self._write_gathered()
         return self._run(
             lambda: settle.cancel(self._db, effect_type.recipient, effect_type.name, key)
         )
@@ -181,7 +175,6 @@ class Tx:
         Raises:
             PreviousStillOpenError: the one before may still act; settle, seal or cancel it first.
         """
-        self._write_gathered()
         before = previous.effect_id if isinstance(previous, EffectRef) else previous
         intent = self._intent(effect_type, key, payload, order, not_after, correlation)
         return self._noted(
@@ -310,11 +303,6 @@ class Tx:
                 f"{key!r} is the event's id, not the effect's meaning; name the operation and its "
                 "scope, or declare the type one_to_one_with_event"
             )
-
-    def _write_gathered(self) -> None:
-        """Before an effect is looked for: it may have been asked for in this transaction."""
-        if self._gathered is not None:
-            self._run(functools.partial(self._gathered.write, self._db))
 
     def _run(self, work: Callable[[], R]) -> R:
         try:

@@ -10,29 +10,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from functools import partial
 from typing import Any, Final
 
-from sqlalchemy import Connection, Engine, text
+from sqlalchemy import Connection, Engine
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed.effects.database.session import is_postgres
 from landed.effects.transactions.tx import Tx
 from landed.shared.errors import ConfigurationError
 
 _TX: Final = "landed.tx"
 _OPEN: Final[ContextVar[bool]] = ContextVar("landed_transaction_is_open", default=False)
-_PREPARE: Final = text(
-    "SELECT pg_catalog.set_config('synchronous_commit', CASE"
-    " WHEN pg_catalog.current_setting('synchronous_commit') IN ('off', 'local') THEN 'on'"
-    " ELSE pg_catalog.current_setting('synchronous_commit') END, true),"
-    " pg_catalog.set_config('statement_timeout', :ms, true),"
-    " pg_catalog.set_config('idle_in_transaction_session_timeout', :ms, true)"
-)
-
-
-class NotSharedError(Exception):
-    """A handler needs a transaction of its own. Its argument, once that is known: the handler's name."""
 
 
 class UnderSession:
@@ -42,10 +29,9 @@ class UnderSession:
 
     Args:
         session: with no transaction open.
-        limit_s: PostgreSQL ends a statement of it, or a pause between two, that takes longer.
     """
 
-    def __init__(self, session: Session, *, limit_s: float | None = None) -> None:
+    def __init__(self, session: Session) -> None:
         self._session = session
         self._is_ending = False
         self._own = session.bind, session.join_transaction_mode
@@ -56,8 +42,6 @@ class UnderSession:
         self._transaction = self.conn.begin_nested() if is_inner else self.conn.begin()
         session.bind, session.join_transaction_mode = self.conn, "create_savepoint"
         _keep_on(session, self.conn, bind)
-        if limit_s is not None and self._is_connected_here and is_postgres(self.conn.dialect):
-            self.conn.execute(_PREPARE, {"ms": str(max(1, int(limit_s * 1000)))})
 
     def spare_savepoint(self, begun_again: Callable[[], None]) -> None:
         """Make no savepoint before the program's first ``commit()``: most functions need none at all.
@@ -126,17 +110,10 @@ class _WholeTransaction:
 @contextmanager
 def session_in(tx: Tx, sessions: sessionmaker[Session]) -> Iterator[Session]:
     """A plain session of the program in a handler's transaction, committed with the end of the block."""
-    # A savepoint for each would cost handlers what sharing saves. So to undo anything is to undo
-    # the whole transaction: then each runs again alone, and has one.
-    mode = "rollback_only" if tx.is_shared else "create_savepoint"
-    with sessions(bind=tx.conn, join_transaction_mode=mode) as session:
-        if tx.is_shared:
-            vars(session).update(dict.fromkeys(("close", "reset"), partial(_undo, session)))
+    with sessions(bind=tx.conn, join_transaction_mode="create_savepoint") as session:
         _keep_on(session, tx.conn, sessions.kw["bind"])
         lend(session, tx)
-        _check_listeners(tx, session)
         yield session
-        _check_listeners(tx, session)
         commit_session(session)
 
 
@@ -144,12 +121,6 @@ def commit_session(session: Session) -> None:
     """Commit what the program has left open; with ``autobegin=False`` and nothing open that would raise."""
     if session.autobegin or session.in_transaction():
         session.commit()
-
-
-def _check_listeners(tx: Tx, session: Session) -> None:
-    """What listens for commits would hear of this one twice, whenever a neighbour fails."""
-    if tx.is_shared and session.dispatch.after_commit:
-        raise NotSharedError
 
 
 def _keep_on(session: Session, conn: Connection, own: Engine | Connection) -> None:
@@ -165,12 +136,6 @@ def _keep_on(session: Session, conn: Connection, own: Engine | Connection) -> No
         return conn
 
     vars(session)["get_bind"] = get_bind
-
-
-def _undo(session: Session) -> None:
-    """Close a session that has no savepoint: by itself it would keep what it has not committed."""
-    session.rollback()
-    session.expunge_all()
 
 
 def is_open() -> bool:

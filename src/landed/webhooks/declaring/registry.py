@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, Final
 
+from landed.effects.declaring.limits import Limits
 from landed.effects.declaring.registry import EffectRegistry
 from landed.effects.rules.retention_periods import InstallationDelays, RetentionLimits
 from landed.shared.errors import ConfigurationError
 from landed.webhooks.deliveries.events import DeliveredEvent as Delivered
 from landed.webhooks.deliveries.producers import Producer, When
 from landed.webhooks.records.quarantine import Route, Routes
+
+_NO_LIMITS: Final = Limits()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -28,6 +31,11 @@ class Handler:
     """For a job: returns why this release cannot call it with stored arguments, or ``None``."""
     aliases: tuple[str, ...] = ()
     """Names it had before: work that was stored under them is still its own."""
+
+    @property
+    def limits(self) -> Limits:
+        """The limits that ``in_transaction`` attached to the function."""
+        return getattr(self.function, "limits", _NO_LIMITS)
 
 
 @dataclass(slots=True)
@@ -110,6 +118,10 @@ class Registry(EffectRegistry):
             )
 
         return _routes
+
+    def all_handlers(self) -> list[Handler]:
+        """Return the event handlers, jobs and ``done`` functions."""
+        return [*self.handlers.values(), *self.jobs.values(), *self.settled_handlers().values()]
 
     def settled_handlers(self) -> Mapping[str, Handler]:
         """The settlement handlers of all effect types, by name."""

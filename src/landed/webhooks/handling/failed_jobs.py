@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 
 from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import LedgerConnection, jittered_us
@@ -35,11 +35,21 @@ class FailedJobs:
         self._chance = chance
         self._note = note
 
-    async def overdue(self, job: Job) -> None:
-        """A handler was left behind."""
-        await self._try_again(
-            job, self._unraised(job, f"it ran longer than {self._settings.limit_s:g} s")
-        )
+    async def overdue(self, job: Job, timeout_s: float) -> None:
+        """Record that a handler exceeded its timeout."""
+        await self._try_again(job, self._unraised(job, f"it ran longer than {timeout_s:g} s"))
+
+    def keeps_crashing(self, job: Job) -> bool:
+        """Return whether so many workers died with this job that it must not run again.
+
+        A low ``retries`` does not count here: a worker may die for another reason, or before the job starts.
+        """
+        attempts_max = max(self._attempts_max(job), self._settings.tries_max)
+        return job.claim.lost > 0 and job.row.tries >= attempts_max
+
+    def _attempts_max(self, job: Job) -> int:
+        retries = job.handler.limits.retries
+        return self._settings.tries_max if retries is None else retries + 1
 
     async def ended_its_process(self, job: Job) -> str:
         """A handler ends its process each time."""
@@ -63,12 +73,15 @@ class FailedJobs:
 
     async def _try_again(self, job: Job, failure: Failure) -> str:
         """It comes again, ever later, until it is set aside."""
-        if job.row.tries + 1 >= self._settings.tries_max:
+        if job.row.tries + 1 >= self._attempts_max(job):
             return await self._set_aside(job, QuarantineReason.HANDLER_POISON, failure)
 
         def _later(db: LedgerConnection) -> None:
             outbox.note_failure(db.conn, job.row.outbox_id, failure.error, where=failure.where)
-            self._give_back(db, job, delay_us=self._delay_us(job.row.tries))
+            delay_us = job.handler.limits.retry_delay_us(job.row.tries, self._chance)
+            if delay_us is None:
+                delay_us = self._delay_us(job.row.tries)
+            self._give_back(db, job, delay_us=delay_us)
 
         await self._record(_later)
         return "failed"
@@ -82,7 +95,7 @@ class FailedJobs:
         failed = FailedHandling(job.about, error, cause)
         self._note("handling.failed", {"handler": job.handler.name, "error": failed})
 
-    async def put_off(self, job: Job, error: str) -> None:
+    async def put_off(self, job: Job, error: str) -> str:
         """Not the handler's fault: it comes again, and no try is counted."""
 
         def _later(db: LedgerConnection) -> None:
@@ -90,6 +103,7 @@ class FailedJobs:
             self._give_back(db, job, delay_us=self._delay_us(0))
 
         await self._record(_later)
+        return "put_off"
 
     async def _set_aside(self, job: Job, reason: QuarantineReason, failure: Failure) -> str:
         """It waits for a person."""
@@ -122,13 +136,12 @@ class FailedJobs:
         outbox.note_failure(db.conn, job.row.outbox_id, error, tries=0)
         self._give_back(db, job, delay_us=LATER_US)
 
-    async def give_back(self, jobs: Sequence[Job]) -> None:
-        """They were not worked on: a worker takes them up at once."""
-        await self._record(lambda db: self._give_back(db, *jobs, delay_us=0))
+    async def give_back(self, job: Job) -> None:
+        """Return a job that was not started to the queue."""
+        await self._record(lambda db: self._give_back(db, job, delay_us=0))
 
-    def _give_back(self, db: LedgerConnection, *jobs: Job, delay_us: int) -> None:
-        for job in jobs:
-            schedule.rearm(db, job.claim, delay_us=delay_us)
+    def _give_back(self, db: LedgerConnection, job: Job, *, delay_us: int) -> None:
+        schedule.rearm(db, job.claim, delay_us=delay_us)
 
     def _delay_us(self, tries: int) -> int:
         return jittered_us(

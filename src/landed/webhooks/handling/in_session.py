@@ -7,26 +7,26 @@ pool of ours would break the program's own: its connections belong to the loop t
 from __future__ import annotations
 
 import asyncio
-import time
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any
-from uuid import UUID
 
 from sqlalchemy import Connection, delete, false
 from sqlalchemy.exc import DBAPIError, SQLAlchemyError
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session
 
-from landed.effects.database.session import LedgerContext, as_retry, failure_of, raise_durability
+from landed.effects.database.session import LedgerContext, as_retry, failure_of
 from landed.effects.database.tables import schedule
+from landed.effects.declaring.limits import Limits
 from landed.effects.errors import RetryTransactionError
-from landed.effects.queue import outbox
 from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
 from landed.effects.transactions.under_session import UnderSession, commit_session, lend, opened
+from landed.shared.instrumentation import Note
 from landed.webhooks.declaring.registry import Registry
-from landed.webhooks.handling.jobs import Job, finish
+from landed.webhooks.handling.jobs import Job
+from landed.webhooks.handling.transaction import HandlerTransaction
 
 
 class HandlerError(Exception):
@@ -43,48 +43,40 @@ class InSession:
 
     function: Callable[[AsyncSession, Any], Coroutine[Any, Any, object]]
     sessions: async_sessionmaker[AsyncSession]
+    limits: Limits
 
     def __call__(self, *_: object) -> None:
         raise AssertionError("run_in_session runs it")
 
 
 async def run_in_session(
-    job: Job, ledger_context: LedgerContext, registry: Registry, *, limit_s: float
-) -> Mapping[UUID, float]:
-    """Run one async handler, with its mark in its own transaction; returns how long it took, seconds.
-
-    Nothing is returned of what an earlier commit had done.
-
-    Raises:
-        TimeoutError: it ran for too long; nothing of it is kept.
-        HandlerError: it raised; nothing of it is kept.
-        StorageError: the database failed; perhaps at the commit, and then nobody knows.
-        RetryTransactionError: the database asks for another run.
-    """
+    job: Job, ledger_context: LedgerContext, registry: Registry, *, timeout_s: float, note: Note
+) -> bool:
+    """Run one async handler and commit. The result and the errors are those of ``HandlerRunner.run``."""
     handler: Any = job.handler.function
     session: AsyncSession = handler.sessions()
-    started_s, is_committing = time.monotonic(), False
+    is_committing = False
     under: UnderSession | None = None
 
-    def begin(sync: Session) -> tuple[UnderSession, bool]:
+    def begin(sync: Session) -> tuple[UnderSession, HandlerTransaction, bool]:
         nonlocal under
-        under = UnderSession(sync, limit_s=limit_s)
-        # The mark comes first: on SQLite it makes this the one writer, and a second worker waits for it.
-        is_marked = outbox.mark_done(ledger_context.on(under.conn), [job.row.outbox_id])
-        tx = Tx(
-            ledger_context.on(under.conn), registry, cause=job.cause, event=job.event, session=sync
-        )
-        lend(sync, tx)
-        return under, bool(is_marked)
+        under = UnderSession(sync)
+        db = ledger_context.on(under.conn)
+        transaction = HandlerTransaction(db, job)
+        is_new = transaction.begin(timeout_s)
+        lend(sync, Tx(db, registry, cause=job.cause, event=job.event, session=sync))
+        return under, transaction, is_new
 
     try:
-        async with asyncio.timeout(limit_s):
-            begun, is_new = await session.run_sync(begin)
+        async with asyncio.timeout(timeout_s):
+            begun, transaction, is_new = await session.run_sync(begin)
             if is_new:
                 with job.traced() as tell:
                     await _call(handler, begun.conn, session, job.argument)
                     tell(outcome="returned")
-        await session.run_sync(lambda _: finish(ledger_context.on(begun.conn), [job]))
+        await session.run_sync(lambda _: transaction.finish())
+        if is_new:
+            note("crash_point", {"point": "crash-7"})
         is_committing = True
         await session.run_sync(lambda _: begun.commit())
     except DBAPIError as e:
@@ -92,7 +84,7 @@ async def run_in_session(
     finally:
         # Also when the worker is stopped: a connection that is not given back is lost to the program.
         await asyncio.shield(asyncio.ensure_future(_close(session, lambda: under)))
-    return {job.row.outbox_id: time.monotonic() - started_s} if is_new else {}
+    return is_new
 
 
 async def try_in_session(
@@ -127,11 +119,9 @@ async def try_in_session(
 
 async def _call(handler: InSession, conn: Connection, session: AsyncSession, argument: Any) -> None:
     try:
-        with opened(), KeptOpen(conn) as kept:
+        with opened(), KeptOpen(conn):
             await handler.function(session, argument)
             await session.run_sync(commit_session)  # of its savepoint
-        if kept.has_settings:
-            await session.run_sync(lambda _: raise_durability(conn))
     except (SQLAlchemyError, RetryTransactionError, asyncio.CancelledError):
         raise
     except (Exception, SystemExit) as e:

@@ -65,13 +65,6 @@ class Job(Struct, frozen=True):
         )
 
 
-def finish(db: LedgerConnection, jobs: Sequence[Job]) -> None:
-    """Take what was handled off the schedule; a failure before this has ended, and needs nobody."""
-    schedule.finish(db.conn, [job.claim for job in jobs])
-    failed = [job.row.outbox_id for job in jobs if job.row.last_error is not None]
-    reviews.close_subjects(db, failed)
-
-
 def load(
     db: LedgerConnection,
     registry: Registry,

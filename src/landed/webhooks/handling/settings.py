@@ -17,13 +17,12 @@ BACKOFF_MAX_US: Final = 600_000_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HandlingSettings:
-    """How handlings go. Times in the unit of their name."""
+    """The worker's defaults for functions that set no limits of their own."""
 
     batch: int = 16
-    """Held at most by one worker; more than are handled at once, so that nobody waits for a claim.
-    Handlings that are quick may be held in larger numbers."""
+    """Claims held at most. More than run at once, so that a free slot never waits for a claim."""
     concurrency: int = 8
-    """Handled at once; on SQLite, which has one writer, one at a time."""
+    """Shared by all functions without ``concurrency=``. SQLite has one writer and runs one at a time."""
     tries_max: int = TRIES_MAX
     limit_s: float = LIMIT_S
     takeover_s: float = TAKEOVER_S

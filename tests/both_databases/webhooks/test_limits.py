@@ -1,0 +1,204 @@
+"""``retries``, ``backoff``, ``timeout`` and ``concurrency`` on handlers, jobs and ``done`` functions."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections.abc import Callable
+from datetime import timedelta
+from typing import Any
+
+import pytest
+from sqlalchemy import select, text, update
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
+
+from landed.effects.database.tables import outbox, schedule
+from landed.shared.errors import ConfigurationError
+from landed.webhooks import ReceivedEvent
+from tests.both_databases.conftest import DIGEST_KEY
+from tests.both_databases.programs import Program, note
+
+KINDS = ["handler", "job", "done"]
+ASYNC_DRIVERS = {"sqlite": "sqlite+aiosqlite", "postgres": "postgresql+asyncpg"}
+ON_POSTGRES = pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
+
+
+@pytest.fixture(autouse=True)
+def _digest_key(monkeypatch):
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+
+
+class LimitedApp(Program):
+    """An application with one handler, job or ``done`` function that calls ``body(session)``."""
+
+    def __init__(
+        self, db, kind: str, body: Callable[[Session], Any], *, is_async=False, **limits: Any
+    ) -> None:
+        super().__init__(db, ASYNC_DRIVERS[db.dialect] if is_async else None)
+        self.kind = kind
+
+        def sync(db: Session, argument: Any) -> None:
+            body(db)
+
+        async def awaited(db: AsyncSession, argument: Any) -> None:
+            await db.run_sync(body)
+
+        function = awaited if is_async else sync
+        if kind == "handler":
+            self.stripe.on("x", **limits)(function)
+        elif kind == "job":
+            self.task = self.landed.job(**limits)(function)
+        else:
+            self.task = self.landed.effect(name="notify")(lambda api, order: None)
+            self.task.done(**limits)(function)
+
+    async def trigger(self) -> None:
+        if self.kind == "handler":
+            assert await self.deliver("x", {"id": "1"}) == 200
+            return
+        session = self.sessions()
+        if isinstance(session, Session):
+            self.task.later(session, 1)
+            session.commit()
+        else:
+            await self.task.later(session, 1)
+            await session.commit()
+
+    def row(self) -> Any:
+        with self.db.engine.connect() as conn:
+            return conn.execute(select(outbox).where(outbox.c.kind != "alert")).one()
+
+
+@pytest.mark.parametrize(
+    ("limits", "message"),
+    [
+        ({"retries": -1}, "retries=-1 is invalid. Pass an integer of 0 or more"),
+        ({"retries": True}, "retries=True is invalid"),
+        ({"concurrency": 0}, "concurrency=0 is invalid. Pass an integer of 1 or more"),
+        ({"timeout": 0}, "timeout=0 is invalid. Pass a timedelta or a number of seconds"),
+        ({"timeout": float("nan")}, "timeout=nan is invalid"),
+        ({"backoff": timedelta(seconds=-1)}, "backoff=.* is invalid"),
+        ({"backoff": "1s"}, "backoff='1s' is invalid"),
+        ({"retry": 1}, "unknown option retry="),
+    ],
+)
+@pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+def test_an_invalid_limit_is_rejected_at_declaration(ledger_db, limits, message):
+    for kind in KINDS:
+        with pytest.raises(ConfigurationError, match=f"^sync: {message}"):
+            LimitedApp(ledger_db, kind, print, **limits)
+
+
+@pytest.mark.parametrize(
+    ("kind", "is_async", "retries"), [("handler", False, 0), ("job", True, 2), ("done", False, 11)]
+)
+async def test_a_function_is_retried_as_often_as_its_limit_says(ledger_db, kind, is_async, retries):
+    calls = []
+
+    def fail(db: Session) -> None:
+        calls.append(db)
+        raise ValueError
+
+    async with LimitedApp(
+        ledger_db, kind, fail, is_async=is_async, retries=retries, backoff=0
+    ) as app:
+        await app.trigger()
+        await app.work()
+        assert (len(calls), app.row().state) == (retries + 1, "parked")
+
+
+async def test_backoff_is_the_first_delay_and_doubles(ledger_db):
+    async with LimitedApp(ledger_db, "job", lambda _: 1 / 0, backoff=timedelta(minutes=2)) as app:
+        await app.trigger()
+        for expected_s in (120, 240, 480, 600):
+            before_us = ledger_db.ledger_context.now_us()
+            await app.work()
+            with ledger_db.engine.begin() as conn:
+                ready_us = conn.scalar(select(schedule.c.ready_at))
+                conn.execute(update(schedule).values(ready_at=1))
+            assert ready_us - before_us >= expected_s * 1e6
+            assert ready_us - ledger_db.ledger_context.now_us() <= expected_s * 1.25e6
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+async def test_a_busy_function_is_rolled_back_at_its_timeout(ledger_db, is_async):
+    """No single statement or pause is long, so PostgreSQL's own timeouts never fire."""
+    ended = threading.Event()
+
+    def never_finish(db: Session) -> None:
+        try:
+            db.execute(note("partial"))
+            while True:
+                db.execute(text("SELECT pg_sleep(0.02)" if ledger_db.is_postgres else "SELECT 1"))
+        finally:
+            ended.set()
+
+    async with LimitedApp(
+        ledger_db, "job", never_finish, is_async=is_async, timeout=0.5, retries=0
+    ) as app:
+        await app.trigger()
+        await app.work()
+        assert await asyncio.to_thread(ended.wait, 20)
+        assert (app.notes(), app.row().state) == ([], "parked")
+        assert app.row().last_error == "it ran longer than 0.5 s"
+
+
+@ON_POSTGRES
+@pytest.mark.parametrize("is_async", [False, True])
+async def test_a_long_timeout_also_raises_the_timeouts_of_postgres(ledger_db, is_async):
+    def read_timeouts(db: Session) -> None:
+        for setting in ("statement_timeout", "idle_in_transaction_session_timeout"):
+            db.execute(note(db.scalar(text(f"SHOW {setting}"))))
+
+    async with LimitedApp(
+        ledger_db, "handler", read_timeouts, is_async=is_async, timeout=timedelta(minutes=5)
+    ) as app:
+        await app.trigger()
+        await app.work()
+        assert app.notes() == ["5min", "5min"]
+
+
+async def test_a_crashed_worker_does_not_use_up_the_retries(ledger_db):
+    async with LimitedApp(ledger_db, "job", lambda db: db.execute(note("ran")), retries=0) as app:
+        await app.trigger()
+        with ledger_db.engine.begin() as conn:
+            conn.execute(update(schedule).values(lease_token=schedule.c.work_id, lease_until=1))
+        await app.work()
+        assert app.notes() == ["ran"]
+
+
+@ON_POSTGRES
+@pytest.mark.parametrize("concurrency", [1, 10])
+async def test_concurrency_is_reached_never_exceeded_and_delays_no_other_function(
+    ledger_db, concurrency
+):
+    """The limit covers both event types. Ten is more than the slots that other functions share."""
+    app = Program(ledger_db, ASYNC_DRIVERS["postgres"])
+    total, running, peak, finished = concurrency + 20, 0, 0, 0
+    full, other_ran, all_finished = asyncio.Event(), asyncio.Event(), asyncio.Event()
+
+    @app.stripe.on("a", "b", concurrency=concurrency)
+    async def slow(event: ReceivedEvent, db: AsyncSession) -> None:
+        nonlocal running, peak, finished
+        running += 1
+        peak = max(peak, running)
+        if running == concurrency:
+            full.set()
+        await other_ran.wait()
+        running, finished = running - 1, finished + 1
+        if finished == total:
+            all_finished.set()
+
+    @app.stripe.on("other")
+    async def quick(event: ReceivedEvent, db: AsyncSession) -> None:
+        await full.wait()
+        other_ran.set()
+
+    async with app:
+        for number in range(total):
+            await app.deliver("ab"[number % 2], {}, f"evt_{number}")
+        await app.deliver("other", {}, "evt_other")
+        async with app.landed.lifespan(), asyncio.timeout(25):
+            await all_finished.wait()
+    assert peak == concurrency
