@@ -69,7 +69,7 @@ ticket_api = Api(
     "tickets",
     os.environ.get("TICKETS_URL", "http://localhost:9000"),
     headers=lambda: {"authorization": f"Bearer {os.environ['TICKETS_KEY']}"},
-    keeps_keys_for=timedelta(days=1),
+    idempotency_ttl=timedelta(days=1),
 )
 
 

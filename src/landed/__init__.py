@@ -35,7 +35,14 @@ from landed.shared.refused import Refused
 if TYPE_CHECKING:
     from landed.aggregates import Aggregate, event
     from landed.app import Landed
-    from landed.webhooks import ApiClient, ReceivedEvent, Result
+    from landed.webhooks import (
+        Api,
+        ApiClient,
+        BlockedWriteError,
+        ReceivedEvent,
+        Result,
+        SyncApiClient,
+    )
 
 __version__ = "0.1.0"
 
@@ -43,7 +50,9 @@ __all__ = [
     "Aggregate",
     "AggregateClosedError",
     "AggregateMissingError",
+    "Api",
     "ApiClient",
+    "BlockedWriteError",
     "BusyError",
     "ConfigurationError",
     "InvalidWriteError",
@@ -60,6 +69,7 @@ __all__ = [
     "Result",
     "SequenceInFlightError",
     "SequenceTakenError",
+    "SyncApiClient",
     "TrimmedError",
     "VersionConflictError",
     "__version__",
@@ -72,7 +82,10 @@ _LOADED_LATER = {
     "Aggregate": "landed.aggregates",
     "event": "landed.aggregates",
     "Landed": "landed.app",
+    "Api": "landed.webhooks",
     "ApiClient": "landed.webhooks",
+    "BlockedWriteError": "landed.webhooks",
+    "SyncApiClient": "landed.webhooks",
     "ReceivedEvent": "landed.webhooks",
     "Result": "landed.webhooks",
 }

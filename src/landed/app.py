@@ -286,23 +286,40 @@ class Landed:
     def effect(self, function: Callable[Concatenate[Any, P], Any], /) -> Effect[P]: ...
     @overload
     def effect(
-        self, api: Api | None = None, /, *, name: str | None = None, key: str | None = None
+        self,
+        api: Api | None = None,
+        /,
+        *,
+        name: str | None = None,
+        key: str | None = None,
+        on_unknown: Literal["incident", "retry"] = "incident",
+        single_write: bool = False,
     ) -> Callable[[Callable[Concatenate[Any, P], Any]], Effect[P]]: ...
-    def effect(self, api: Any = None, /, *, name: str | None = None, key: str | None = None) -> Any:
-        """Let a function do something at another system, once for each key.
+    def effect(self, api: Any = None, /, **options: Any) -> Any:
+        """Register a function that makes one write to an external system, once per key.
+
+        The function's first argument is an httpx client: ``ApiClient`` for an ``async def``, and
+        ``SyncApiClient`` for a ``def``. docs/guides/effects.md explains how the outcome is determined.
 
         Args:
-            api: which one: its client is the function's first argument, and what goes over it decides whether
-                the effect happened. None, for mail and the like: it happened if the function returns.
-            name: for ever, if the function may be renamed; its own name by default.
-            key: how the key is made of the function's arguments, as ``{order}/{part}``; the first one by
-                default.
+            api: The provider, such as ``Stripe.api()``, ``Smtp()`` or ``Api(name, url)``.
+            name: Defaults to the function's name. It must not change after deployment.
+            key: A template over the function's arguments, such as ``"{order}/{part}"``. Defaults to
+                the first argument after ``api``.
+            on_unknown: What to do with an unknown outcome that the provider cannot resolve.
+                ``"incident"`` (at most once) leaves it to an operator. ``"retry"`` (at least once)
+                runs the function again, for up to 20 attempts.
+            single_write: State that the function makes one write, as its last call. Landed then
+                classifies the errors of requests, httpx, boto3, smtplib and the Stripe SDK.
+
+        Raises:
+            ConfigurationError: The provider deduplicates, but the function never uses ``api``.
         """
         is_bare = callable(api)  # @landed.effect, without parentheses
 
         def declare(function: Callable[..., Any]) -> Effect[Any]:
             used = None if is_bare else api
-            effect: Effect[Any] = Effect(self.background, function, used, name=name, key=key)
+            effect: Effect[Any] = Effect(self.background, function, used, **options)
             self.background.add(effect)
             return effect
 

@@ -133,7 +133,7 @@ class Shop(Svix):
 
 
 shop = landed.webhooks(Shop(SECRET))
-acme = Api("Acme Bank", f"{BANK}/acme", keeps_keys_for=timedelta(days=1))
+acme = Api("Acme Bank", f"{BANK}/acme", idempotency_ttl=timedelta(days=1))
 old = Api("Old Bank", f"{BANK}/old")
 
 

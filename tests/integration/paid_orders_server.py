@@ -13,7 +13,7 @@ from landed.webhooks import Api, ReceivedEvent, Result, Stripe
 
 landed = Landed("shop", async_sessionmaker(create_async_engine(os.environ["DATABASE_URL"])))
 stripe = landed.webhooks(Stripe())
-api = Api("bank", os.environ["BANK_URL"], keeps_keys_for=timedelta(days=1))
+api = Api("bank", os.environ["BANK_URL"], idempotency_ttl=timedelta(days=1))
 api.contract = replace(api.contract, timeout_s=3.0)
 
 

@@ -15,6 +15,7 @@ import landed.log
 from landed.webhooks import Requested
 
 EXPORTED = """
+    Api BlockedWriteError SyncApiClient
     Aggregate ApiClient Landed ReceivedEvent Refused Result connect event __version__
     AggregateClosedError AggregateMissingError BusyError ConfigurationError InvalidWriteError LandedError
     NotSentError OutcomeUnknownError ReadFailedError RefusedError SequenceInFlightError SequenceTakenError

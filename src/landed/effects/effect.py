@@ -3,34 +3,39 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import json
 import logging
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import Any, Concatenate, Final, Generic, ParamSpec, Protocol, TypeVar, Unpack, overload
 
-import httpx
-import msgspec
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed.effects.declaring.calls import RESULT_BYTES_MAX, Call
-from landed.effects.declaring.effect_type import EffectType, to_json
+from landed.effects.declaring.calls import Call
+from landed.effects.declaring.effect_type import EffectType
 from landed.effects.declaring.events import Settlement
-from landed.effects.declaring.functions import Arguments, Taken, delay, taken
+from landed.effects.declaring.functions import Arguments, Taken, delay, taken, uses_parameter
 from landed.effects.declaring.limits import LimitOptions
 from landed.effects.declaring.registry import EffectRegistry
 from landed.effects.rules.answers import AttemptAnswer, NotSent
+from landed.effects.rules.contract import Ambiguity, check_contract
 from landed.effects.rules.states import TERMINAL, EffectState
-from landed.effects.sending.api import NOTHING_LEFT, OWN_MEANS, Api, ApiClient, judged, told
+from landed.effects.sending.api import Api, Smtp, told
+from landed.effects.sending.client import ApiClient, Recorder, SyncApiClient
+from landed.effects.sending.observation import conclude_attempt
+from landed.effects.sending.sdk_errors import classify_error
 from landed.effects.transactions.soon import within
 from landed.effects.transactions.tx import Tx
 from landed.effects.transactions.under_session import is_open
-from landed.shared.errors import ConfigurationError
+from landed.shared.errors import ConfigurationError, NotSentError
 from landed.shared.refused import Refused
 
 _LOG: Final = logging.getLogger("landed")
+_TIMEOUT_SHARE: Final = 0.97
+"""The function times out just before its attempt does, so that the outcome table still applies."""
 
 P = ParamSpec("P")
 F = TypeVar("F", bound=Callable[..., Any])
@@ -88,11 +93,7 @@ class Result:
 
 
 class Effect(Generic[P]):
-    """Something done at another system. Ask for it with ``later``; it takes what the function takes.
-
-    The function is called with ``api`` first: an httpx client for one attempt, logged in, with the key,
-    within its time. Whether it happened is decided by what went over the wire.
-    """
+    """One write to an external system, created by ``@landed.effect``. Enqueue it with ``later``."""
 
     def __init__(
         self,
@@ -102,6 +103,8 @@ class Effect(Generic[P]):
         *,
         name: str | None = None,
         key: str | None = None,
+        on_unknown: str = "incident",
+        single_write: bool = False,
     ) -> None:
         self._program = program
         self._function: Taken = taken(function, name=name)
@@ -112,16 +115,37 @@ class Effect(Generic[P]):
                 f"effect {self.name} takes a session: nothing may be open while another system is "
                 f"called. Write to your database in `@{self.name}.done`"
             )
-        if api is not None and not self._function.is_async:
-            raise ConfigurationError(
-                f"effect {self.name} calls an API: write `async def {self.name}`"
-            )
         self._arguments = Arguments(self.name, self._function.parameters[1:], key)
+        self._provider = api or Api(self.name)
+        self._on_unknown = on_unknown
+        self._single_write = single_write or isinstance(api, Smtp)
+        self._check_function()
         self.about = self._arguments.about
         self.handlers: list[Taken] = []
         self.type: EffectType[Any] | None = None
         self.__name__ = self.name
         self.__doc__ = function.__doc__ or type(self).__doc__
+
+    def _check_function(self) -> None:
+        if self._on_unknown not in ("incident", "retry"):
+            raise ConfigurationError(
+                f'effect {self.name}: on_unknown is "incident" or "retry", not {self._on_unknown!r}'
+            )
+        function, api = self._function.function, self._function.parameters[0].name
+        inner = inspect.unwrap(function)
+        if inspect.isgeneratorfunction(inner) or inspect.isasyncgenfunction(inner):
+            raise ConfigurationError(
+                f"effect {self.name} is a generator, so its body would never run. Remove `yield`"
+            )
+        needs_key = self._provider.contract.is_same_key_safe and self._on_unknown != "retry"
+        if needs_key and not uses_parameter(function, api):
+            raise ConfigurationError(
+                f"effect {self.name} never uses `{api}`, so its idempotency key cannot reach "
+                f"{self._provider.name}, and a retry would execute it twice. Use one of these forms:\n"
+                f"    {api}.post(path, ...)\n"
+                f"    {api}.stripe.v1.refunds.create(...)\n"
+                f"    stripe.Refund.create(..., idempotency_key={api}.key)"
+            )
 
     async def __call__(self, api: Any, /, *args: P.args, **kwargs: P.kwargs) -> Any:
         """Call the plain function, in a test.
@@ -239,11 +263,17 @@ class Effect(Generic[P]):
 
     def declare(self, registry: EffectRegistry) -> EffectType[Any]:
         """Declare it to the program's ledger."""
-        recipient, contract = (
-            (self.name, OWN_MEANS) if self.api is None else (self.api.name, self.api.contract)
-        )
+        recipient, contract = self._provider.name, self._provider.contract
         found = registry.recipients.get(recipient) or registry.add_recipient(recipient, contract)
+        if self._on_unknown == "retry":
+            contract = replace(
+                contract,
+                ambiguity=Ambiguity.DUPLICATES_TOLERATED,
+                ambiguity_reason='on_unknown="retry"',
+            )
+        check_contract(contract, recipient=recipient, is_ordered=False, is_commutative=False)
         self.type = found.effect(self.name, dict)
+        self.type.contract = contract  # another `Api` of this name may promise something else
         self.type.send(self.attempt)
         self.type.mismatch = self._arguments.mismatch
         if contract.evidence_of(self.name):
@@ -270,50 +300,50 @@ class Effect(Generic[P]):
         return self._arguments.typed(json.loads(kept))
 
     async def attempt(self, call: Call) -> AttemptAnswer:
-        """Make one attempt."""
+        """Call the function once and return the outcome."""
+        recorder = Recorder(self._provider, call)
+        # A decorator may hide an `async def`, or run a `def` in a thread.
+        is_async = inspect.iscoroutinefunction(inspect.unwrap(self._function.function))
         try:
             arguments = self.arguments(call.body)
-            client = ApiClient(self.api, call) if self.api else None
-        except Exception as e:  # noqa: BLE001  # the program makes the headers; nothing has left yet
+            client = ApiClient(recorder) if is_async else SyncApiClient(recorder)
+        except Exception as e:  # noqa: BLE001  # the function has not been called
             self._log(call, e)
             return NotSent(told(e))
-        error, result = None, None
+        error: BaseException | None = None
+        returned = None
         try:
-            given = client or OwnMeans(str(call.idempotency_key))
-            if self._function.is_async:
-                returned = await self._function.call(None, given, **arguments)
-            else:
-                returned = await asyncio.to_thread(self._function.call, None, given, **arguments)
-            result = _written(returned)
-        except (Exception, SystemExit) as e:  # noqa: BLE001  # judged by what left
-            self._log(call, e)
+            async with asyncio.timeout(call.timeout_s * _TIMEOUT_SHARE):
+                returned = await self._invoke(client, arguments)
+        except (Exception, SystemExit, asyncio.CancelledError) as e:
+            if (task := asyncio.current_task()) is not None and task.cancelling():
+                recorder.close()
+                raise
             error = e
-        finally:
-            if client is not None:
-                await client.aclose()
-        return judged(call, client, error, result)
+            self._log(call, e)
+        return conclude_attempt(
+            recorder, self.api, single_write=self._single_write, returned=returned, error=error
+        )
+
+    async def _invoke(self, client: object, arguments: Mapping[str, Any]) -> Any:
+        if self._function.is_async:
+            returned = self._function.call(None, client, **arguments)
+        else:
+            returned = await asyncio.to_thread(self._function.call, None, client, **arguments)
+        while inspect.isawaitable(returned):  # including `return api.post(...)` without `await`
+            returned = await returned
+        return returned
 
     def _log(self, call: Call, error: BaseException) -> None:
-        """Tell the program's developer; what the network does is no fault of the program's, and has no traceback."""
-        if isinstance(error, (httpx.HTTPError, *NOTHING_LEFT)):
+        """Log an exception, with a traceback unless it is a network or provider error."""
+        if isinstance(error, Refused):
+            return
+        if isinstance(error, NotSentError | ConnectionError) or classify_error(
+            None, call.contract, error
+        ):
             _LOG.warning("%s %s: %s", self.name, call.effect_key, told(error))
-        elif not isinstance(error, Refused):
+        else:
             _LOG.error("%s %s fails", self.name, call.effect_key, exc_info=error)
-
-
-@dataclass(frozen=True, slots=True)
-class OwnMeans:
-    """What a function gets in place of a client, where it does not say which API it calls."""
-
-    key: str
-    """For systems that recognise a repeat by it."""
-
-
-def _written(returned: Any) -> bytes | None:
-    """What a function returned; None: what the API answered stands for it."""
-    if returned is None or hasattr(returned, "status_code"):
-        return None
-    return msgspec.json.encode(to_json(returned))[:RESULT_BYTES_MAX]
 
 
 def _read(result: bytes | None) -> Any:

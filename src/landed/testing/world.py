@@ -27,6 +27,7 @@ from landed.effects.records.effect_view import EffectView, view, view_by_key, vi
 from landed.effects.records.settle import Delays
 from landed.effects.rules.answers import AttemptAnswer, Success
 from landed.effects.rules.states import EffectState
+from landed.effects.sending.api import Smtp
 from landed.effects.sending.attempts import call_of
 from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
@@ -162,8 +163,8 @@ class World:
         key = metadata.read(conn, DIGEST_KEY)
         assert key is not None, "drawn with the table"
         context = LedgerContext(self._name, key.encode())
-        for recipient in self._background.ledger.registry.recipients.values():
-            contracts.register(context.on(conn), recipient.name, recipient.contract)
+        for kind in self._background.ledger.registry.effect_types.values():
+            contracts.register(context.on(conn), kind.recipient, kind.contract)
         return context
 
     def respond(self, request: httpx.Request) -> httpx.Response:
@@ -262,7 +263,7 @@ class World:
 
     async def _answered(self, effect: Effect[Any], call: Any) -> AttemptAnswer:
         self._sent.append((effect.name, effect.arguments(call.body)))
-        if effect.api is None:
+        if effect.api is None or isinstance(effect.api, Smtp):
             return Success(b"null")
         self._sending = effect.name
         return await effect.attempt(call)

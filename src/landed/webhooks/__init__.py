@@ -33,7 +33,8 @@ from landed.effects.rules.contract import (
 from landed.effects.rules.ordering import Order, OrderPolicy
 from landed.effects.rules.retention_periods import InstallationDelays, RetentionLimits
 from landed.effects.rules.states import EffectState, Finality
-from landed.effects.sending.api import Api, ApiClient
+from landed.effects.sending.api import Api
+from landed.effects.sending.client import ApiClient, BlockedWriteError, SyncApiClient
 from landed.effects.transactions.tx import Tx
 from landed.shared.signing_key import SigningKey
 from landed.webhooks.deliveries.events import IdentityRule
@@ -64,6 +65,7 @@ __all__ = [
     "Api",
     "ApiClient",
     "Ask",
+    "BlockedWriteError",
     "Call",
     "CloudEvents",
     "Contract",
@@ -110,6 +112,7 @@ __all__ = [
     "StoredErrors",
     "Stripe",
     "Svix",
+    "SyncApiClient",
     "TransportRef",
     "Twilio",
     "Tx",

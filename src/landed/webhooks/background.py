@@ -317,6 +317,8 @@ class Background:
         if self._receiving is not None:
             await self._receiving.intake.close()
             self._receiving = None
+        for api in {effect.api for effect in self.effects.values() if effect.api}:
+            await api.pools.aclose()
         if "ledger" in self.__dict__:
             self.ledger.close()
 

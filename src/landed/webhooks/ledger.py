@@ -398,6 +398,9 @@ class Ledger(Declarations):
     def _register(self, conn: Connection) -> None:
         for recipient in self.registry.recipients.values():
             contracts.register(self.ledger_context.on(conn), recipient.name, recipient.contract)
+        for kind in self.registry.effect_types.values():
+            if kind.contract is not self.registry.recipients[kind.recipient].contract:
+                contracts.register(self.ledger_context.on(conn), kind.recipient, kind.contract)
         try:
             self.registry.contracts.update(contracts.load_all(conn))
         except ValueError as e:

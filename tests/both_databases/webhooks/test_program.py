@@ -335,7 +335,7 @@ async def test_a_script_asks_for_something_without_starting_the_program(
     await program.sessions.kw["bind"].dispose()
 
 
-async def test_what_an_effect_raises_is_told_in_the_programs_log_and_is_no_doubt_if_nothing_left(
+async def test_what_an_effect_raises_is_logged_if_nothing_left(
     ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Guards against a mistake in an effect that looks like another system that does not answer."""
@@ -345,7 +345,7 @@ async def test_what_an_effect_raises_is_told_in_the_programs_log_and_is_no_doubt
 
     @program.landed.effect(program.api)
     async def charge(api, order: int):
-        raise LookupError("no such tariff")
+        await api.post("/pay", json={}["no such tariff"])
 
     @program.landed.effect(bank)
     async def pay_out(api, order: int):
@@ -359,7 +359,7 @@ async def test_what_an_effect_raises_is_told_in_the_programs_log_and_is_no_doubt
         with caplog.at_level(logging.ERROR, "landed"):
             await program.work()
         with program.sessions() as db:
-            assert charge.later(db, 7).state == pay_out.later(db, 8).state == "retry"
+            assert (charge.later(db, 7).state, pay_out.later(db, 8).state) == ("unknown", "retry")
     assert "charge 7 fails" in caplog.text
     assert "no such tariff" in caplog.text
     assert "pay_out 8 fails" in caplog.text
@@ -462,7 +462,8 @@ def test_a_program_is_imported_without_secrets_and_its_start_names_all_that_are_
     program.landed.webhooks(Slack())
 
     @program.landed.effect(Stripe.api())
-    async def pay(api, order: int): ...
+    async def pay(api, order: int):
+        await api.post("/pay")
 
     @program.landed.effect(bank)
     async def pay_out(api, order: int): ...

@@ -17,7 +17,7 @@ from landed.effects.rules import headers
 from landed.effects.rules.answers import Ambiguous, NotSent, Success
 from landed.effects.rules.headers import FenceText
 from landed.effects.sending import HttpOut, answer_to
-from landed.effects.sending.addresses import check_address, is_public
+from landed.effects.sending.addresses import is_public, pin_public_address
 from landed.shared.errors import ConfigurationError
 from tests.both_databases import worker_lives
 from tests.both_databases.fake_recipient import fake_recipients
@@ -185,9 +185,9 @@ async def test_a_user_supplied_address_inside_is_not_called():
 
 @pytest.mark.real_loop
 async def test_a_checked_address_is_connected_to_as_it_was_resolved():
-    checked = await check_address("http://93.184.216.34:8080/hook?a=1")
-    assert checked.url == "http://93.184.216.34:8080/hook?a=1"
-    assert checked.host == "93.184.216.34:8080"
+    pinned = pin_public_address(httpx.Request("POST", "http://93.184.216.34:8080/hook?a=1"))
+    assert pinned.url == "http://93.184.216.34:8080/hook?a=1"
+    assert pinned.headers["host"] == "93.184.216.34:8080"
 
 
 @pytest.mark.parametrize("key", ["i1", "a/b", "é ü", "100%", ""])

@@ -9,6 +9,8 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
+from datetime import UTC
+from email.utils import parsedate_to_datetime
 from typing import Protocol
 from uuid import UUID
 
@@ -24,6 +26,7 @@ from landed.effects.rules.answers import (
     Sealed,
 )
 from landed.effects.rules.contract import Contract
+from landed.shared.clock import SystemClock
 
 RESULT_BYTES_MAX = 64 * 1024
 """How much of an answer's body is kept as the result; the digest covers what is kept."""
@@ -68,6 +71,8 @@ class Call:
     version: int | None
     contract: Contract
     slot: HostSlot | None = None
+    follows_unknown: bool = False
+    """An earlier attempt may have been executed."""
 
     def http(self, response: HttpResponse, *, recipient_ref: str | None = None) -> AttemptAnswer:
         """Say what an HTTP answer means, under the contract."""
@@ -75,7 +80,7 @@ class Call:
             str(response.status_code),
             result=bytes(response.content[:RESULT_BYTES_MAX]),
             recipient_ref=recipient_ref,
-            retry_after_s=_seconds(response.headers.get("retry-after")),
+            retry_after_s=parse_retry_after(response.headers),
         )
 
     def answer(
@@ -145,8 +150,24 @@ class SealAsk:
         return Inconclusive(detail)
 
 
-def _seconds(text: str | None) -> float | None:
-    """Seconds of a Retry-After; a date is left to the ordinary delay."""
-    if text is None or re.fullmatch(r"\s*[0-9]{1,18}\s*", text) is None:
+def parse_retry_after(headers: Mapping[str, str]) -> float | None:
+    """Return the seconds that a ``Retry-After`` header asks for, as a number or as an HTTP date.
+
+    A date is compared with the response's ``Date`` header, so that clock skew does not matter.
+    """
+    text = headers.get("retry-after", "")
+    if re.fullmatch(r"\s*[0-9]{1,18}\s*", text):
+        return float(text)
+    until_s = _parse_http_date(text)
+    if until_s is None:
         return None
-    return float(text)
+    now_s = _parse_http_date(headers.get("date", "")) or SystemClock().wall_ms() / 1000
+    return max(0.0, until_s - now_s)
+
+
+def _parse_http_date(text: str) -> float | None:
+    try:
+        parsed = parsedate_to_datetime(text)
+        return parsed.replace(tzinfo=parsed.tzinfo or UTC).timestamp()
+    except (ValueError, OverflowError):
+        return None

@@ -6,6 +6,7 @@ release, and come back as the types that its annotations name.
 
 from __future__ import annotations
 
+import dis
 import inspect
 import json
 import typing
@@ -81,6 +82,15 @@ def taken(
         parameters=tuple(p for p in parameters if p not in sessions),
         limits=Limits.parse(name or function.__name__, limits or {}),
     )
+
+
+def uses_parameter(function: Callable[..., Any], name: str) -> bool:
+    """Return whether a function's body reads a parameter, or ``True`` if its code is unavailable."""
+    code = getattr(inspect.unwrap(function), "__code__", None)
+    if code is None or name in code.co_cellvars:
+        return True
+    loads = [one.argval for one in dis.get_instructions(code) if "LOAD_FAST" in one.opname]
+    return any(name in (names if isinstance(names, tuple) else (names,)) for names in loads)
 
 
 class Arguments:

@@ -8,6 +8,7 @@ import hmac
 from typing import Final
 from urllib.parse import urlsplit
 
+from landed.effects.declaring.calls import parse_retry_after
 from landed.effects.publishing.sink import (
     CLOUDEVENT,
     Gone,
@@ -80,8 +81,10 @@ class HttpSink:
             return MessageTaken({"status": status})
         if status == 410:
             return Gone("it answered 410: gone for good")
-        wait = _seconds(response.headers.get("retry-after"))
-        if wait is None and status in _THROTTLING:
+        wait = parse_retry_after(response.headers)
+        if wait is not None:
+            wait = min(wait, RETRY_AFTER_MAX_S)
+        elif status in _THROTTLING:
             wait = _THROTTLE_S
         if 300 <= status < 400:
             return NotHanded(f"it answered {status}; redirects are not followed", wait)
@@ -128,9 +131,3 @@ async def _drain(response: httpx.Response) -> None:
         read += len(chunk)
         if read > ANSWER_BYTES_MAX:
             break
-
-
-def _seconds(text: str | None) -> float | None:
-    if text is None or not (text.strip().isascii() and text.strip().isdigit()):
-        return None
-    return min(float(text.strip()[:9]), RETRY_AFTER_MAX_S)

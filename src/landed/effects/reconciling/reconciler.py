@@ -167,6 +167,11 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             # Its end, or the rescuer, moves this row.
             schedule.rearm(db, claim, delay_us=_LATER_US, is_untouched=True)
             return None
+        is_blocked = effect.reason == EffectReason.BLOCKED_WRITE.value
+        if effect.state is EffectState.UNKNOWN and is_blocked:
+            # Evidence of the first write says nothing about the blocked one. The incident is open.
+            schedule.rearm(db, claim, delay_us=None)
+            return None
         contract = worker_context.contract(db.conn, effect)
         effect_type = worker_context.effect_type(effect)
         is_sendable = effect.state in (EffectState.PENDING, EffectState.RETRY)

@@ -51,7 +51,7 @@ def _kept(name: str, value: Any) -> Any:
     if name == "retry_after_s":
         seconds = float(value)
         return None if math.isnan(seconds) else min(max(0.0, seconds), RETRY_AFTER_S_MAX)
-    return value if name == "finality" else storable(str(value))
+    return value if name in ("finality", "halt") else storable(str(value))
 
 
 def outcome_of(answer: AttemptAnswer) -> str:

@@ -90,6 +90,7 @@ def is_key_forgotten(effect: EffectView, contract: Contract, *, now_us: int) -> 
         effect.state is EffectState.UNKNOWN
         and effect.doubt_from is not None
         and contract.is_same_key_safe
+        and not effect.doubt.is_halted
         and limit is not None
         and now_us >= limit
     )

@@ -18,7 +18,7 @@ from landed.effects.database.statements import ID, Prepared, spelled_out
 from landed.effects.database.tables import effects
 from landed.effects.rules.doubt import Doubt
 from landed.effects.rules.keys import idempotency_key, key_after
-from landed.effects.rules.states import TERMINAL, EffectState
+from landed.effects.rules.states import HALTING, TERMINAL, EffectState
 from landed.shared.payload_keys import StoredPayload
 
 
@@ -75,6 +75,7 @@ class EffectView(Struct, frozen=True, gc=False):
             doubt_from=self.doubt_from,
             key_known_since_us=self.key_known_since,
             is_absence_final=self.is_absence_final,
+            is_halted=self.reason in HALTING,
         )
 
 

@@ -21,7 +21,6 @@ from landed.effects.rules.answers import (
     DEFERRED,
     Abandoned,
     AttemptAnswer,
-    InFlight,
     KeyConflict,
     NotExecuted,
 )
@@ -148,10 +147,15 @@ def _go_on(db: LedgerConnection, move: Moved) -> None:
             return
         _come_again(db, effect, effect_queue(effect.recipient), delay, answer)
         return
-    wait = answer.retry_after_s if isinstance(answer, InFlight) else None
+    wait = getattr(answer, "retry_after_s", None)
     delay = delays.question_us if wait is None else max(delays.question_us, int(wait * 1_000_000))
     _come_again(db, effect, reconcile_queue(effect.recipient), delay, answer)
-    if to is EffectState.UNKNOWN and not may_settle_itself(contract, effect.effect_type):
+    halt = getattr(answer, "halt", None)
+    # A lookup that finds the first write says nothing about the one that was blocked.
+    needs_operator = halt is EffectReason.BLOCKED_WRITE or not may_settle_itself(
+        contract, effect.effect_type, is_halted=halt is not None
+    )
+    if to is EffectState.UNKNOWN and needs_operator:
         ask_person(db, effect, why="only a person can settle it")
     if isinstance(answer, KeyConflict):
         note = "the recipient knows this key with another payload; nothing is sent again"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from landed.effects.rules.states import Finality
+from landed.effects.rules.states import EffectReason, Finality
 
 # --- to an attempt ------------------------------------------------------------------------------
 
@@ -68,10 +68,13 @@ class KeyConflict(NamedTuple):
 
 
 class Ambiguous(NamedTuple):
-    """Nobody knows. Everything that is not one of the others is this."""
+    """An unknown outcome. Every result that is not one of the others is this."""
 
     detail: str = ""
     code: str = ""
+    retry_after_s: float | None = None
+    halt: EffectReason | None = None
+    """Why the effect must not be retried automatically, whatever the contract allows."""
 
 
 class Abandoned(NamedTuple):

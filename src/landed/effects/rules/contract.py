@@ -218,7 +218,7 @@ class Contract:
             return KeyConflict(code)
         if code in answers.not_executed:
             return NotExecuted(retry_after_s, code)
-        return Ambiguous(f"the contract does not say what {code} means", code)
+        return Ambiguous(f"the contract does not say what {code} means", code, retry_after_s)
 
 
 def contract_of(declaration: bytes) -> Contract:

@@ -35,6 +35,8 @@ class Doubt(Struct, frozen=True, kw_only=True):
     """Begin of the earliest attempt not proven unsent: the recipient may know the key since."""
     is_absence_final: bool = False
     """A final absence was recorded after the last attempt."""
+    is_halted: bool = False
+    """The last attempt did something that the idempotency key does not cover."""
 
 
 def situation_of(
@@ -72,6 +74,8 @@ def may_resend(doubt: Doubt, contract: Contract, *, now_us: int) -> bool:
     """
     if doubt.is_absence_final:
         return True
+    if doubt.is_halted:
+        return False
     if contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:
         return True
     until = resend_limit_us(doubt, contract)
@@ -95,11 +99,11 @@ def resend_limit_us(doubt: Doubt, contract: Contract) -> int | None:
     )
 
 
-def may_settle_itself(contract: Contract, effect_type: str) -> bool:
+def may_settle_itself(contract: Contract, effect_type: str, *, is_halted: bool = False) -> bool:
     """Say whether anything but a person may end a doubt: the same key again, a look-up, an event."""
+    may_retry = contract.is_same_key_safe or contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED
     return (
-        contract.is_same_key_safe
-        or contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED
+        (may_retry and not is_halted)
         or contract.lookup is not None
         or bool(contract.evidence_of(effect_type))
     )
@@ -159,8 +163,8 @@ def doubt_after(
 def reason_of(answer: AttemptAnswer) -> EffectReason | None:
     """Why the effect is unknown after this answer."""
     match answer:
-        case Ambiguous(code=code):
-            return EffectReason.AMBIGUOUS_ANSWER if code else EffectReason.NO_ANSWER
+        case Ambiguous(code=code, halt=halt):
+            return halt or (EffectReason.AMBIGUOUS_ANSWER if code else EffectReason.NO_ANSWER)
         case InFlight():
             return EffectReason.IN_FLIGHT
         case KeyConflict():

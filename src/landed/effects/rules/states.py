@@ -59,6 +59,27 @@ class EffectReason(StrEnum):
     PROGRAM = "program"
     BUDGET_SPENT = "budget_spent"
     ABSENT_BY_HAND = "absent_by_hand"
+    BLOCKED_WRITE = "blocked_write"
+    REDIRECTED = "redirected"
+    NOT_AWAITED = "not_awaited"
+    ERROR_AFTER_WRITE = "error_after_write"
+    UNRECORDED_ERROR = "unrecorded_error"
+    REJECTED_REPEAT = "rejected_repeat"
+    UNKNOWN_TOO_OFTEN = "unknown_too_often"
+
+
+HALTING: Final = frozenset(
+    {
+        EffectReason.BLOCKED_WRITE,
+        EffectReason.REDIRECTED,
+        EffectReason.NOT_AWAITED,
+        EffectReason.ERROR_AFTER_WRITE,
+        EffectReason.UNRECORDED_ERROR,
+        EffectReason.REJECTED_REPEAT,
+        EffectReason.UNKNOWN_TOO_OFTEN,
+    }
+)
+"""Reasons for which an unknown effect is not retried, even if its provider deduplicates."""
 
 
 class Finality(StrEnum):

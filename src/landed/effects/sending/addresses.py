@@ -1,46 +1,39 @@
-"""Addresses that users of the service chose: resolved once, and refused where they point inside."""
+"""The check for URLs that an application's users supply: they must not point into its network."""
 
 from __future__ import annotations
 
-import asyncio
 import ipaddress
 import socket
-from typing import NamedTuple
 
 import httpx
 
 
-class Checked(NamedTuple):
-    """Where to connect, so that nothing is resolved a second time."""
+def pin_public_address(request: httpx.Request) -> httpx.Request:
+    """Return a copy of the request that connects to a public IP address of its host.
 
-    url: str
-    host: str
-    """For the Host header."""
-    name: str
-    """For TLS."""
+    The name is resolved once, so that a second DNS response cannot point elsewhere. This blocks.
 
-
-async def check_address(url: str) -> Checked | str:
-    """Resolve a URL's host once; a text says why it is refused."""
+    Raises:
+        httpx.ConnectError: The host cannot be resolved, or one of its addresses is not public.
+    """
+    url = request.url
+    if url.scheme not in ("http", "https") or not url.host:
+        raise httpx.UnsupportedProtocol("only http and https URLs are called")
+    name = url.raw_host.decode("ascii")
     try:
-        parsed = httpx.URL(url)
-    except httpx.InvalidURL as e:
-        return f"not a URL: {e}"
-    if parsed.scheme not in ("http", "https") or not parsed.host:
-        return "only http and https addresses are called"
-    port = parsed.port or (443 if parsed.scheme == "https" else 80)
-    try:
-        found = await asyncio.get_running_loop().getaddrinfo(
-            parsed.host, port, type=socket.SOCK_STREAM
-        )
-    except OSError as e:
-        return f"the name cannot be resolved: {e}"
+        found = socket.getaddrinfo(name, url.port, type=socket.SOCK_STREAM)
+    except (OSError, UnicodeError) as e:
+        raise httpx.ConnectError(f"{name} cannot be resolved: {e}") from e
     addresses = [str(entry[4][0]) for entry in found]
-    refused = [address for address in addresses if not is_public(address)]
-    if refused or not addresses:
-        return f"{parsed.host} points to {', '.join(refused) or 'nothing'}, which is not public"
-    first = addresses[0]
-    return Checked(str(parsed.copy_with(host=first)), parsed.netloc.decode("ascii"), parsed.host)
+    if private := [address for address in addresses if not is_public(address)]:
+        raise httpx.ConnectError(f"{name} points to {', '.join(private)}, which is not public")
+    return httpx.Request(
+        request.method,
+        url.copy_with(host=addresses[0]),
+        headers=request.headers,
+        stream=request.stream,
+        extensions={**request.extensions, "sni_hostname": name},
+    )
 
 
 def is_public(address: str) -> bool:

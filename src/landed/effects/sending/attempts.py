@@ -33,7 +33,6 @@ from landed.effects.rules.answers import (
     Ambiguous,
     AttemptAnswer,
     Inconclusive,
-    InFlight,
     NotExecuted,
     NotSent,
     Success,
@@ -280,8 +279,8 @@ class Attempts:
         fresh = view(db.conn, answered.effect.effect_id)
         assert fresh is not None, "effects are never deleted"
         answer, delays = answered.answer, answered.delays
-        if isinstance(answer, InFlight) and answer.retry_after_s is not None:
-            asked_us = int(answer.retry_after_s * 1_000_000)
+        if (wait_s := getattr(answer, "retry_after_s", None)) is not None:
+            asked_us = int(wait_s * 1_000_000)
             delays = replace(delays, question_us=max(delays.question_us, asked_us))
         reconcile.record_lookup(
             db,
@@ -315,6 +314,7 @@ def call_of(
         version=effect.version,
         contract=contract,
         slot=slot,
+        follows_unknown=effect.doubt_from is not None and effect.doubt_from < begun.attempt_no,
     )
 
 

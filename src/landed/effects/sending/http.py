@@ -6,7 +6,7 @@ made where its attempt is on record.
 
 from __future__ import annotations
 
-import functools
+import asyncio
 import ssl
 from collections.abc import Mapping
 from typing import Any, Final, Self
@@ -15,27 +15,12 @@ import httpx
 
 from landed.effects.declaring.calls import Call
 from landed.effects.rules.answers import Ambiguous, AttemptAnswer, NotSent
-from landed.effects.sending.addresses import check_address
+from landed.effects.sending.addresses import pin_public_address
+from landed.effects.sending.connections import NOT_SENT, trusted
 from landed.shared.errors import ConfigurationError
 from landed.shared.instrumentation import Note, forget
 
-NOT_SENT: Final = (
-    httpx.ConnectError,  # name not found, refused, unreachable, TLS failed: before any request byte
-    httpx.ConnectTimeout,  # likewise, in time
-    httpx.PoolTimeout,  # no connection became free
-    httpx.UnsupportedProtocol,  # no such scheme: nothing was opened
-    httpx.InvalidURL,
-)
-"""Every exception that proves that no byte of the request can have left. Everything else may have:
-write errors, read errors, resets, protocol errors and timeouts after connecting are ambiguous."""
-
 _BODY_BYTES_MAX: Final = 1024 * 1024
-
-
-@functools.cache
-def trusted() -> ssl.SSLContext:
-    """The certificates that are trusted unless told otherwise: loading them takes tens of milliseconds."""
-    return httpx.create_ssl_context()
 
 
 def answer_to(error: BaseException) -> AttemptAnswer:
@@ -118,20 +103,13 @@ class HttpOut:
             What the contract makes of the answer; ``NotSent`` only with proof; else ``Ambiguous``.
         """
         merged = {**(headers or {}), **call.headers}
-        extensions: dict[str, Any] = {"trace": self._traced}
-        target = url
-        if self._user_supplied:
-            checked = await check_address(url)
-            if isinstance(checked, str):
-                return NotSent(checked)
-            target = checked.url
-            merged["Host"] = checked.host
-            extensions["sni_hostname"] = checked.name
         try:
             request = self._client.build_request(
-                method, target, content=call.body, headers=merged, timeout=call.timeout_s
+                method, url, content=call.body, headers=merged, timeout=call.timeout_s
             )
-            request.extensions = {**request.extensions, **extensions}
+            request.extensions = {**request.extensions, "trace": self._traced}
+            if self._user_supplied:
+                request = await asyncio.to_thread(pin_public_address, request)
             response = await self._client.send(request, follow_redirects=False, stream=True)
         except Exception as e:  # noqa: BLE001  # sorted by the closed list above
             return answer_to(e)

@@ -2,15 +2,8 @@
 
 from __future__ import annotations
 
-from landed.effects.rules.contract import (
-    Answers,
-    Contract,
-    Key,
-    PayloadEquality,
-    SameKey,
-    StoredErrors,
-)
-from landed.effects.sending.api import Api, BearerApi
+from landed.effects.sending.api import Api
+from landed.effects.sending.stripe_api import StripeApi
 from landed.shared.signing_key import SigningKey
 from landed.webhooks.deliveries.producers import CHANGING_MEMBERS
 from landed.webhooks.deliveries.signatures import Authentication, HmacScheme
@@ -27,30 +20,11 @@ class Stripe(Vendor):
 
     @staticmethod
     def api(key: str | None = None) -> Api:
-        """Stripe's API, for effects; None: its key is in ``STRIPE_API_KEY`` when the program starts."""
-        return BearerApi("stripe", "https://api.stripe.com", key=key, contract=_STRIPE)
+        """Return Stripe's API for ``@landed.effect``. The key defaults to ``STRIPE_API_KEY``."""
+        return StripeApi(key)
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(keys=keys, header="stripe-signature")
-
-
-_STRIPE = Contract(
-    source="docs.stripe.com/api/idempotent_requests and /errors",
-    key=Key(
-        same_key=SameKey.REPLAYS,
-        payload_equality=PayloadEquality.REJECTED,
-        retention_s=86_400.0,
-    ),
-    stores_errors=StoredErrors.AFTER_EXECUTION,
-    series_max_s=43_200.0,
-    answers=Answers(
-        success=("200",),
-        is_success_durable=True,
-        refusals=("400", "402", "404"),
-        not_executed=("401", "403", "429"),
-        in_flight=("409",),
-    ),
-)
 
 
 class Square(Vendor):

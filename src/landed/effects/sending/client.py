@@ -1,0 +1,281 @@
+"""The ``api`` argument of an effect: an httpx client that sends one write and records it."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import inspect
+import threading
+from collections.abc import Callable, Coroutine, Iterator
+from contextlib import aclosing, closing, contextmanager
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final
+
+import httpx
+
+from landed.effects.declaring.calls import Call
+from landed.effects.rules.answers import Ambiguous, AttemptAnswer, NotSent
+from landed.effects.rules.contract import Ambiguity
+from landed.effects.rules.outcome import EXECUTED, UNKNOWN, Send
+from landed.effects.sending.addresses import pin_public_address
+from landed.effects.sending.api import Api, told
+from landed.effects.sending.connections import NOT_SENT
+from landed.effects.sending.sdk_errors import classify_status
+from landed.shared.errors import LandedError
+
+if TYPE_CHECKING:
+    from stripe import StripeClient
+
+_ENCODING_HEADERS: Final = ("content-encoding", "content-length")
+
+
+class BlockedWriteError(LandedError):
+    """A write that the effect's idempotency key does not cover. It was not sent."""
+
+
+@dataclass(slots=True)
+class Exchange:
+    """One request through ``api``. It is unknown until its response has been read completely."""
+
+    answer: AttemptAnswer = Ambiguous("no response")  # noqa: RUF009  # immutable
+    is_replay: bool = False
+    is_open: bool = True
+    error: BaseException | None = None
+
+
+class Recorder:
+    """The record of what one attempt did with ``api``. It also decides which writes may be sent.
+
+    A sync function keeps running in its thread after a timeout, so access is locked, and nothing
+    is sent or returned after ``close``.
+    """
+
+    def __init__(self, api: Api, call: Call) -> None:
+        self.api = api
+        self.call = call
+        self.writes: list[Exchange] = []
+        self.last_read: Exchange | None = None
+        """The last request, if it was a read."""
+        self.blocked = ""
+        self.is_key_read = False
+        self.is_async_sdk_used = False
+        self.coroutines: list[Coroutine[Any, Any, Any]] = []
+        self._write: tuple[str, httpx.URL, bytes] | None = None
+        self._is_closed = False
+        self._lock = threading.Lock()
+
+    def close(self) -> tuple[Send, ...]:
+        """End the attempt and return the sends of its write."""
+        with self._lock:
+            self._is_closed = True
+            return tuple(Send(one.answer, one.is_replay) for one in self.writes)
+
+    @property
+    def has_unawaited_request(self) -> bool:
+        """Whether a request was created and has not finished."""
+        if self.is_async_sdk_used and not self.writes and self.last_read is None:
+            return True  # the SDK's coroutines are not visible here
+        return any(inspect.getcoroutinestate(one) != inspect.CORO_CLOSED for one in self.coroutines)
+
+    @contextmanager
+    def record(self, request: httpx.Request) -> Iterator[Callable[[httpx.Response, bytes], None]]:
+        """Admit a request and record its result. Yields the function to call with the response.
+
+        Raises:
+            BlockedWriteError: The request must not be sent, or the attempt has ended.
+        """
+        exchange = self._begin(request)
+
+        def finish(response: httpx.Response, body: bytes) -> None:
+            send = classify_status(self.call.contract, response.status_code, response.headers, body)
+            with self._lock:
+                self._check_open(request)
+                exchange.answer, exchange.is_replay = send
+                exchange.is_open = False
+
+        try:
+            yield finish
+        except Exception as e:
+            with self._lock:
+                self._check_open(request)
+                exchange.answer = (NotSent if isinstance(e, NOT_SENT) else Ambiguous)(told(e))
+                exchange.is_open, exchange.error = False, e
+            raise
+        except asyncio.CancelledError as e:
+            exchange.is_open, exchange.error = False, e
+            raise
+
+    def _begin(self, request: httpx.Request) -> Exchange:
+        exchange = Exchange()
+        with self._lock:
+            self._check_open(request)
+            if not self.api.is_write(request):
+                self.last_read = exchange
+                return exchange
+            if reason := self._find_objection(request):
+                self.blocked = f"{request.method} {request.url.path} was not sent: {reason}"
+                raise BlockedWriteError(self.blocked)
+            self._write = (request.method, request.url, request.content)
+            self.writes.append(exchange)
+            self.last_read = None
+        # These replace a key that the caller or an SDK has set, which may differ between attempts.
+        if self.call.contract.key is None:
+            request.headers["Idempotency-Key"] = str(self.call.idempotency_key)
+        request.headers.update({k: v for k, v in self.call.headers.items() if k != "Content-Type"})
+        return exchange
+
+    def _check_open(self, request: httpx.Request) -> None:
+        if self._is_closed:
+            raise BlockedWriteError(f"{request.method} {request.url.path}: the attempt has ended")
+
+    def _find_objection(self, request: httpx.Request) -> str:
+        contract = self.call.contract
+        if contract.is_same_key_safe and not self.api.serves(request.url):
+            return f"only {self.api.url} is known to deduplicate, not {request.url.host}"
+        if not self.writes:
+            return ""
+        previous = self.writes[-1]
+        if previous.is_open or self._write != (request.method, request.url, request.content):
+            return (
+                "an effect makes one write. Split the function into two effects. If one request "
+                'changes nothing, mark it with Api(read_only=[path]) or extensions={"read_only": True}'
+            )
+        if isinstance(previous.answer, EXECUTED):
+            return "this write has already succeeded"
+        may_repeat = contract.is_same_key_safe or contract.ambiguity is not Ambiguity.HUMAN
+        if isinstance(previous.answer, UNKNOWN) and not may_repeat:
+            return "this write may have been executed, and the provider does not deduplicate"
+        return ""
+
+
+class _RecordingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
+    """Records below the client, so that the requests of auth flows and redirects are seen too."""
+
+    def __init__(self, recorder: Recorder) -> None:
+        self._recorder = recorder
+        self._api = api = recorder.api
+        self._fake: Any = api.transport
+        # A stale connection looks like a lost response, which only a deduplicating provider resolves.
+        # Pinned addresses would share a connection between host names.
+        self._reuse = recorder.call.contract.is_same_key_safe and not api.public_only
+        self._is_pinned = api.public_only and api.transport is None
+
+    def handle_request(self, request: httpx.Request) -> httpx.Response:
+        request.read()
+        with self._recorder.record(request) as finish:
+            sent = pin_public_address(request) if self._is_pinned else request
+            transport = self._fake or self._api.pools.get_sync(reuse=self._reuse)
+            body = bytearray()
+            with closing(transport.handle_request(sent)) as response:
+                for chunk in response.iter_bytes():
+                    self._append(body, chunk)
+            finish(response, bytes(body))
+        return _buffer_response(response, bytes(body))
+
+    async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
+        await request.aread()
+        with self._recorder.record(request) as finish:
+            sent = request
+            if self._is_pinned:
+                sent = await asyncio.to_thread(pin_public_address, request)
+            transport = self._fake or self._api.pools.get_async(reuse=self._reuse)
+            body = bytearray()
+            async with aclosing(await transport.handle_async_request(sent)) as response:
+                async for chunk in response.aiter_bytes():
+                    self._append(body, chunk)
+            finish(response, bytes(body))
+        return _buffer_response(response, bytes(body))
+
+    def _append(self, body: bytearray, chunk: bytes) -> None:
+        body += chunk
+        if len(body) > self._api.max_response_bytes:
+            limit = self._api.max_response_bytes
+            raise httpx.DecodingError(f"the response is larger than max_response_bytes={limit}")
+
+
+def _buffer_response(response: httpx.Response, body: bytes) -> httpx.Response:
+    """Return a copy of a response with its decoded body."""
+    headers = response.headers.copy()
+    if "content-encoding" in headers:
+        for name in _ENCODING_HEADERS:
+            headers.pop(name, None)
+    return httpx.Response(
+        response.status_code,
+        headers=headers,
+        stream=httpx.ByteStream(body),
+        extensions=response.extensions,
+    )
+
+
+def _client_options(recorder: Recorder) -> dict[str, Any]:
+    timeout_s = recorder.call.timeout_s
+    return {
+        "base_url": recorder.api.url,
+        "headers": dict(recorder.api.made_headers()),
+        # The connect timeout proves that nothing was sent, so it must fire before the attempt's.
+        "timeout": httpx.Timeout(timeout_s, connect=timeout_s / 3),
+        "trust_env": False,
+        "transport": _RecordingTransport(recorder),
+    }
+
+
+class _EffectClient:
+    _recorder: Recorder
+
+    @property
+    def key(self) -> str:
+        """The effect's idempotency key, for an SDK that does not send through this client.
+
+        Reading it tells Landed that you send it with the function's only write.
+        """
+        self._recorder.is_key_read = True
+        return str(self._recorder.call.idempotency_key)
+
+    @functools.cached_property
+    def stripe(self) -> StripeClient:
+        """A ``stripe.StripeClient`` that sends through this client. Requires ``Stripe.api()``."""
+        assert isinstance(self, httpx.Client | httpx.AsyncClient)
+        self._recorder.is_async_sdk_used = isinstance(self, httpx.AsyncClient)
+        client: StripeClient = self._recorder.api.create_stripe_client(self)
+        return client
+
+
+def _track_coroutine(method: Callable[..., Any]) -> Callable[..., Any]:
+    """Wrap a request method, so that a missing ``await`` is not mistaken for success."""
+
+    @functools.wraps(method)
+    def create(self: ApiClient, *args: Any, **kwargs: Any) -> Any:
+        coroutine = method(self, *args, **kwargs)
+        self._recorder.coroutines.append(coroutine)
+        return coroutine
+
+    return create
+
+
+class ApiClient(_EffectClient, httpx.AsyncClient):
+    """The first argument of an ``async def`` effect: an ``httpx.AsyncClient`` for one attempt.
+
+    It has the provider's base URL and headers, and adds the idempotency key to the write. The
+    response to that write determines the outcome, whatever the function returns or raises. A second
+    write raises ``BlockedWriteError`` before it is sent. Response bodies are buffered.
+    """
+
+    def __init__(self, recorder: Recorder) -> None:
+        self._recorder = recorder
+        super().__init__(**_client_options(recorder))
+
+    if not TYPE_CHECKING:  # the signatures are httpx's
+        send = _track_coroutine(httpx.AsyncClient.send)
+        request = _track_coroutine(httpx.AsyncClient.request)
+        post = _track_coroutine(httpx.AsyncClient.post)
+        put = _track_coroutine(httpx.AsyncClient.put)
+        patch = _track_coroutine(httpx.AsyncClient.patch)
+        delete = _track_coroutine(httpx.AsyncClient.delete)
+
+
+class SyncApiClient(_EffectClient, httpx.Client):
+    """The first argument of a ``def`` effect: an ``httpx.Client`` that works like ``ApiClient``."""
+
+    def __init__(self, recorder: Recorder) -> None:
+        self._recorder = recorder
+        super().__init__(**_client_options(recorder))
