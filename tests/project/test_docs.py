@@ -41,4 +41,6 @@ def test_the_comparison_says_how_long_its_programs_are_and_what_they_use() -> No
         code = (ROOT / program.file).read_text()
         words = re.findall(r"`(\w+)`", program.words)
         assert [] == [word for word in words if word not in code]
-        assert set(re.findall(r"\blanded\.(\w+)", code)) <= {*words}, "none of ours is left out"
+        assert set(re.findall(r"(?<!from )\blanded\.(\w+)", code)) <= {*words}, (
+            "none of ours is left out"
+        )

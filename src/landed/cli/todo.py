@@ -62,6 +62,12 @@ def _todo(
             if found
             else f"nothing of {about} needs a person: landed todo lists what does"
         )
+    entry = found[0]
+    if entry["count"] > 1 and about != entry["id"] and decision in ("redo", "happened"):
+        raise ConfigurationError(
+            f"{about} is one of {entry['about']} that are resolved together. To resolve all of "
+            f"them, use the incident's id: {entry['id']}"
+        )
     return _decided(_decide(db, found[0], decision, action, devices))
 
 

@@ -263,6 +263,7 @@ class Effect(Generic[P]):
 
     def declare(self, registry: EffectRegistry) -> EffectType[Any]:
         """Declare it to the program's ledger."""
+        self._provider.check_function(self.name, self._function.function)
         recipient, contract = self._provider.name, self._provider.contract
         found = registry.recipients.get(recipient) or registry.add_recipient(recipient, contract)
         if self._on_unknown == "retry":

@@ -20,6 +20,7 @@ from landed.effects.records.effects import EFFECT, effect_queue, reconcile_queue
 from landed.effects.rules.answers import (
     DEFERRED,
     Abandoned,
+    Ambiguous,
     AttemptAnswer,
     KeyConflict,
     NotExecuted,
@@ -156,16 +157,31 @@ def _go_on(db: LedgerConnection, move: Moved) -> None:
         contract, effect.effect_type, is_halted=halt is not None
     )
     if to is EffectState.UNKNOWN and needs_operator:
-        ask_person(db, effect, why="only a person can settle it")
+        cause = _shared_cause(effect, answer)
+        ask_person(db, effect, why="only an operator can resolve it", cause=cause)
     if isinstance(answer, KeyConflict):
         note = "the recipient knows this key with another payload; nothing is sent again"
         review(db, effect, EffectReason.KEY_CONFLICT.value, note)
 
 
-def ask_person(db: LedgerConnection, effect: EffectView, *, why: str) -> bool:
+def _shared_cause(effect: EffectView, answer: AttemptAnswer | None) -> str:
+    """Group effects that raised the same error on the same line, so that one decision releases them.
+
+    A lost response is never grouped, because each one may or may not have been executed.
+    """
+    grouped = (EffectReason.FUNCTION_ERROR, EffectReason.NO_SINGLE_WRITE)
+    if not isinstance(answer, Ambiguous) or answer.halt not in grouped:
+        return ""
+    error_type, line = answer.detail.partition(":")[0], answer.detail.rpartition(", at ")[2]
+    return reviews.cause_of(
+        str(answer.halt), effect.recipient, effect.effect_type, error_type, answer.code, line
+    )
+
+
+def ask_person(db: LedgerConnection, effect: EffectView, *, why: str, cause: str = "") -> bool:
     """Open the review of a doubt that nothing settles by itself. Returns whether it was opened."""
     note = f"{effect.recipient}: {why}"
-    return review(db, effect, DOUBT, note, severity="warning")
+    return review(db, effect, DOUBT, note, severity="warning", cause=cause)
 
 
 def review(

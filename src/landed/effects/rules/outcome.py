@@ -173,7 +173,18 @@ def _limit_retries(attempt: Attempt, answer: AttemptAnswer) -> AttemptAnswer:
         if attempt.number < contract.non_acts_max:
             return answer
         return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_TOO_OFTEN)
-    is_stated = attempt.single_write and not contract.is_same_key_safe
-    if attempt.sends or stays_unknown or (is_stated and attempt.unrecorded is not None):
+    if attempt.sends or stays_unknown:
         return answer  # the contract allows no retry
-    return Ambiguous(detail, code, halt=EffectReason.UNRECORDED_ERROR)
+    return Ambiguous(detail, code, halt=_explain_halt(attempt))
+
+
+def _explain_halt(attempt: Attempt) -> EffectReason:
+    """Return why an attempt without a recorded write is unknown, for the incident."""
+    seen = attempt.unrecorded
+    if attempt.follows_unknown:
+        return EffectReason.UNRECORDED_ERROR
+    if seen is None:
+        return EffectReason.FUNCTION_ERROR
+    if isinstance(seen.answer, UNKNOWN) or attempt.single_write:
+        return EffectReason.UNRECORDED_ERROR
+    return EffectReason.NO_SINGLE_WRITE

@@ -63,6 +63,8 @@ class EffectReason(StrEnum):
     REDIRECTED = "redirected"
     NOT_AWAITED = "not_awaited"
     ERROR_AFTER_WRITE = "error_after_write"
+    FUNCTION_ERROR = "function_error"
+    NO_SINGLE_WRITE = "no_single_write"
     UNRECORDED_ERROR = "unrecorded_error"
     REJECTED_REPEAT = "rejected_repeat"
     UNKNOWN_TOO_OFTEN = "unknown_too_often"
@@ -74,6 +76,8 @@ HALTING: Final = frozenset(
         EffectReason.REDIRECTED,
         EffectReason.NOT_AWAITED,
         EffectReason.ERROR_AFTER_WRITE,
+        EffectReason.FUNCTION_ERROR,
+        EffectReason.NO_SINGLE_WRITE,
         EffectReason.UNRECORDED_ERROR,
         EffectReason.REJECTED_REPEAT,
         EffectReason.UNKNOWN_TOO_OFTEN,

@@ -122,6 +122,9 @@ class Api:
         """Return whether the provider's contract applies to a URL."""
         return not self.url or url.netloc == httpx.URL(self.url).netloc
 
+    def check_function(self, name: str, function: Callable[..., Any]) -> None:
+        """Raise ``ConfigurationError`` at startup if an effect function cannot work with this provider."""
+
     def create_stripe_client(self, client: httpx.Client | httpx.AsyncClient) -> Any:
         """Return the value of ``api.stripe``. Only ``Stripe.api()`` has one."""
         del client

@@ -25,6 +25,10 @@ from landed.effects.rules.states import EffectReason
 from landed.effects.sending.api import READ_METHODS, Api, Smtp, told
 from landed.effects.sending.connections import NOT_SENT
 
+_LOCAL_OS_ERRORS: Final = (ConnectionRefusedError, gaierror, FileNotFoundError, IsADirectoryError)
+_OTHER_NETWORK_LIBRARIES: Final = frozenset(
+    {"aiohttp", "aiosmtplib", "grpc", "http", "httpcore", "httpx2", "urllib3"}
+)
 _AWS_RETRYABLE: Final = (
     "Throttl",
     "RequestLimitExceeded",
@@ -103,7 +107,9 @@ def iter_causes(error: BaseException | None) -> Iterator[BaseException]:
 
 
 def _may_be_lost_response(error: BaseException) -> bool:
-    return isinstance(error, OSError) and not isinstance(error, ConnectionRefusedError | gaierror)
+    if isinstance(error, OSError):
+        return not isinstance(error, _LOCAL_OS_ERRORS)
+    return type(error).__module__.partition(".")[0] in _OTHER_NETWORK_LIBRARIES
 
 
 def _classify_one(api: Api | None, contract: Contract, error: Any) -> Send | None:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import functools
-from collections.abc import Awaitable, Iterator, Mapping
+import inspect
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
+from importlib.util import find_spec
 from typing import Any, Final
 
 import httpx
@@ -57,6 +59,11 @@ class StripeApi(Api):
 
     def serves(self, url: httpx.URL) -> bool:
         return url.host.endswith(".stripe.com") or super().serves(url)
+
+    def check_function(self, name: str, function: Callable[..., Any]) -> None:
+        code = getattr(inspect.unwrap(function), "__code__", None)
+        if code is not None and "stripe" in code.co_names and find_spec("stripe") is None:
+            raise ConfigurationError(f"effect {name} uses the Stripe SDK: pip install stripe")
 
     def create_stripe_client(self, client: httpx.Client | httpx.AsyncClient) -> Any:
         import stripe  # noqa: PLC0415  # the application's dependency

@@ -136,7 +136,7 @@ def _chosen(rows: Sequence[RowMapping], press: Press) -> Sequence[RowMapping]:
     still = [row for row in rows if row["state"] == "open"]
     if press.do == "one":
         return still[:1]
-    if press.do in ("drop", "reject"):
+    if press.do in ("drop", "reject", "redo", "happened"):
         return [row for row in still if row["opened_at"] <= press.seen_us]
     return still
 

@@ -59,6 +59,22 @@ _WHY: Final = "Why?"
 _DROP: Final = Way("drop", "Leave it undone", "Leave all {count} undone", ask=_WHY, is_quiet=True)
 _AGAIN: Final = Way("again", "Run it again", "Run all {count} again", is_main=True)
 _HAPPENED: Final = Way("happened", "It happened", ask=_HOW)
+_RESOLVE: Final = (_HAPPENED, Way("redo", "It did not: {act} {sum}now", ask=_HOW), _DROP)
+_RELEASE: Final = (
+    Way("redo", "Nothing was executed: retry", "Nothing was executed: retry all {count}", ask=_HOW),
+    _HAPPENED._replace(many="All {count} were executed"),
+    _DROP,
+)
+_FUNCTION_ERROR: Final = (
+    "No write went through `api`, but Landed cannot see other clients. If the failing line runs "
+    "before the write, deploy a fix and retry. If the error comes from another client, check at "
+    "{recipient} first; see single_write=True in the effects guide."
+)
+_NO_SINGLE_WRITE: Final = (
+    "This request was not executed, but Landed cannot see whether the function wrote before it. If "
+    "the function makes one write, as its last call, retry, and add single_write=True to "
+    "@landed.effect so that such errors need no operator."
+)
 _RUN_AGAIN: Final = (_AGAIN, _DROP)
 _DO_AGAIN: Final = (_AGAIN._replace(label="Do it again", many="Do all {count} again"), _DROP)
 _SEEN: Final = Way("seen", "Seen", is_main=True)
@@ -72,7 +88,60 @@ KINDS: Final[Mapping[str, Kind]] = {
     "doubt": Kind(
         "{act} got no answer",
         "{recipient} may have done it, or not. It is not sent again until you decide.",
-        (_HAPPENED, Way("redo", "It did not: {act} {sum}now", ask=_HOW), _DROP),
+        _RESOLVE,
+    ),
+    "blocked_write": Kind(
+        "{act} attempted a write that Landed blocked",
+        "The blocked request was not sent, but a write before it may have been executed. Check at "
+        "{recipient}, and change the function so that it makes one write.",
+        _RESOLVE,
+    ),
+    "redirected": Kind(
+        "{act} was redirected",
+        "{recipient} redirected the write, so it may or may not have been executed. Check there, "
+        "and use the final URL.",
+        _RESOLVE,
+    ),
+    "not_awaited": Kind(
+        "{act} did not await a request",
+        "The function returned before its request had finished. Add the missing `await`, and check "
+        "at {recipient} whether the write arrived.",
+        _RESOLVE,
+    ),
+    "error_after_write": Kind(
+        "{act} raised after its write succeeded",
+        "{recipient} returned a 2xx, and then the function raised. Check whether that write was the "
+        "whole effect. If it was a token request, mark its path with Api(read_only=...).",
+        _RESOLVE,
+    ),
+    "function_error": Kind(
+        "{act} raised an exception",
+        _FUNCTION_ERROR,
+        _RELEASE,
+        what_many="raised the same exception in {act}",
+    ),
+    "no_single_write": Kind(
+        "{act} failed in a client that Landed does not record",
+        _NO_SINGLE_WRITE,
+        _RELEASE,
+        what_many="failed in a client that Landed does not record: {act}",
+    ),
+    "unrecorded_error": Kind(
+        "{act} has an unknown outcome",
+        "The write did not go through `api` and may have been executed. Check at {recipient}. "
+        "single_write=True does not cover this error: Landed retries it only under an idempotency key "
+        'or with on_unknown="retry".',
+        _RESOLVE,
+    ),
+    "rejected_repeat": Kind(
+        "{act} was rejected after a lost response",
+        "{recipient} rejected the retry, possibly because the first request was executed. Check there.",
+        _RESOLVE,
+    ),
+    "unknown_too_often": Kind(
+        "{act} is still unknown after its last retry",
+        "Any of the attempts may have been executed. Check at {recipient}.",
+        _RESOLVE,
     ),
     "absent": Kind(
         "{act} did not happen",

@@ -129,6 +129,8 @@ class Subjects:
         error = _error(self._errors.get(effect.effect_id))
         # What a person can search the recipient's own list for.
         sought = [("Idempotency key", str(effect.idempotency_key))] if kind == "doubt" else []
+        if kind == "doubt" and effect.doubt.is_halted:
+            kind, words = str(effect.reason), words | {"many": "effects"}
         return Told(kind, self.about(effect), words, error, [*values, *sought])
 
     def _handling(self, kind: str, review: Review, row: Row[Any]) -> Told:
