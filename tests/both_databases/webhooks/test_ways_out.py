@@ -23,7 +23,7 @@ from landed.effects.database.tables import schedule
 from landed.effects.queue import outbox, reviews, stopped_queues
 from landed.effects.records import contracts, effects, settle
 from landed.effects.rules.answers import Ambiguous, NotSent, RefusedByRecipient, Success
-from landed.effects.rules.states import TERMINAL
+from landed.effects.rules.states import HALTING, TERMINAL
 from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
 from landed.webhooks.operations import actions, effect_actions
 from landed.webhooks.records import receipts, rejections, runs
@@ -161,6 +161,10 @@ def run_in(state: str) -> Make:
 SPENT = replace(NOTHING, non_acts_max=1)
 MADE: Final[dict[str, tuple[str, Make]]] = {
     "effect unknown": ("doubt", effect_after(Ambiguous("reset"))),
+    **{
+        f"effect unknown, {halt}": (halt.value, effect_after(Ambiguous("bug", halt=halt)))
+        for halt in HALTING
+    },
     "effect parked": ("absent", did_not_happen),
     "effect parked, never sent": ("not_done", effect_after(NotSent("refused"), contract=SPENT)),
     "effect parked, with proof": ("acted", contradicted(did_not_happen)),
