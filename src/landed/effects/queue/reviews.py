@@ -117,6 +117,14 @@ def work_again(conn: Connection, subject_ids: Collection[UUID], decision_id: UUI
         )
 
 
+def regroup(conn: Connection, subject_ids: Collection[UUID], cause: str) -> None:
+    """List the open reviews of these subjects under one cause."""
+    for page in _pages(subject_ids):
+        conn.execute(
+            update(reviews).where(IS_OPEN, reviews.c.subject_id.in_(page)).values(cause=cause)
+        )
+
+
 def hand_over(conn: Connection, subject_id: UUID, to: UUID, decision_id: UUID) -> None:
     """Likewise, where the work is another subject's now: what becomes of that one ends it."""
     conn.execute(

@@ -17,7 +17,7 @@ from landed.effects.database.session import LedgerConnection, is_postgres
 from landed.effects.database.tables import receipts, reviews
 from landed.effects.errors import ActionRefusedError
 from landed.effects.queue import outbox
-from landed.effects.queue.reviews import IS_OPEN, close_subjects, work_again
+from landed.effects.queue.reviews import IS_OPEN, close_subjects, regroup, work_again
 from landed.effects.records import contracts
 from landed.effects.records.effect_view import EffectView, view
 from landed.effects.records.settle import Delays
@@ -186,6 +186,8 @@ class _Acting:
             {"outbox": self._handlings, "effect": self._effects, "receipt": self._events}[
                 rows[0]["subject_kind"]
             ](ids, do)
+            if do == "redo":  # the released effects stay one incident until they have run
+                regroup(self._db.conn, ids, id)
 
     def _close(self, subject_ids: Sequence[str | UUID]) -> None:
         close_subjects(self._db, subject_ids, by=self._action.actor, note=self._action.reason)

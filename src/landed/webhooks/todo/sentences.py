@@ -147,6 +147,7 @@ KINDS: Final[Mapping[str, Kind]] = {
         "{act} did not happen",
         "{detail}. Nothing is sent again by itself.",
         (Way("again", "{act} {sum}now", ask=_WHY), _DROP),
+        what_many="were not executed: {act}",
     ),
     "not_done": Kind(
         "{act} was not done",

@@ -117,6 +117,7 @@ class Subjects:
         money = [v if n in _PLAIN_NAMES else f"{v} {n}" for n, v in values]
         words = {
             "act": effect.effect_type,
+            "many": "effects",
             "recipient": written(effect.recipient),
             "state": effect.state.value,
             "sum": " ".join([*money, ""]),
@@ -130,7 +131,7 @@ class Subjects:
         # What a person can search the recipient's own list for.
         sought = [("Idempotency key", str(effect.idempotency_key))] if kind == "doubt" else []
         if kind == "doubt" and effect.doubt.is_halted:
-            kind, words = str(effect.reason), words | {"many": "effects"}
+            kind = str(effect.reason)
         return Told(kind, self.about(effect), words, error, [*values, *sought])
 
     def _handling(self, kind: str, review: Review, row: Row[Any]) -> Told:
