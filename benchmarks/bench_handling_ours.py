@@ -14,7 +14,8 @@ from typing import Any, Final
 
 from sqlalchemy import Connection
 
-from landed.effects.publishing.sink import HandOffResult, MessageTaken, OutgoingMessage
+from landed import sinks
+from landed.effects.publishing.sink import OutgoingMessage, SendResult
 from landed.effects.rules.answers import AttemptAnswer
 from landed.shared.clock import SystemClock
 from landed.shared.fingerprint import canonical_json
@@ -46,12 +47,9 @@ _GROUP: Final = 500
 class InstantSink:
     """A destination that takes everything at once."""
 
-    proof = "nothing"
-    dedup_window_s = None
-
-    async def hand_on(self, message: OutgoingMessage) -> HandOffResult:
+    async def send(self, message: OutgoingMessage) -> SendResult:
         del message
-        return MessageTaken({})
+        return sinks.Delivered()
 
     async def close(self) -> None:
         pass

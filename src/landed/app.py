@@ -38,6 +38,7 @@ from landed.decisions import (
 from landed.effects.declaring.limits import LimitOptions
 from landed.effects.effect import Effect
 from landed.effects.job import Job
+from landed.effects.topic import Topic
 from landed.idempotency.key_store import KeyStore
 from landed.idempotency.once import (
     WAIT_S,
@@ -60,6 +61,7 @@ if TYPE_CHECKING:
     from starlette.requests import Request
     from starlette.types import ASGIApp
 
+    from landed.effects.publishing.sink import Sink
     from landed.effects.sending.api import Api
     from landed.gateway import Gateway
     from landed.idempotency.key_store import Database
@@ -356,6 +358,37 @@ class Landed:
             return job
 
         return declare if function is None else declare(function)
+
+    def outbox(
+        self,
+        name: str,
+        url_or_sink: str | Sink | None = None,
+        *,
+        secret: str | Sequence[str] | None = None,
+        on_failure: Literal["block", "skip"] = "block",
+        **limits: Unpack[LimitOptions],
+    ) -> Topic:
+        """Create a transactional outbox. ``topic.publish(db, type, data)`` sends a message after the commit.
+
+        Args:
+            name: Stored with each message, so it must not change after deployment.
+            url_or_sink: An HTTP URL that receives CloudEvents signed as Standard Webhooks, or your own
+                :class:`landed.sinks.Sink`. By default, the outbox ``stock`` reads ``STOCK_URL`` at startup.
+            secret: The ``whsec_…`` signing secret for a URL, or several during a rotation. By default,
+                ``STOCK_SECRET`` and ``STOCK_SECRET_OLD``.
+            on_failure: What a message that cannot be delivered does to later messages with its key.
+                ``"block"`` holds them until an operator resolves the incident. ``"skip"`` discards the
+                message, opens an incident, and continues.
+            limits: ``retries`` (39), ``backoff`` (about 1 second), ``timeout`` (20 seconds) and
+                ``concurrency`` (16 per worker process; 1 for a synchronous sink).
+
+        Raises:
+            ConfigurationError: An argument is invalid. A missing URL or secret is reported at startup.
+        """
+        topic = Topic(
+            self.background, name, url_or_sink, secret=secret, on_failure=on_failure, limits=limits
+        )
+        return self.background.add_topic(topic)
 
     # --- Pages that work without a network --------------------------------------------------------
 

@@ -14,7 +14,7 @@ from sqlalchemy import func, update
 from landed.effects.database import tables
 from landed.effects.database.session import LedgerContext, transact
 from landed.effects.publishing.publisher import Publisher
-from landed.effects.publishing.sink import MessageTaken, NotHanded
+from landed.effects.publishing.sink import Delivered, NotDelivered
 from landed.effects.queue import outbox, reviews
 from landed.effects.reconciling import reconciler
 from landed.effects.records import beginning, effect_view, effects, ending
@@ -366,7 +366,7 @@ def handed_on_without_proof(swap: Swap) -> None:
 
     def believing(self: Any, conn: Any, sent: Any) -> None:
         taken = [
-            one._replace(handed=MessageTaken({})) if isinstance(one.handed, NotHanded) else one
+            one._replace(handed=Delivered({})) if isinstance(one.handed, NotDelivered) else one
             for one in sent
         ]
         write(self, conn, taken)

@@ -297,7 +297,7 @@ class _Sink:
 
     def __init__(self, sink: Any) -> None:
         self._sink = sink
-        self.hand_on = _stepping(sink.hand_on, "hand_on")
+        self.send = _stepping(sink.send, "hand_on")
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._sink, name)

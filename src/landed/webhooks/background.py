@@ -22,9 +22,11 @@ from landed.effects.declaring.events import Settlement
 from landed.effects.declaring.functions import Taken
 from landed.effects.effect import Effect
 from landed.effects.job import Job
+from landed.effects.publishing import LogSink
 from landed.effects.records import settle
 from landed.effects.records.effects import EffectRef
 from landed.effects.sending.api import Api
+from landed.effects.topic import Topic
 from landed.effects.transactions.tx import Tx
 from landed.effects.transactions.under_session import lent
 from landed.shared.errors import ConfigurationError, StorageError
@@ -87,6 +89,7 @@ class Background:
         self.world: World | None = None
         """What stands for the database, the workers and the network in a test: see ``landed.testing``."""
         self.jobs: dict[str, Job[Any]] = {}
+        self.topics: dict[str, Topic] = {}
         self.todo_hooks: list[Callable[[dict[str, Any]], Any]] = []
         self._receiving: WebhookApp | None = None
 
@@ -114,6 +117,13 @@ class Background:
             self.effects[name] = function
         else:
             self.jobs[name] = function
+
+    def add_topic(self, topic: Topic) -> Topic:
+        """Register an outbox."""
+        self._check_open(topic.name)
+        if self.topics.setdefault(topic.name, topic) is not topic:
+            raise ConfigurationError(f"Outbox {topic.name} is declared twice. Rename one of them.")
+        return topic
 
     def _check_open(self, name: str) -> None:
         if "ledger" in self.__dict__:
@@ -167,6 +177,8 @@ class Background:
             ledger.registry.jobs[job.name] = Handler(
                 name=job.name, function=run, mismatch=job.mismatch
             )
+        for topic in self.topics.values():
+            ledger.registry.add_destination(topic.destination())
         for hook in self.todo_hooks:
             ledger.alerts(TodoHook(ledger, hook))
         return ledger
@@ -218,6 +230,7 @@ class Background:
         declared = {
             *(f"effect {name}" for name in self.effects),
             *(f"job {name}" for name in self.jobs),
+            *(f"outbox {name}" for name in self.topics),
             # Without its type: a function that handles another type now was not renamed.
             *(f"handler {name.partition('/')[0]}" for name in handlers),
         }
@@ -275,7 +288,7 @@ class Background:
         missing = []
         apis = {id(effect.api): effect.api for effect in self.effects.values() if effect.api}
         vendors = [source.vendor for source in self.sources.values()]
-        needing: list[Vendor | Api] = [*vendors, *apis.values()]
+        needing: list[Vendor | Api | Topic] = [*vendors, *apis.values(), *self.topics.values()]
         for one in needing:
             try:
                 one.load(environ)
@@ -284,6 +297,8 @@ class Background:
                     missing.append(str(e))
                 elif isinstance(one, Vendor):
                     one.load(self._made_up.setdefault(one.name, one.made_up()))
+                elif isinstance(one, Topic):
+                    one.sink = LogSink()
                 else:
                     one.transport = httpx.MockTransport(_pretended)
         if missing:

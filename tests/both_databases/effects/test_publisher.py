@@ -4,58 +4,88 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import random
 import threading
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from sqlalchemy import Connection, Engine, select, update
 from sqlalchemy.exc import OperationalError
+from sqlalchemy.orm import Session, sessionmaker
 
-from landed.effects.database.ledger_database import LedgerDatabase
+from landed import Landed
+from landed.effects.database.tables import outbox as outbox_table
 from landed.effects.database.tables import schedule
-from landed.effects.publishing import (
-    Gone,
-    HandOffResult,
-    LogSink,
-    MessageTaken,
-    NotHanded,
-    OutgoingMessage,
-    Publisher,
-    PublishingSettings,
-    Undeliverable,
-    publishers,
-)
-from landed.effects.queue import outbox, reviews, stopped_queues
-from landed.effects.queue.agent import WorkerRun, run
-from landed.webhooks import Ledger
+from landed.effects.queue import outbox, stopped_queues
+from landed.effects.queue.agent import Agent, WorkerRun, run
+from landed.sinks import Delivered, Gone, NotDelivered, OutgoingMessage, SendResult, Undeliverable
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
-from tests.both_databases.declarations import Shop, begun, shop
 from tests.both_databases.webhooks.test_handlers import Killed, killing
 
-QUICK = PublishingSettings(backoff_us=0, backoff_max_us=0, tries_max=5)
+RETRIES = 4
+
+
+class Shop:
+    """An application with the outbox ``bus``. Each publisher is another process of it."""
+
+    def __init__(self, db: LedgerDb) -> None:
+        self.db, self.engine = db, db.engine
+        self.sessions = sessionmaker(db.open())
+        self.processes: list[Landed] = []
+        self.topic = self.process().outbox("bus", Bus())
+        self.processes[0].background.prepare()
+
+    def process(self) -> Landed:
+        self.processes.append(Landed(LEDGER, self.sessions))
+        return self.processes[-1]
+
+    def outbox(self) -> list[Any]:
+        """Return all outbox rows, oldest first."""
+        with self.engine.connect() as conn:
+            return list(conn.execute(select(outbox_table).order_by(outbox_table.c.created_at)))
+
+
+@contextmanager
+def shop(db: LedgerDb) -> Iterator[Shop]:
+    with patch.dict(os.environ, LANDED_DIGEST_KEY=DIGEST_KEY.decode()):
+        made = Shop(db)
+        try:
+            yield made
+        finally:
+            for landed in made.processes:
+                landed.ledger.close()
+
+
+def agent_of(landed: Landed, queue: str, *, note: Any = None, clock: Any = None) -> Any:
+    """Start the application and return one loop of its worker, for the test to step through."""
+    landed.background.prepare()
+    if note is not None:
+        landed.ledger.note = note
+    if clock is not None:
+        object.__setattr__(landed.ledger.ledger_context, "clock", clock)
+    (agent,) = landed.ledger.worker(queues=[queue]).agents
+    return agent
 
 
 class Bus:
     """A destination that notes what reaches it, and answers as it is told."""
 
-    proof = "a note"
-    dedup_window_s: float | None = None
-
     def __init__(
-        self, answer: Callable[[OutgoingMessage], HandOffResult | None] | None = None
+        self, answer: Callable[[OutgoingMessage], SendResult | None] | None = None
     ) -> None:
         self.reached: list[OutgoingMessage] = []
         self._answer = answer
 
-    async def hand_on(self, message: OutgoingMessage) -> HandOffResult:
+    async def send(self, message: OutgoingMessage) -> SendResult:
         self.reached.append(message)
         handed = None if self._answer is None else self._answer(message)
-        return MessageTaken({"n": len(self.reached)}) if handed is None else handed
+        return Delivered({"n": len(self.reached)}) if handed is None else handed
 
     async def close(self) -> None:
         return
@@ -65,27 +95,19 @@ class Bus:
         return [message.type for message in self.reached]
 
 
-def publisher(
-    made: Shop, bus: Any, *, settings: PublishingSettings = QUICK, **more: Any
-) -> Publisher:
-    return Publisher(
-        LedgerDatabase(made.engine, made.ledger_context),
-        queue="publish:bus",
-        sink=bus,
-        owner=more.pop("owner", "r1"),
-        chance=random.Random(1),
-        settings=settings,
-        **more,
-    )
+def publisher(made: Shop, bus: Any, *, note: Any = None, clock: Any = None, **options: Any) -> Any:
+    landed = made.process()
+    landed.outbox("bus", bus, **{"backoff": 0, "retries": RETRIES, **options})
+    return agent_of(landed, "publish:bus", note=note, clock=clock)
 
 
 def publish(made: Shop, *messages: tuple[str, str | None]) -> None:
     for type, key in messages:
-        with begun(made.ledger) as tx:
-            tx.publish(type, {"type": type}, key=key)
+        with made.sessions.begin() as db:
+            made.topic.publish(db, type, {"type": type}, key=key)
 
 
-def pump(*agents: Publisher) -> int:
+def pump(*agents: Agent) -> int:
     """Until nothing is due."""
 
     async def all_of_them() -> int:
@@ -97,7 +119,7 @@ def pump(*agents: Publisher) -> int:
     return asyncio.run(all_of_them())
 
 
-def once(agent: Publisher) -> int:
+def once(agent: Agent) -> int:
     return asyncio.run(agent.run_once())
 
 
@@ -114,7 +136,7 @@ def due_now(made: Shop) -> None:
 
 
 def test_a_message_is_done_only_with_its_proof(ledger_db: LedgerDb):
-    bus = Bus(lambda message: None if len(bus.reached) > 2 else NotHanded("no"))
+    bus = Bus(lambda message: None if len(bus.reached) > 2 else NotDelivered("no"))
     with shop(ledger_db) as made:
         publish(made, ("a", None))
         once(publisher(made, bus))
@@ -129,7 +151,7 @@ def test_a_message_is_done_only_with_its_proof(ledger_db: LedgerDb):
 
 def test_a_sink_that_raises_or_hangs_has_not_taken_anything(ledger_db: LedgerDb):
     class Broken(Bus):
-        async def hand_on(self, message):
+        async def send(self, message):
             self.reached.append(message)
             if len(self.reached) == 1:
                 raise OSError("reset by peer")
@@ -140,7 +162,7 @@ def test_a_sink_that_raises_or_hangs_has_not_taken_anything(ledger_db: LedgerDb)
         bus = Broken()
         once(publisher(made, bus))
         assert made.outbox()[0].last_error == "OSError: reset by peer"
-        once(publisher(made, bus, settings=PublishingSettings(timeout_s=0.05, backoff_us=0)))
+        once(publisher(made, bus, timeout=0.05))
         assert made.outbox()[0].last_error.startswith("TimeoutError")
         assert made.outbox()[0].state == "queued"
 
@@ -188,7 +210,7 @@ def test_a_repeat_after_the_destinations_window_is_noted(ledger_db: LedgerDb):
     facts: list[str] = []
     with shop(ledger_db) as made:
         publish(made, ("a", None))
-        bus = Bus(lambda _message: NotHanded("no") if len(bus.reached) == 1 else None)
+        bus = Bus(lambda _message: NotDelivered("no") if len(bus.reached) == 1 else None)
         bus.dedup_window_s = -1.0
         agent = publisher(made, bus, note=lambda name, _fields: facts.append(name))
         once(agent)
@@ -204,18 +226,17 @@ def test_a_message_waits_for_the_one_before_it_and_for_no_other_key(ledger_db: L
     """Two publishers, one message at a time; the head fails twice and is backing off."""
     fails = 2
 
-    def answer(message: OutgoingMessage) -> HandOffResult | None:
+    def answer(message: OutgoingMessage) -> SendResult | None:
         nonlocal fails
         if message.type == "r1" and fails > 0:
             fails -= 1
-            return NotHanded("not yet")
+            return NotDelivered("not yet")
         return None
 
     bus = Bus(answer)
-    slow = PublishingSettings(batch=1, backoff_us=50_000_000, backoff_max_us=50_000_000)
     with shop(ledger_db) as made:
         publish(made, ("r1", "acct-1"), ("r2", "acct-1"), ("r3", "acct-2"))
-        both = [publisher(made, bus, settings=slow, owner=f"r{n}") for n in range(2)]
+        both = [publisher(made, bus, backoff=50, concurrency=1) for _ in range(2)]
         pump(*both)
         assert bus.types.count("r1") <= 2
         assert "r3" in bus.types, "another key does not wait"
@@ -239,14 +260,14 @@ def test_a_message_held_by_a_publisher_that_stands_still_goes_out_with_the_same_
             paused, go = asyncio.Event(), asyncio.Event()
 
             class Slow(Bus):
-                async def hand_on(self, message):
+                async def send(self, message):
                     paused.set()
                     await go.wait()
-                    return await bus.hand_on(message)
+                    return await bus.send(message)
 
-            still = asyncio.ensure_future(publisher(made, Slow(), owner="paused").run_once())
+            still = asyncio.ensure_future(publisher(made, Slow()).run_once())
             await paused.wait()
-            other = publisher(made, bus, owner="other")
+            other = publisher(made, bus)
             assert await other.run_once() == 0, "it is held, and nobody passes it"
             await asyncio.to_thread(due_now, made)
             while await other.run_once():
@@ -277,27 +298,27 @@ def test_a_message_set_aside_blocks_its_key_until_a_person_decides(ledger_db: Le
 
 
 def test_a_destination_that_skips_records_the_skip_and_goes_on(ledger_db: LedgerDb):
-    bus = Bus(lambda message: NotHanded("too large") if message.type == "r1" else None)
+    bus = Bus(lambda message: NotDelivered("too large") if message.type == "r1" else None)
     with shop(ledger_db) as made:
         publish(made, ("r1", "k"), ("r2", "k"))
-        pump(publisher(made, bus, is_skipping=True, settings=QUICK))
+        pump(publisher(made, bus, on_failure="skip"))
         assert states(made) == {"r1": "cancelled", "r2": "done"}
-        assert bus.types == ["r1"] * QUICK.tries_max + ["r2"]
+        assert bus.types == ["r1"] * (RETRIES + 1) + ["r2"]
         row = next(row for row in made.outbox() if row.type == "r1")
         assert row.last_error == "skipped: too large"
         with made.engine.connect() as conn:
             assert [r["kind"] for r in worker_lives.open_reviews(conn)] == ["publisher_skipped"]
         due_now(made)
-        pump(publisher(made, bus, is_skipping=True))
-        assert bus.types.count("r1") == QUICK.tries_max
+        pump(publisher(made, bus, on_failure="skip"))
+        assert bus.types.count("r1") == (RETRIES + 1)
 
 
 @pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
 def test_a_message_that_commits_after_newer_ones_went_out_goes_out_too(ledger_db: LedgerDb):
     with shop(ledger_db) as made:
         bus = Bus()
-        with begun(made.ledger) as tx:
-            tx.publish("early", {})
+        with made.sessions.begin() as db:
+            made.topic.publish(db, "early", {})
             publish(made, ("late", None))
             pump(publisher(made, bus))
             assert bus.types == ["late"]
@@ -332,8 +353,8 @@ def committing_at_random(made: Shop, writers: int, rows: int, keys: int) -> dict
         try:
             for n in range(rows):
                 key, type = f"k{chance.randrange(keys)}", f"w{number}-{n}"
-                with patient(engine) as conn:
-                    made.ledger.join(conn).publish(type, {}, key=key)
+                with patient(engine) as conn, Session(conn) as db:
+                    made.topic.publish(db, type, {}, key=key)
                     if chance.random() < 0.3:
                         threading.Event().wait(chance.random() / 200)  # a slow user, holding ids
                     with guard:  # the key's own lock is held, so this is the order of commits
@@ -345,14 +366,9 @@ def committing_at_random(made: Shop, writers: int, rows: int, keys: int) -> dict
     threads = [threading.Thread(target=write, args=(n,)) for n in range(writers)]
     for thread in threads:
         thread.start()
-    bus = Bus(lambda message: NotHanded("flaky") if bus_chance.random() < 0.2 else None)
+    bus = Bus(lambda message: NotDelivered("flaky") if bus_chance.random() < 0.2 else None)
     bus_chance = random.Random(99)
-    agents = [
-        publisher(
-            made, bus, owner=f"r{n}", settings=PublishingSettings(backoff_us=0, tries_max=10**6)
-        )
-        for n in range(2)
-    ]
+    agents = [publisher(made, bus, retries=10**6) for _ in range(2)]
     while any(thread.is_alive() for thread in threads):
         pump(*agents)
     for thread in threads:
@@ -421,10 +437,9 @@ def test_what_a_destination_asks_to_wait_is_waited_for_all_its_messages(ledger_d
 
     hand = Hand()
     with shop(ledger_db) as made:
-        object.__setattr__(made.ledger_context, "clock", hand)
         publish(made, ("a", None))
-        bus = Bus(lambda _message: NotHanded("busy", 60.0) if len(bus.reached) == 1 else None)
-        agent = publisher(made, bus)
+        bus = Bus(lambda _message: NotDelivered("busy", 60.0) if len(bus.reached) == 1 else None)
+        agent = publisher(made, bus, clock=hand)
         assert once(agent) == 1
         publish(made, ("b", None))
         assert once(agent) == 0
@@ -459,58 +474,41 @@ def test_messages_are_found_though_every_wake_up_is_lost(ledger_db: LedgerDb):
 # --- Alerts --------------------------------------------------------------------------------------
 
 
-class Sinks(Bus):
-    """One of several places for alerts."""
-
-
-def alerting(db: LedgerDb, *sinks: Any) -> tuple[Ledger, Publisher]:
-    ledger = Ledger(LEDGER, db.url, digest_key=DIGEST_KEY)
-    for sink in sinks:
-        ledger.alerts(sink)
-    ledger.prepare()
-    made = publishers(
-        LedgerDatabase(ledger.engine, ledger.ledger_context),
-        ledger.registry,
-        owner="r",
-        chance=random.Random(1),
-        settings=QUICK,
-    )
-    (agent,) = made
-    assert agent.queue == "alert"
-    return ledger, agent
-
-
-def raise_alert(ledger: Ledger) -> None:
-    review = reviews.Review(
-        kind="handler_poison",
-        subject_kind="outbox",
-        subject_id="1",
-        severity="warning",
-        owner="team-billing",
-        note="look",
-    )
-    with ledger.engine.begin() as conn:
-        reviews.open_review(ledger.ledger_context.on(conn), review)
+def raise_alert(made: Shop) -> None:
+    """Let a message fail permanently."""
+    publish(made, ("a", None))
+    pump(publisher(made, Bus(lambda _message: Undeliverable("no route"))))
 
 
 def test_an_alert_reaches_every_place_and_one_that_is_down_repeats_for_nobody_else(
     ledger_db: LedgerDb,
 ):
-    well, ill = Sinks(), Sinks(lambda _message: NotHanded("down") if len(ill.reached) < 3 else None)
-    ledger, agent = alerting(ledger_db, well, ill)
-    raise_alert(ledger)
-    pump(agent)
-    assert (len(well.reached), len(ill.reached)) == (1, 3)
-    told = json.loads(well.reached[0].data)
-    assert (told["owner"], told["kind"]) == ("team-billing", "handler_poison")
-    ledger.close()
+    well, ill = [], []
+
+    def fail_twice(incident: Any) -> None:
+        ill.append(incident)
+        if len(ill) < 3:
+            raise OSError("down")
+
+    with shop(ledger_db) as made:
+        landed = made.process()
+        landed.on_todo(well.append)
+        landed.on_todo(fail_twice)
+        agent = agent_of(landed, "alert")
+        raise_alert(made)
+        for _ in range(4):
+            due_now(made)
+            once(agent)
+    assert (len(well), len(ill)) == (1, 3)
+    assert "no route" in json.dumps(well[0])
 
 
 def test_an_alert_goes_to_the_log_if_nothing_else_was_declared(ledger_db: LedgerDb, caplog):
-    ledger, agent = alerting(ledger_db)
-    raise_alert(ledger)
-    assert pump(agent) == 1
+    with shop(ledger_db) as made:
+        agent = agent_of(made.process(), "alert")
+        raise_alert(made)
+        caplog.clear()
+        assert pump(agent) == 1
     assert [record.name for record in caplog.records] == ["landed.alerts"]
-    assert "team-billing" in caplog.text
-    assert LogSink.proof
-    ledger.close()
+    assert '"kind": "publisher_parked"' in caplog.text
+    assert '"owner": "installation"' in caplog.text

@@ -12,10 +12,10 @@ from typing import Any
 import pytest
 
 from landed.effects.publishing import (
+    Delivered,
     Gone,
     HttpSink,
-    MessageTaken,
-    NotHanded,
+    NotDelivered,
     OutgoingMessage,
 )
 from landed.effects.queue import stopped_queues
@@ -25,9 +25,9 @@ from landed.webhooks.deliveries.events import Verified
 from landed.webhooks.deliveries.signatures import StandardWebhooks, verify
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import LedgerDb
-from tests.both_databases.declarations import shop
-from tests.both_databases.effects.test_publisher import due_now, publish, publisher, states
+from tests.both_databases.effects.test_publisher import due_now, publish, publisher, shop, states
 
+SECRET = "whsec_" + "c2VjcmV0" * 4
 OLD = SigningKey(id="old", secret=b"the old secret of 24 byt")
 NEW = SigningKey(id="new", secret=b"the new secret of 24 byt")
 MESSAGE = OutgoingMessage(
@@ -128,10 +128,10 @@ async def test_every_try_has_the_same_id_and_bytes_and_a_fresh_valid_signature()
     async with serving(lambda n: status(204 if n == 4 else 500)) as server:
         sink = HttpSink(server.url, keys=(OLD, NEW), clock=hand)
         for _ in range(5):
-            handed = await sink.hand_on(MESSAGE)
+            handed = await sink.send(MESSAGE)
             hand.now_ms += 10_000
         await sink.close()
-    assert handed == MessageTaken({"status": 204})
+    assert handed == Delivered({"status": 204})
     assert {r.headers["webhook-id"][0] for r in server.requests} == {"0190-m1"}
     assert len({r.body for r in server.requests}) == 1
     stamps = [int(r.headers["webhook-timestamp"][0]) for r in server.requests]
@@ -162,16 +162,16 @@ async def test_redirects_are_not_followed_and_throttling_is_honoured():
     ]
     async with serving(lambda n: said[n]) as server:
         sink = HttpSink(server.url)
-        handed = [await sink.hand_on(MESSAGE) for _ in said]
+        handed = [await sink.send(MESSAGE) for _ in said]
         await sink.close()
     assert len(server.requests) == len(said)
     assert handed == [
-        NotHanded("it answered 302; redirects are not followed", None),
-        NotHanded("it answered 429", 7.0),
-        NotHanded("it answered 503", 5.0),
-        Gone("it answered 410: gone for good"),
-        NotHanded("it answered 404", None),
-        MessageTaken({"status": 200}),
+        NotDelivered("HTTP 302; redirects are not followed", None),
+        NotDelivered("HTTP 429", 7.0),
+        NotDelivered("HTTP 503", 5.0),
+        Gone("HTTP 410: the endpoint is gone"),
+        NotDelivered("HTTP 404", None),
+        Delivered({"status": 200}),
     ]
 
 
@@ -179,7 +179,7 @@ async def test_an_endpoint_that_answers_gone_is_disabled_with_a_review(ledger_db
     async with serving(lambda _n: status(410)) as server:
         with shop(ledger_db) as made:
             await asyncio.to_thread(publish, made, ("a", None))
-            agent = publisher(made, HttpSink(server.url))
+            agent = publisher(made, server.url, secret=SECRET)
             await agent.run_once()
             await asyncio.to_thread(due_now, made)
             assert await agent.run_once() == 0
@@ -196,9 +196,9 @@ async def test_a_request_that_was_fully_sent_is_never_sent_again_by_a_lower_laye
     """Also on a connection that was kept alive, where clients like to try once more."""
     async with serving(lambda n: status(204) if n == 0 else half or None) as server:
         sink = HttpSink(server.url)
-        assert isinstance(await sink.hand_on(MESSAGE), MessageTaken)
+        assert isinstance(await sink.send(MESSAGE), Delivered)
         with pytest.raises(Exception, match=r".*"):
-            await sink.hand_on(MESSAGE)
+            await sink.send(MESSAGE)
         await sink.close()
     assert len(server.requests) == 2, "one for each time we sent it"
     assert server.requests[0].body == server.requests[1].body
@@ -209,7 +209,7 @@ async def test_a_deliberate_repeat_carries_the_same_bytes_and_the_same_id(ledger
     async with serving(lambda n: None if n < 2 else status(204)) as server:
         with shop(ledger_db) as made:
             await asyncio.to_thread(publish, made, ("a" * 2222, None))
-            agent = publisher(made, HttpSink(server.url))
+            agent = publisher(made, server.url, secret=SECRET)
             while await agent.run_once():
                 pass
             await agent.close()
@@ -223,11 +223,11 @@ async def test_a_deliberate_repeat_carries_the_same_bytes_and_the_same_id(ledger
 async def test_a_connection_that_is_refused_or_closed_unread_hands_nothing_on(ledger_db: LedgerDb):
     async with serving(lambda _n: status(204), reads=False) as server:
         with pytest.raises(Exception, match=r".*"):
-            await HttpSink(server.url).hand_on(MESSAGE)
+            await HttpSink(server.url).send(MESSAGE)
         assert server.connections == 1
     with shop(ledger_db) as made:
         await asyncio.to_thread(publish, made, ("a", None))
-        agent = publisher(made, HttpSink(server.url))  # nobody listens there any more
+        agent = publisher(made, server.url, secret=SECRET)  # nobody listens there any more
         await agent.run_once()
         await agent.close()
         assert states(made) == {"a": "queued"}
@@ -238,7 +238,7 @@ async def test_an_answer_without_end_is_not_read_to_its_end():
     endless = b"HTTP/1.1 200 X\r\ntransfer-encoding: chunked\r\n\r\n" + b"4000\r\n" + b"x" * 0x4000
     async with serving(lambda _n: endless + b"\r\n" + b"4000\r\n" + b"x" * 0x4000) as server:
         sink = HttpSink(server.url)
-        assert isinstance(await sink.hand_on(MESSAGE), MessageTaken)
+        assert isinstance(await sink.send(MESSAGE), Delivered)
         await sink.close()
 
 
@@ -251,5 +251,5 @@ async def test_a_sink_without_a_valid_key_sends_nothing_unsigned():
     expired = SigningKey(id="gone", secret=b"x" * 24, not_after_us=1)
     async with serving(lambda _n: status(204)) as server:
         with pytest.raises(ConfigurationError, match="no signing key"):
-            await HttpSink(server.url, keys=(expired,)).hand_on(MESSAGE)
+            await HttpSink(server.url, keys=(expired,)).send(MESSAGE)
         assert server.requests == []

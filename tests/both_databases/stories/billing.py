@@ -18,7 +18,7 @@ import httpx
 from sqlalchemy import Column, Integer, MetaData, Table, Text, func, insert, select, update
 
 from landed.effects.database.tables import effects, receipts, reviews, schedule
-from landed.effects.publishing.sink import MessageTaken
+from landed.effects.publishing.sink import Delivered
 from landed.effects.records.effect_view import EffectView
 from landed.effects.rules.ordering import OrderPolicy
 from landed.effects.sending import HttpOut
@@ -60,10 +60,10 @@ class FileBus:
     def __init__(self, path: Path) -> None:
         self.path = path
 
-    async def hand_on(self, message: Any) -> MessageTaken:
+    async def send(self, message: Any) -> Delivered:
         with self.path.open("a") as file:
             file.write(message.message_id + "\n")
-        return MessageTaken({"line": True})
+        return Delivered({"line": True})
 
     async def close(self) -> None:
         """Nothing is open."""

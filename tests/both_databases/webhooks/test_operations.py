@@ -21,7 +21,7 @@ from landed.cli import app as door_of_cli
 from landed.cli import log_lines
 from landed.effects.database.tables import attempts, effects, outbox, quarantine, reviews, schedule
 from landed.effects.database.tables import receipts as receipt_rows
-from landed.effects.publishing.sink import MessageTaken, NotHanded, OutgoingMessage
+from landed.effects.publishing.sink import Delivered, NotDelivered, OutgoingMessage
 from landed.effects.records import effects as records
 from landed.effects.rules.states import EffectState
 from landed.idempotency import Promises, contract_from, describe
@@ -54,18 +54,15 @@ def count(db: LedgerDb, table: Any, *conditions: Any) -> int:
 class Pager:
     """Where alerts go; down until it is mended."""
 
-    proof = "the pager took it"
-    dedup_window_s = None
-
     def __init__(self) -> None:
         self.is_down = True
         self.got: list[dict[str, Any]] = []
 
-    async def hand_on(self, message: OutgoingMessage) -> MessageTaken | NotHanded:
+    async def send(self, message: OutgoingMessage) -> Delivered | NotDelivered:
         if self.is_down:
-            return NotHanded("nobody answers")
+            return NotDelivered("nobody answers")
         self.got.append(json.loads(message.data))
-        return MessageTaken({})
+        return Delivered({})
 
     async def close(self) -> None:
         """Nothing is open."""

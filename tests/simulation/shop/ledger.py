@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from sqlalchemy import insert
 
-from landed.effects.publishing.sink import HandOffResult, MessageTaken, OutgoingMessage
+from landed.effects.publishing.sink import Delivered, OutgoingMessage, SendResult
 from landed.effects.rules.ordering import Order, OrderPolicy
 from landed.effects.sending.context import WorkerContext
 from landed.shared.instrumentation import Note, forget
@@ -60,7 +60,7 @@ class ShopLedger:
         *,
         note: Note,
         before_handling: Callable[[str, str], None],
-        take: Callable[[OutgoingMessage], HandOffResult],
+        take: Callable[[OutgoingMessage], SendResult],
     ) -> None:
         self._terms = terms
         self._recipients = recipients
@@ -177,8 +177,8 @@ class _Alerts:
     proof = "the alert was taken"
     dedup_window_s = None
 
-    async def hand_on(self, _message: OutgoingMessage) -> HandOffResult:
-        return MessageTaken({"taken": True})
+    async def send(self, _message: OutgoingMessage) -> SendResult:
+        return Delivered({"taken": True})
 
     async def close(self) -> None:
         """Nothing is open."""
@@ -190,10 +190,10 @@ class _Bus:
     proof = "the bus has it"
     dedup_window_s = None
 
-    def __init__(self, take: Callable[[OutgoingMessage], HandOffResult]) -> None:
+    def __init__(self, take: Callable[[OutgoingMessage], SendResult]) -> None:
         self._take = take
 
-    async def hand_on(self, message: OutgoingMessage) -> HandOffResult:
+    async def send(self, message: OutgoingMessage) -> SendResult:
         return self._take(message)
 
     async def close(self) -> None:

@@ -19,7 +19,7 @@ from landed.effects.database import receiving_time
 from landed.effects.database.session import LedgerContext, transact
 from landed.effects.database.tables import effects, schedule
 from landed.effects.errors import ActionRefusedError
-from landed.effects.publishing.sink import HandOffResult, MessageTaken, NotHanded, OutgoingMessage
+from landed.effects.publishing.sink import Delivered, NotDelivered, OutgoingMessage, SendResult
 from landed.effects.queue.leases import TAKEOVER_S
 from landed.effects.records.settle import Delays
 from landed.effects.rules.states import TERMINAL
@@ -232,14 +232,14 @@ class SimulatedShop:
         finally:
             self._is_taken_over = False
 
-    def _take(self, message: OutgoingMessage) -> HandOffResult:
+    def _take(self, message: OutgoingMessage) -> SendResult:
         """The bus takes a publication, or not."""
         fault = "" if self._scenario.terms.focus else next_of(self._recipients.faults)
         if fault in ("drop", "busy", "late", "held"):
             self._tell("the bus does not answer")
-            return NotHanded(fault)
+            return NotDelivered(fault)
         self.seen.arrived.add(json.loads(message.data)["event"])
-        return NotHanded(fault) if fault == "lose" else MessageTaken({"bus": True})
+        return NotDelivered(fault) if fault == "lose" else Delivered({"bus": True})
 
     # --- a person
 

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 from landed.effects.declaring.effect_type import EffectType, Ordering
+from landed.effects.declaring.limits import Limits
 from landed.effects.rules.contract import Contract, check_contract
 from landed.effects.rules.ordering import OrderPolicy
 from landed.shared.errors import ConfigurationError
@@ -23,6 +24,7 @@ class Destination:
     blocks_on_failure: bool = True
     """A parked head blocks its group; False records the skip and goes on."""
     body_bytes_max: int | None = None
+    limits: Limits = field(default_factory=Limits)
 
 
 @dataclass(slots=True)
@@ -145,5 +147,5 @@ class EffectRegistry:
 
 
 def _check_sink(name: str, sink: object) -> None:
-    if not callable(getattr(sink, "hand_on", None)):
+    if not callable(getattr(sink, "send", None)):
         raise ConfigurationError(f"{name}: {sink!r} is no sink; landed.effects.publishing has some")

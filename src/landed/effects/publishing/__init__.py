@@ -7,25 +7,25 @@ from landed.effects.publishing.http_sink import HttpSink
 from landed.effects.publishing.log_sink import LogSink
 from landed.effects.publishing.publisher import Publisher, PublishingSettings, publishers
 from landed.effects.publishing.sink import (
+    Delivered,
     Gone,
-    HandOffResult,
-    MessageTaken,
-    NotHanded,
+    NotDelivered,
     OutgoingMessage,
+    SendResult,
     Sink,
     Undeliverable,
 )
 
 __all__ = [
+    "Delivered",
     "Gone",
-    "HandOffResult",
     "HttpSink",
     "LogSink",
-    "MessageTaken",
-    "NotHanded",
+    "NotDelivered",
     "OutgoingMessage",
     "Publisher",
     "PublishingSettings",
+    "SendResult",
     "Sink",
     "Undeliverable",
     "publishers",

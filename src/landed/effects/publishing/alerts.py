@@ -8,11 +8,11 @@ from collections.abc import Sequence
 from typing import Final
 
 from landed.effects.publishing.sink import (
-    HandOffResult,
-    MessageTaken,
-    NotHanded,
+    AsyncSink,
+    Delivered,
+    NotDelivered,
     OutgoingMessage,
-    Sink,
+    SendResult,
 )
 from landed.shared.fingerprint import Json
 
@@ -26,43 +26,37 @@ class AllSinks:
     others repeat themselves for ever.
     """
 
-    dedup_window_s: float | None = None
-
-    def __init__(self, sinks: Sequence[Sink]) -> None:
+    def __init__(self, sinks: Sequence[AsyncSink]) -> None:
         self._sinks = tuple(sinks)
-        self._taken: OrderedDict[tuple[str, int], dict[str, Json]] = OrderedDict()
+        self._taken: OrderedDict[tuple[str, int], dict[str, Json] | None] = OrderedDict()
 
-    @property
-    def proof(self) -> str:
-        return "; ".join(sink.proof for sink in self._sinks)
-
-    async def hand_on(self, message: OutgoingMessage) -> HandOffResult:
+    async def send(self, message: OutgoingMessage) -> SendResult:
         handed = await asyncio.gather(
             *(self._one(message, index, sink) for index, sink in enumerate(self._sinks))
         )
         proofs: list[Json] = []
         for answer in handed:
-            if not isinstance(answer, MessageTaken):
+            if not isinstance(answer, Delivered):
                 # One that says "never" must not keep the others from repeats of other alerts.
-                return answer if isinstance(answer, NotHanded) else NotHanded(answer.error)
+                return answer if isinstance(answer, NotDelivered) else NotDelivered(answer.error)
             proofs.append(answer.proof)
         for index in range(len(self._sinks)):
             self._taken.pop((message.message_id, index), None)
-        return MessageTaken({"sinks": proofs})
+        return Delivered({"sinks": proofs})
 
     async def close(self) -> None:
         for sink in self._sinks:
             await sink.close()
 
-    async def _one(self, message: OutgoingMessage, index: int, sink: Sink) -> HandOffResult:
+    async def _one(self, message: OutgoingMessage, index: int, sink: AsyncSink) -> SendResult:
         taken_by = (message.message_id, index)
         if taken_by in self._taken:
-            return MessageTaken(self._taken[taken_by])
+            return Delivered(self._taken[taken_by])
         try:
-            answer = await sink.hand_on(message)
+            answer = await sink.send(message)
         except Exception as e:  # noqa: BLE001  # one sink's failure is that sink's
-            return NotHanded(f"{type(e).__name__}: {e}")
-        if isinstance(answer, MessageTaken):
+            return NotDelivered(f"{type(e).__name__}: {e}")
+        if isinstance(answer, Delivered):
             self._taken[taken_by] = answer.proof
             while len(self._taken) > _REMEMBERED_MAX:
                 self._taken.popitem(last=False)

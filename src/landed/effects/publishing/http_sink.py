@@ -11,11 +11,11 @@ from urllib.parse import urlsplit
 from landed.effects.declaring.calls import parse_retry_after
 from landed.effects.publishing.sink import (
     CLOUDEVENT,
+    Delivered,
     Gone,
-    HandOffResult,
-    MessageTaken,
-    NotHanded,
+    NotDelivered,
     OutgoingMessage,
+    SendResult,
 )
 from landed.shared.clock import Clock, SystemClock
 from landed.shared.errors import ConfigurationError
@@ -45,9 +45,6 @@ class HttpSink:
         clock: stamps tries and decides which keys are valid.
     """
 
-    proof = "a 2xx answer"
-    dedup_window_s: float | None = None
-
     def __init__(
         self,
         url: str,
@@ -59,7 +56,10 @@ class HttpSink:
         if httpx is None:
             raise ConfigurationError(how_to_install("httpx"))
         if urlsplit(url).scheme not in ("http", "https"):
-            raise ConfigurationError(f"a webhook goes to an http(s) address, not {redacted(url)!r}")
+            raise ConfigurationError(
+                f"An outbox URL must start with http:// or https://, not {redacted(url)!r}. "
+                "For a broker, pass a sink."
+            )
         for key in keys:
             check_secret(key.standard_secret, f"HttpSink, key {key.id}: secret=")
         self._url = url
@@ -68,7 +68,7 @@ class HttpSink:
         self._clock = SystemClock() if clock is None else clock
         self._client: httpx.AsyncClient | None = None
 
-    async def hand_on(self, message: OutgoingMessage) -> HandOffResult:
+    async def send(self, message: OutgoingMessage) -> SendResult:
         """Send one message once."""
         body = message.cloudevent()
         headers = self._headers(message.message_id, body)
@@ -78,17 +78,17 @@ class HttpSink:
             status = response.status_code
             await _drain(response)
         if 200 <= status < 300:
-            return MessageTaken({"status": status})
+            return Delivered({"status": status})
         if status == 410:
-            return Gone("it answered 410: gone for good")
+            return Gone("HTTP 410: the endpoint is gone")
         wait = parse_retry_after(response.headers)
         if wait is not None:
             wait = min(wait, RETRY_AFTER_MAX_S)
         elif status in _THROTTLING:
             wait = _THROTTLE_S
         if 300 <= status < 400:
-            return NotHanded(f"it answered {status}; redirects are not followed", wait)
-        return NotHanded(f"it answered {status}", wait)
+            return NotDelivered(f"HTTP {status}; redirects are not followed", wait)
+        return NotDelivered(f"HTTP {status}", wait)
 
     async def close(self) -> None:
         if self._client is not None:

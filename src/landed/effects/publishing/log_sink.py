@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from typing import Final
 
-from landed.effects.publishing.sink import HandOffResult, MessageTaken, OutgoingMessage
+from landed.effects.publishing.sink import Delivered, OutgoingMessage, SendResult
 
 _LOG: Final = logging.getLogger("landed.alerts")
 
@@ -13,12 +13,9 @@ _LOG: Final = logging.getLogger("landed.alerts")
 class LogSink:
     """Writes each message to the logger ``landed.alerts``."""
 
-    proof = "written to the log"
-    dedup_window_s: float | None = None
-
-    async def hand_on(self, message: OutgoingMessage) -> HandOffResult:
+    async def send(self, message: OutgoingMessage) -> SendResult:
         _LOG.warning("%s %s", message.type, message.data.decode())
-        return MessageTaken({"log": _LOG.name})
+        return Delivered({"log": _LOG.name})
 
     async def close(self) -> None:
         return

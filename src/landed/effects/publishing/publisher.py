@@ -10,21 +10,22 @@ import asyncio
 import json
 import random
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Final, NamedTuple, assert_never, cast
+from dataclasses import dataclass, replace
+from typing import NamedTuple, assert_never, cast
 
 from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import LedgerConnection, jittered_us
+from landed.effects.declaring.limits import Limits
 from landed.effects.declaring.registry import EffectRegistry
 from landed.effects.publishing.alerts import AllSinks
 from landed.effects.publishing.log_sink import LogSink
 from landed.effects.publishing.sink import (
+    AsyncSink,
+    Delivered,
     Gone,
-    HandOffResult,
-    MessageTaken,
-    NotHanded,
+    NotDelivered,
     OutgoingMessage,
-    Sink,
+    SendResult,
     Undeliverable,
 )
 from landed.effects.queue import outbox, reviews, schedule, stopped_queues
@@ -33,8 +34,6 @@ from landed.effects.queue.unreadable import wait_for_key
 from landed.shared.errors import StorageError
 from landed.shared.instrumentation import Note, forget
 from landed.shared.payload_keys import UnreadablePayload
-
-_BACKOFF_EXPONENT_MAX: Final = 32
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,7 +45,7 @@ class PublishingSettings:
     concurrency: int = 16
     """Handed on at once."""
     timeout_s: float = 20.0
-    """One hand-off. Longer than a sink's own limit, so that the sink's answer comes first."""
+    """The time limit of one attempt."""
     takeover_s: float = TAKEOVER_S
     """How soon others take up the work of a worker that was killed; its leases are renewed till then."""
     tries_max: int = 40
@@ -58,7 +57,7 @@ class PublishingSettings:
 class _Sent(NamedTuple):
     claim: schedule.Claim
     row: outbox.OutboxRow
-    handed: HandOffResult
+    handed: SendResult
 
 
 class Publisher:
@@ -69,12 +68,13 @@ class Publisher:
         database: LedgerDatabase,
         *,
         queue: str,
-        sink: Sink,
+        sink: AsyncSink,
         owner: str,
         chance: random.Random,
         note: Note = forget,
         settings: PublishingSettings | None = None,
         is_skipping: bool = False,
+        limits: Limits | None = None,
     ) -> None:
         self.name = queue
         self.queue = queue
@@ -83,7 +83,18 @@ class Publisher:
         self._owner = owner
         self._chance = chance
         self._note = note
-        self._settings = PublishingSettings() if settings is None else settings
+        self._limits = limits = limits or Limits()
+        defaults = settings or PublishingSettings()
+        concurrency = limits.concurrency or defaults.concurrency
+        self._settings = replace(
+            defaults,
+            batch=max(defaults.batch, concurrency),
+            concurrency=concurrency,
+            timeout_s=limits.timeout_s or defaults.timeout_s,
+            tries_max=defaults.tries_max if limits.retries is None else limits.retries + 1,
+        )
+        # A worker may die for another reason, so a low `retries` does not apply to crashes.
+        self._crashes_max = max(defaults.tries_max, self._settings.tries_max)
         self._is_skipping = is_skipping
         self._slots = asyncio.Semaphore(self._settings.concurrency)
         self._paused_until_ms = 0.0
@@ -133,7 +144,7 @@ class Publisher:
         claimed = []
         for claim in claims:
             row = rows.get(claim.subject_id)
-            if row is not None and claim.lost and row.tries >= self._settings.tries_max:
+            if row is not None and claim.lost and row.tries >= self._crashes_max:
                 self._park(db, row, schedule.ENDED_ITS_PROCESS)
             elif row is not None and isinstance(row.body, UnreadablePayload):
                 wait_for_key(db, claim, row.body.why)
@@ -149,9 +160,9 @@ class Publisher:
             self._note_window(claim, row)
             try:
                 async with asyncio.timeout(self._settings.timeout_s):
-                    handed = await self._sink.hand_on(self._outgoing(row))
+                    handed = await self._sink.send(self._outgoing(row))
             except Exception as e:  # noqa: BLE001  # whatever a sink raises proves nothing
-                handed = NotHanded(f"{type(e).__name__}: {e}")
+                handed = NotDelivered(f"{type(e).__name__}: {e}")
             self._note("crash_point", {"point": "crash-10"})
             return _Sent(claim, row, handed)
 
@@ -169,7 +180,7 @@ class Publisher:
 
     def _note_window(self, claim: schedule.Claim, row: outbox.OutboxRow) -> None:
         """A repeat later than the destination recognises it: consumers must."""
-        window_s = self._sink.dedup_window_s
+        window_s = getattr(self._sink, "dedup_window_s", None)
         if claim.claims <= 1 or window_s is None:
             return
         age_s = (self._database.context.now_us() - row.created_at) / 1_000_000
@@ -189,7 +200,7 @@ class Publisher:
                 "publish.handed",
                 {"queue": self.queue, "outcome": type(one.handed).__name__, "tries": one.row.tries},
             )
-            if isinstance(one.handed, NotHanded) and one.handed.retry_after_s is not None:
+            if isinstance(one.handed, NotDelivered) and one.handed.retry_after_s is not None:
                 until_ms = self._database.monotonic_ms() + one.handed.retry_after_s * 1000
                 self._paused_until_ms = max(self._paused_until_ms, until_ms)
 
@@ -197,7 +208,7 @@ class Publisher:
         taken = {
             claim: (row.outbox_id, json.dumps(handed.proof))
             for claim, row, handed in sent
-            if isinstance(handed, MessageTaken)
+            if isinstance(handed, Delivered)
         }
         outbox.mark_handed_on(db, dict(taken.values()))
         schedule.finish(db.conn, list(taken))
@@ -205,9 +216,9 @@ class Publisher:
         reviews.close_subjects(db, [row.outbox_id for row in failed])
         for claim, row, handed in sent:
             match handed:
-                case MessageTaken():
+                case Delivered():
                     pass
-                case NotHanded(error=error, retry_after_s=wait_s):
+                case NotDelivered(error=error, retry_after_s=wait_s):
                     if row.tries + 1 >= self._settings.tries_max:
                         self._park(db, row, error)
                         continue
@@ -224,12 +235,9 @@ class Publisher:
 
     def _delay_us(self, tries: int, wait_s: float | None) -> int:
         settings = self._settings
-        delay = jittered_us(
-            settings.backoff_us,
-            min(tries, _BACKOFF_EXPONENT_MAX),
-            settings.backoff_max_us,
-            self._chance,
-        )
+        delay = self._limits.retry_delay_us(tries, self._chance)
+        if delay is None:
+            delay = jittered_us(settings.backoff_us, tries, settings.backoff_max_us, self._chance)
         return delay if wait_s is None else max(delay, int(wait_s * 1_000_000))
 
     def _park(self, db: LedgerConnection, row: outbox.OutboxRow, error: str) -> None:
@@ -278,16 +286,17 @@ def publishers(
         Publisher(
             database,
             queue=outbox.queue_of("event", destination.name),
-            sink=cast("Sink", destination.sink),
+            sink=cast("AsyncSink", destination.sink),
             owner=owner,
             chance=chance,
             note=note,
             settings=settings,
             is_skipping=not destination.blocks_on_failure,
+            limits=destination.limits,
         )
         for destination in registry.destinations.values()
     ]
-    sinks = cast("list[Sink]", registry.alert_sinks) or [LogSink()]
+    sinks = cast("list[AsyncSink]", registry.alert_sinks) or [LogSink()]
     made.append(
         Publisher(
             database,

@@ -1,7 +1,8 @@
-"""What a sink is: it takes messages, and what proves that it has one."""
+"""The interface between the publisher and a destination."""
 
 from __future__ import annotations
 
+from collections.abc import Awaitable
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Final, NamedTuple, Protocol
@@ -14,14 +15,22 @@ _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OutgoingMessage:
-    """One message. Everything here is the same on every try."""
+    """One message. Every attempt gets the same values.
+
+    Attributes:
+        message_id: Unique. Consumers use it to discard duplicates.
+        type: As passed to ``publish``.
+        source: The CloudEvents source, ``APPLICATION/events``.
+        data: The data, as UTF-8 JSON.
+        created_us: The time of ``publish``, in microseconds since 1970.
+        order_key: The ``key`` passed to ``publish``, as a string.
+        order_seq: The position within that key, from 1 and without gaps.
+    """
 
     message_id: str
     type: str
     source: str
-    """Ledger and domain."""
     data: bytes
-    """Canonical JSON, as it was written."""
     created_us: int
     order_key: str | None = None
     order_seq: int | None = None
@@ -47,48 +56,58 @@ class OutgoingMessage:
         return canonical_json(envelope)
 
 
-class MessageTaken(NamedTuple):
-    """The destination durably has it. ``proof`` is kept: what it answered."""
+class Delivered(NamedTuple):
+    """The destination has durably stored the message.
 
-    proof: dict[str, Json]
+    Attributes:
+        proof: JSON that is stored with the message, such as a broker's offset.
+    """
+
+    proof: dict[str, Json] | None = None
 
 
-class NotHanded(NamedTuple):
-    """It may or may not have it; the same message is handed on again later."""
+class NotDelivered(NamedTuple):
+    """Delivery failed, or its outcome is unknown. The same message is sent again later.
+
+    Attributes:
+        error: Shown to operators.
+        retry_after_s: The worker sends nothing to this destination for this many seconds.
+    """
 
     error: str
     retry_after_s: float | None = None
-    """What the destination asked for; then nothing at all is sent to it for so long."""
 
 
 class Undeliverable(NamedTuple):
-    """It will never take this message: set aside, with a review."""
+    """The destination will never accept this message. Landed opens an incident instead of retrying."""
 
     error: str
 
 
 class Gone(NamedTuple):
-    """It will never take anything again: the queue stops, with a review."""
+    """The destination will never accept any message. Landed pauses the outbox and opens an incident."""
 
     error: str
 
 
-HandOffResult = MessageTaken | NotHanded | Undeliverable | Gone
+SendResult = Delivered | NotDelivered | Undeliverable | Gone
 
 
 class Sink(Protocol):
-    """Hand one message on. Whatever it raises counts as ``NotHanded``."""
+    """A destination of your own, such as a message broker.
 
-    @property
-    def proof(self) -> str:
-        """What proves a hand-off here, in words."""
+    It may also define ``close()``, which is called when the worker stops, and ``dedup_window_s``, the
+    seconds for which the destination recognizes a duplicate. A later retry is then logged.
+    """
+
+    def send(self, message: OutgoingMessage, /) -> SendResult | Awaitable[SendResult]:
+        """Send one message, as ``def`` or ``async def``. An exception counts as ``NotDelivered``."""
         ...
 
-    @property
-    def dedup_window_s(self) -> float | None:
-        """How long the destination recognises a repeat by its id; None: it never does."""
-        ...
 
-    async def hand_on(self, message: OutgoingMessage) -> HandOffResult: ...
+class AsyncSink(Protocol):
+    """A sink as the publisher calls it."""
+
+    async def send(self, message: OutgoingMessage, /) -> SendResult: ...
 
     async def close(self) -> None: ...

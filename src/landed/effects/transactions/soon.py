@@ -6,6 +6,7 @@ A forgotten ``await`` would lose it without a word.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Generator
+from itertools import takewhile
 from typing import Any, Final, TypeVar
 
 from sqlalchemy import event
@@ -25,6 +26,8 @@ def within(db: Any, work: Callable[[Session], T]) -> Any:
 class Soon(Awaitable[T]):
     """Await it for the result. It is done with the next commit in any case, unless that is rolled back."""
 
+    _result: T
+
     def __init__(self, db: AsyncSession, work: Callable[[Session], T]) -> None:
         session = db.sync_session
         self._db, self._work = db, work
@@ -43,13 +46,17 @@ class Soon(Awaitable[T]):
         return self._db.run_sync(self.do).__await__()
 
     def do(self, session: Session) -> T:
+        # Earlier calls that were not awaited go first: messages with one key must keep their order.
+        for earlier in takewhile(lambda other: other is not self, session.info[_SOON]):
+            earlier.do_at_commit(session)
         session.info[_SOON] = [other for other in session.info[_SOON] if other is not self]
-        return self._work(session)
+        self.do_at_commit(session)
+        return self._result
 
     def do_at_commit(self, session: Session) -> None:
         """That may be the commit of a later savepoint, which can still be undone."""
         if self._done_within is None:
-            self._work(session)
+            self._result = self._work(session)
             self._done_within = _innermost(session)
 
     def outlives(self, rolled_back: SessionTransaction) -> bool:

@@ -11,7 +11,7 @@ from typing import Any, Protocol
 from sqlalchemy import Connection, Engine
 
 from landed.effects.database.session import LedgerContext, read
-from landed.effects.publishing.sink import HandOffResult, MessageTaken, OutgoingMessage
+from landed.effects.publishing.sink import Delivered, OutgoingMessage, SendResult
 from landed.webhooks.todo.reading import Json, Todo
 
 
@@ -27,14 +27,11 @@ class Records(Protocol):
 class TodoHook:
     """Hands alerts to a function; what it raises is tried again, like any alert that was not taken."""
 
-    proof = "the function returned"
-    dedup_window_s = None
-
     def __init__(self, ledger: Records, function: Callable[[Json], Any]) -> None:
         self._ledger = ledger
         self._function = function
 
-    async def hand_on(self, message: OutgoingMessage) -> HandOffResult:
+    async def send(self, message: OutgoingMessage) -> SendResult:
         """Tell of what is listed now; of what has ended meanwhile nothing is told."""
         subject = json.loads(message.data)["subject"].partition("/")[2]
         context = self._ledger.ledger_context
@@ -47,7 +44,7 @@ class TodoHook:
                 await self._function(entry)
             else:
                 await asyncio.to_thread(self._function, entry)
-        return MessageTaken({})
+        return Delivered({})
 
     async def close(self) -> None:
         """Nothing is held open."""

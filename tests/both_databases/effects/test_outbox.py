@@ -1,0 +1,190 @@
+"""``landed.outbox`` as an application uses it."""
+
+from __future__ import annotations
+
+import json
+import threading
+from dataclasses import dataclass
+from typing import Any
+
+import httpx
+import pytest
+import standardwebhooks
+from sqlalchemy import create_engine
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session, sessionmaker
+
+from landed import ConfigurationError, Landed, ReceivedEvent
+from landed.sinks import Delivered, OutgoingMessage
+from landed.webhooks import CloudEvents
+from tests.both_databases.conftest import DIGEST_KEY
+from tests.both_databases.effects.test_publisher import Bus
+from tests.both_databases.effects.test_sinks import SECRET, serving, status
+from tests.both_databases.programs import Program
+
+OLD_SECRET = "whsec_" + "b2xkZXIh" * 4
+ASYNC_DRIVERS = {"sqlite": "sqlite+aiosqlite", "postgres": "postgresql+asyncpg"}
+ON_SQLITE = pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+
+
+@pytest.fixture(autouse=True)
+def _digest_key(monkeypatch):
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+
+
+@dataclass
+class Line:
+    sku: str
+    id: int
+
+
+@ON_SQLITE
+async def test_the_official_library_and_landed_both_accept_what_is_sent(
+    ledger_db, tmp_path, monkeypatch
+):
+    sender, received = Program(ledger_db), []
+    stock = sender.landed.outbox("stock-eu")
+    async with serving(lambda n: status(204) if n else None) as server:
+        monkeypatch.setenv("STOCK_EU_URL", server.url)
+        monkeypatch.setenv("STOCK_EU_SECRET", SECRET)
+        monkeypatch.setenv("STOCK_EU_SECRET_OLD", OLD_SECRET)
+        async with sender:
+            with sender.sessions.begin() as db:
+                message_id = stock.publish(db, "order.placed", Line("ü", 2**60 + 1), key=7)
+            for _ in range(2):  # the first response is lost
+                with ledger_db.engine.begin() as conn:
+                    conn.exec_driver_sql("UPDATE landed_schedule SET ready_at = 1")
+                await sender.work()
+            await stock.sink.close()
+    assert len(server.requests) == 2
+
+    engine = create_engine(f"sqlite:///{tmp_path}/receiver.db")
+    receiver = Landed("receiver", sessionmaker(engine))
+
+    @receiver.webhooks(CloudEvents(SECRET)).on("order.placed")
+    def reserve(event: ReceivedEvent, db: Session) -> None:
+        received.append((event.id, event.object))
+
+    async with httpx.AsyncClient(transport=httpx.ASGITransport(receiver.app())) as client:
+        for request in server.requests:
+            headers = {name: value for name, (value,) in request.headers.items()}
+            for secret in (SECRET, OLD_SECRET):
+                event = standardwebhooks.Webhook(secret).verify(request.body, headers)
+                assert (event["type"], event["partitionkey"]) == ("order.placed", "7")
+            with pytest.raises(standardwebhooks.WebhookVerificationError):
+                standardwebhooks.Webhook(SECRET).verify(request.body + b" ", headers)
+            url = "http://receiver/cloudevents"
+            assert (await client.post(url, content=request.body, headers=headers)).is_success
+    await receiver.ledger.worker().run_until_idle()
+    await receiver.close()
+    engine.dispose()
+    assert received == [(str(message_id), {"sku": "ü", "id": 2**60 + 1})]
+
+
+async def test_a_route_a_handler_and_a_job_publish_only_if_they_commit(ledger_db):
+    app, bus = Program(ledger_db, ASYNC_DRIVERS[ledger_db.dialect]), Bus()
+    topic = app.landed.outbox("bus", bus)
+
+    @app.landed.once
+    async def place(order: int, db: AsyncSession) -> None:
+        await topic.publish(db, "placed", {}, key=order)
+
+    @app.stripe.on("paid")
+    async def paid(event: ReceivedEvent, db: AsyncSession) -> None:
+        await topic.publish(db, "paid", {}, key=1)
+        await ship.later(db, 1)
+        await ship.later(db, 2)
+
+    @app.landed.job(retries=0)
+    async def ship(db: AsyncSession, order: int) -> None:
+        await topic.publish(db, f"shipped {order}", {}, key=1)
+        assert order == 1
+
+    async with app:
+        for _ in range(2):
+            await app.landed.do(place, key="k", order=1)
+        await app.deliver("paid", {})
+        await app.work()
+    sent = [(message.type, message.order_seq) for message in bus.reached]
+    assert sent == [("placed", 1), ("paid", 2), ("shipped 1", 3)]
+
+
+@ON_SQLITE
+async def test_calls_keep_their_order_and_their_data_however_they_are_awaited(ledger_db):
+    app, bus = Program(ledger_db, "sqlite+aiosqlite"), Bus()
+    topic = app.landed.outbox("bus", bus)
+    async with app:
+        async with app.sessions.begin() as db:
+            data = {"n": 1}
+            first = topic.publish(db, "a", data, key="k")
+            data["n"] = 2
+            await topic.publish(db, "b", data, key="k")
+            first_id = await first
+            topic.publish(db, "c", data, key="k")
+        await app.work()
+    assert [(m.type, json.loads(m.data)["n"]) for m in bus.reached] == [
+        ("a", 1),
+        ("b", 2),
+        ("c", 2),
+    ]
+    assert bus.reached[0].message_id == str(first_id)
+
+
+@ON_SQLITE
+async def test_a_synchronous_sink_has_one_thread_and_must_confirm_delivery(ledger_db):
+    threads, types = set(), []
+
+    class Broker:
+        def send(self, message: OutgoingMessage) -> Any:
+            threads.add(threading.current_thread())
+            types.append(message.type)
+            return Delivered({"at": object()}) if len(types) > 1 else None
+
+        def close(self) -> None:
+            threads.add(threading.current_thread())
+            types.append("closed")
+
+    app = Program(ledger_db)
+    topic = app.landed.outbox("bus", Broker(), backoff=0)
+    async with app:
+        with app.sessions.begin() as db:
+            for type in "abc":
+                topic.publish(db, type, None)
+        await app.work()
+        async with app.landed.lifespan():
+            pass
+    assert sorted(types) == sorted([*"abc", types[0], "closed"])
+    assert len(threads) == 1
+    assert threading.current_thread() not in threads
+
+
+@ON_SQLITE
+@pytest.mark.parametrize(
+    ("arguments", "options", "message"),
+    [
+        (["stock"], {}, "Set STOCK_URL"),
+        (["stock", "https://stock.example"], {}, "Set STOCK_SECRET"),
+        (["stock", "https://stock.example"], {"secret": "x" * 32}, "starts with whsec_"),
+        (["stock", "kafka://host/topic"], {}, "For a broker, pass a sink"),
+        (["https://stock.example"], {}, "The URL is the second argument"),
+        (["stock", Bus], {}, "an instance with a send"),
+        (["stock", Bus()], {"secret": SECRET}, "does not apply to a sink"),
+        (["stock", Bus()], {"on_failure": "drop"}, 'Pass "block" or "skip"'),
+        (["stock", Bus()], {"retries": -1}, "retries=-1 is invalid"),
+    ],
+)
+async def test_a_misconfigured_outbox_stops_the_start(ledger_db, arguments, options, message):
+    async def start(landed: Landed) -> None:
+        landed.outbox(*arguments, **options)
+        await landed.start()
+
+    with pytest.raises(ConfigurationError, match=message):
+        await start(Program(ledger_db).landed)
+
+
+@ON_SQLITE
+@pytest.mark.parametrize("arguments", [("a", object()), ("a", {}, object()), ({}, "a")])
+def test_publish_rejects_what_it_cannot_store(ledger_db, arguments):
+    app = Program(ledger_db)
+    with app.sessions() as db, pytest.raises(TypeError, match=r"bus\.publish"):
+        app.landed.outbox("bus", Bus()).publish(db, *arguments)
