@@ -419,8 +419,8 @@ class Landed:
             )
         if self._is_mounted:
             raise ConfigurationError("write landed.offline(…) above landed.app()")
-        ask = self._aggregates().ask
-        self._gateway = Gateway(self.name, ask, caller=self._caller, key=key, check=check)
+        log = self._aggregates()
+        self._gateway = Gateway(self.name, log, caller=self._caller, key=key, check=check)
 
     def on_todo(self, function: F) -> F:
         """Call a function when something needs a person: ``(entry)``, as ``landed todo --json`` prints it.

@@ -113,8 +113,9 @@ def test_a_refusal_that_is_not_looked_at_afresh_is_noticed(monkeypatch):
     ) -> Outcome:
         if is_fresh:
             return await attempt(self, command, decide, is_fresh=True)
-        states = await self._states_of(command, is_fresh=False)
-        return await self._write(command, states, await decide(states))
+        loaded = await self._load(command, is_fresh=False)
+        states = deciding._copy_states(loaded)
+        return await self._write(command, loaded, states, await decide(states))
 
     monkeypatch.setattr(AggregateStore, "_attempt", hasty)
     assert _is_noticed()
@@ -132,11 +133,11 @@ def test_a_refusal_that_is_not_kept_is_noticed(monkeypatch):
     write = AggregateStore._write
 
     async def forgetful(
-        self: AggregateStore, command: Any, states: Any, decision: Decision
+        self: AggregateStore, command: Any, loaded: Any, states: Any, decision: Decision
     ) -> Outcome:
         if decision.is_refusal:
             return Outcome(decision.answer, is_replayed=False)
-        return await write(self, command, states, decision)
+        return await write(self, command, loaded, states, decision)
 
     monkeypatch.setattr(AggregateStore, "_write", forgetful)
     assert _is_noticed()
@@ -145,12 +146,15 @@ def test_a_refusal_that_is_not_kept_is_noticed(monkeypatch):
 def test_a_state_that_is_believed_before_it_has_landed_is_noticed(monkeypatch):
     write = AggregateStore._write
 
-    async def hasty(self: AggregateStore, command: Any, states: Any, decision: Decision) -> Outcome:
+    async def hasty(
+        self: AggregateStore, command: Any, loaded: Any, states: Any, decision: Decision
+    ) -> Outcome:
         for name, state in states.items():
             if news_of(state) and not decision.is_refusal:
                 early = copy_of(state, is_for_decision=False)
-                self._keep(command.places[name], at_version(early, state.version + 1))
-        return await write(self, command, states, decision)
+                at_version(early, state.version + 1)
+                self._cache(command.places[name], loaded[name]._replace(state=early))
+        return await write(self, command, loaded, states, decision)
 
     monkeypatch.setattr(AggregateStore, "_write", hasty)
     assert _is_noticed()

@@ -193,3 +193,21 @@ async def test_a_request_that_lies_in_a_stopped_process_until_its_key_is_forgott
     window_s = RetryPolicy().window_s
     assert How.ORIGINAL is await asked_again_on_a_host_that_stands_still(window_s / 2)
     assert How.FRESH is await asked_again_on_a_host_that_stands_still(window_s * 2)
+
+
+async def test_a_scan_finds_a_request_written_under_the_previous_client_id():
+    log = EmbeddedLog(await open_memory(limits=Limits(), clock=simulation.sim_loop().clock()))
+    await replica(log, SCANNING).execute(deposit(50, ID))
+    await asyncio.sleep(600)
+    renamed = SafeLoop(
+        log,
+        identity=ServiceIdentity.from_config(UUID(int=6), other_client_ids=[IDENTITY.client_id]),
+        projection=MemoryProjection(clock=simulation.sim_loop().clock()),
+        domain=Accounts(),
+        policy=SCANNING,
+    )
+    await renamed.execute(deposit(1, OTHER))
+    await asyncio.sleep(600)
+    retry = await renamed.execute(deposit(50, ID))
+    assert (retry.how, retry.result.balance_cents) == (How.REBUILT, 51)
+    await log.close()

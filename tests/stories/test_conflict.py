@@ -19,7 +19,7 @@ from landed.aggregates import (
     RetryPolicy,
     Unresolved,
 )
-from landed.shared.errors import VersionConflictError
+from landed.shared.errors import BusyError, VersionConflictError
 from landed.shared.ids import EventId
 from landed.testing.simulation.bank.domain import Deposit, account_key, fingerprint_of
 from tests.stories.faulty import Answer, DelayApply, LoseRequest
@@ -188,10 +188,26 @@ async def test_a_delete_that_a_server_tells_as_version_0_is_a_closed_account(
         assert (outcome.kind, outcome.applied) == (FaultKind.CLOSED, Applied.NOT_APPLIED)
 
 
-async def test_a_conflict_that_never_ends_is_proven_not_applied() -> None:
-    async with fleet(1) as it:
+async def test_a_conflict_is_not_applied_once_a_read_shows_the_winner() -> None:
+    async with fleet(1, policy=RetryPolicy(attempts_max=1)) as it:
         (a,) = it.replicas
-        a.log.on_write(*[Answer(VersionConflictError(expected=None, actual=None))] * 5)
-        outcome = await a.deposit(X, 50, key("K1"))
+        pause = a.log.pause("before_send")
+        request = a.start_deposit(X, 50, key("K1"))
+        await pause.reached.wait()
+        await it.write_foreign(X, 1)
+        pause.go_on()
+        outcome = await request
         assert isinstance(outcome, Conflicted), outcome
         assert outcome.is_retryable
+
+
+@pytest.mark.parametrize("then", [VersionConflictError(expected=1, actual=2), BusyError()])
+async def test_a_conflict_is_unresolved_until_a_read_shows_a_newer_version(then) -> None:
+    """The winner was not durable and its flush failed, so a delayed duplicate can still land."""
+    async with fleet(1) as it:
+        (a,) = it.replicas
+        a.log.on_write(Answer(VersionConflictError(expected=1, actual=2)), *[Answer(then)] * 4)
+        outcome = await a.deposit(X, 50, key("K1"))
+        assert (type(outcome), outcome.applied) == (Unresolved, Applied.UNKNOWN)
+        await it.log.write(a.log.writes[0])
+        assert done(await a.deposit(X, 50, key("K1"))).result.balance_cents == 150

@@ -6,118 +6,157 @@ import copy
 import functools
 import inspect
 import typing
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from types import GenericAlias, UnionType
 from typing import Any, ClassVar, Final, NamedTuple, TypeVar, overload
 
 import msgspec
 import msgspec.inspect
 
+from landed.aggregates.state_values import copy_attributes, find_difference
 from landed.shared.errors import ConfigurationError, UndecodableEventError
 from landed.shared.json_values import from_plain, to_plain
 from landed.shared.refused import Refused
 
 F = TypeVar("F", bound=Callable[..., None])
 
+Upcast = Callable[[dict[str, Any]], dict[str, Any]]
+
 _NEVER_CHANGES: Final = (int, str, bytes, float, bool, type(None), frozenset)
+_RESERVED: Final = frozenset(
+    "id version _happened _applying _name _methods _types _data _mutable _hints".split()  # noqa: SIM905
+)
 _STORED: Final = msgspec.json.Decoder(dict[str, msgspec.Raw])
 _ENCODE: Final = msgspec.json.Encoder(enc_hook=to_plain).encode
 _MARK: Final = "_landed_event"
 
 
+class EventMethod(NamedTuple):
+    """A method decorated with ``@event``."""
+
+    name: str
+    """The name stored in the log."""
+    function: Callable[..., None]
+    upcast: Upcast | None
+
+
 class _EventType(NamedTuple):
-    """One event method: how it is called in the log, and how its arguments are stored."""
+    """An event method of one class, with the codec of its arguments."""
 
     opening: bytes
-    """What the stored event begins with: its name. The arguments follow, and a brace."""
-    apply: Callable[..., None]
+    """The start of the stored JSON, which contains the name. The arguments and a brace follow."""
+    method: EventMethod
     arguments: type[msgspec.Struct]
     decode: Callable[[bytes], msgspec.Struct]
+    has_nested_fields: bool
+    """True if an argument contains a dataclass or a model."""
 
 
 @overload
 def event(method: F, /) -> F: ...
 @overload
-def event(*, name: str) -> Callable[[F], F]: ...
-def event(method: Any = None, /, *, name: str = "") -> Any:
-    """Say that a method is something that happened: a call records it, and changes the state.
+def event(*, name: str = "", upcast: Upcast | None = None) -> Callable[[F], F]: ...
+def event(method: Any = None, /, *, name: str = "", upcast: Upcast | None = None) -> Any:
+    """Mark a method of an aggregate as an event. Calling it records the event and changes the state.
 
-    The log keeps its name and its arguments, and the method runs again whenever the state is made from
-    the log. So it changes attributes and does nothing else: no rules, no clock, nothing random.
+    The log stores the name and the arguments, and the method runs again on every replay. It must only
+    change attributes based on its arguments: no clock, no randomness, no I/O and no other event.
 
     Args:
-        method: its arguments are whatever JSON and their annotations can hold.
-        name: what the log calls it, for ever. Name the old one here when you rename the method.
+        method: A synchronous method whose arguments are annotated and can be stored as JSON.
+        name: The name stored in the log, by default the method's. Set it to the old name when you
+            rename the method.
+        upcast: Converts the stored arguments, a dict of JSON values, to the current ones. It receives
+            every stored event of this name, and must return current arguments unchanged.
     """
 
-    def declared(found: Callable[..., None]) -> Any:
-        stored_name = name or found.__name__
+    def decorate(function: Callable[..., None]) -> Any:
+        if inspect.iscoroutinefunction(function) or inspect.isgeneratorfunction(function):
+            raise ConfigurationError(
+                f"The event {function.__qualname__} would never run. Write it as a plain `def`, "
+                "without `async` or `yield`."
+            )
+        declared = EventMethod(name or function.__name__, function, upcast)
 
-        @functools.wraps(found)
+        @functools.wraps(function)
         def happen(self: Aggregate, /, *args: Any, **kwargs: Any) -> None:
-            self._happen(stored_name, args, kwargs)
+            self._happen(declared, args, kwargs)
 
-        setattr(happen, _MARK, (stored_name, found))
+        setattr(happen, _MARK, declared)
         return happen
 
-    return declared if method is None else declared(method)
+    return decorate if method is None else decorate(method)
 
 
 class Aggregate:
-    """One thing and all that happened to it. Class attributes are its state before anything did.
+    """An entity whose state is the result of its events. Class attributes are the initial state.
 
     Take it as a parameter of a ``@landed.once`` function and call its events there.
 
-    ``class Card(Aggregate, name="GiftCard")`` keeps the old name after the class was renamed.
+    ``class Card(Aggregate, name="GiftCard")`` keeps the stored name after the class was renamed.
     """
 
     _name: ClassVar[str] = ""
-    _methods: ClassVar[dict[str, Callable[..., None]]] = {}
+    _methods: ClassVar[dict[str, EventMethod]] = {}
     _types: ClassVar[dict[str, _EventType]] = {}
     _data: ClassVar[dict[str, Any]] = {}
-    """The public class attributes that are data: the state before anything happened."""
+    """The initial values of the public attributes."""
+    _mutable: ClassVar[dict[str, Any]] = {}
+    """The initial values, public or private, that each instance needs its own copy of."""
     _hints: ClassVar[dict[str, Any] | None] = None
     _happened: list[bytes] | None
-    """What was recorded since it was read from the log; None: it is only shown."""
-    _is_changing: bool
+    """The events recorded since the state was loaded. None in a read-only copy."""
+    _applying: EventMethod | None
+    """The event method that is running."""
 
     def __init__(self, id: str) -> None:
-        """Make a new one. By hand only in a test: a ``once`` function is given its aggregates."""
-        set_ = functools.partial(object.__setattr__, self)
-        set_("id", id)
-        set_("version", 0)
-        set_("_happened", [])
-        set_("_is_changing", False)
-        for name, value in self._data.items():
-            if not isinstance(value, _NEVER_CHANGES):
-                set_(name, copy.deepcopy(value))
+        """Create an aggregate without events. Only tests need this; Landed loads the others."""
+        vars(self).update(id=id, version=0, _happened=[], _applying=None)
+        vars(self).update(copy_attributes(self._mutable))
 
     id: str
     version: int
-    """How many decisions have changed it; 0: it does not exist yet."""
+    """The number of writes that changed it. 0 if it does not exist yet."""
 
     def __init_subclass__(cls, *, name: str = "", **more: Any) -> None:
         super().__init_subclass__(**more)
+        if reserved := sorted((_RESERVED - {"id", "version"}) & vars(cls).keys()):
+            raise ConfigurationError(
+                f"{cls.__name__}.{reserved[0]} is managed by Landed. Rename or remove the attribute."
+            )
+        initial = dict(cls._initial())
         cls._name = name or cls.__name__
-        cls._methods, cls._types = {}, {}
-        cls._data, cls._hints = dict(cls._initial()), None
+        cls._methods, cls._types, cls._hints = {}, {}, None
+        cls._data = {key: value for key, value in initial.items() if key[0] != "_"}
+        # A private value that is hashable, such as a logger or a pattern, is a shared constant.
+        cls._mutable = {
+            key: value
+            for key, value in initial.items()
+            if not isinstance(value, _NEVER_CHANGES) and (key[0] != "_" or value.__hash__ is None)
+        }
         for base in reversed(cls.__mro__):
             for attribute in vars(base).values():
-                stored_name, method = getattr(attribute, _MARK, ("", None))
+                method = find_event_method(attribute)
                 if method is None:
                     continue
-                known = cls._methods.get(stored_name)
-                if known is not None and known.__name__ != method.__name__:
+                known = cls._methods.get(method.name, method).function
+                if known.__name__ != method.function.__name__:
                     raise ConfigurationError(
-                        f"{cls.__name__}: {known.__name__} and {method.__name__} are both called "
-                        f"{stored_name!r} in the log"
+                        f"{cls.__name__}: {known.__name__} and {method.function.__name__} are both "
+                        f"called {method.name!r} in the log"
                     )
-                cls._methods[stored_name] = method
+                cls._methods[method.name] = method
 
     def __setattr__(self, name: str, value: object) -> None:
-        if not self._is_changing:
+        if name in _RESERVED:
             raise ConfigurationError(
-                f"{type(self).__name__}.{name} was set outside of an event, and the log would not know: "
-                "change it in a method with @event, and call that"
+                f"{type(self).__name__}.{name} is managed by Landed. Use another attribute name."
+            )
+        if self._applying is None:
+            raise ConfigurationError(
+                f"{type(self).__name__}.{name} was set outside of an event, so the change would be "
+                "lost. Set it in a method decorated with @event, and call that method."
             )
         object.__setattr__(self, name, value)
 
@@ -158,106 +197,205 @@ class Aggregate:
 
     @classmethod
     def _initial(cls) -> Iterable[tuple[str, Any]]:
-        """The public class attributes that are data."""
-        for base in reversed(cls.__mro__[: cls.__mro__.index(Aggregate)]):
+        """Yield the class attributes that are data."""
+        for base in reversed([one for one in cls.__mro__ if one not in (Aggregate, object)]):
             for name, value in vars(base).items():
                 is_data = not callable(value) and not hasattr(value, "__get__")
-                if is_data and not name.startswith("_"):
+                if is_data and not name.startswith("__") and name not in _RESERVED:
                     yield name, value
 
     @classmethod
     def _type_of(cls, name: str) -> _EventType:
         found = cls._types.get(name)
         if found is None:
-            found = cls._types[name] = _event_type(cls, name, cls._methods[name])
+            found = cls._types[name] = _event_type(cls, cls._methods[name])
         return found
 
-    def _happen(self, name: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
-        """Apply an event as the log will tell it, and record it."""
+    def _happen(self, method: EventMethod, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+        """Apply an event with its arguments as they will be read back, and record it."""
+        name, running = method.name, self._applying
+        if running is not None:
+            if name == running.name and method is not running:  # super().credited(...)
+                method.function(self, *args, **kwargs)
+                return
+            raise ConfigurationError(
+                f"The event {type(self).__name__}.{running.function.__name__} calls the event "
+                f"{method.function.__name__}, which a replay would apply twice. Call both from your "
+                "function, or move the shared code to a method without @event."
+            )
         if self._happened is None:
             raise ConfigurationError(
-                f"{type(self).__name__}.{name} happens only in a function with @landed.once; this "
-                "object is a copy to look at"
+                f"{type(self).__name__}.{name} was called on a read-only copy. Call events in a "
+                "function that takes the aggregate as a parameter, with @landed.once."
             )
         kind = self._types.get(name) or self._type_of(name)
         try:
             data = _ENCODE(kind.arguments(*args, **kwargs))
             arguments = kind.decode(data)
         except (TypeError, ValueError) as e:
-            raise TypeError(f"{type(self).__name__}.{kind.apply.__name__}: {e}") from None
+            raise TypeError(f"{type(self).__name__}.{method.function.__name__}: {e}") from None
         self._apply(kind, arguments)
         self._happened.append(b"%b%b}" % (kind.opening, data))
 
     def _apply(self, kind: _EventType, arguments: msgspec.Struct) -> None:
-        object.__setattr__(self, "_is_changing", True)
+        object.__setattr__(self, "_applying", kind.method)
         try:
-            kind.apply(self, *msgspec.structs.astuple(arguments))
+            kind.method.function(self, *msgspec.structs.astuple(arguments))
         finally:
-            object.__setattr__(self, "_is_changing", False)
+            object.__setattr__(self, "_applying", None)
+
+
+def find_event_method(attribute: object) -> EventMethod | None:
+    """Return the declaration of an ``@event`` method, or None for any other object."""
+    method = getattr(attribute, _MARK, None)
+    return method if isinstance(method, EventMethod) else None
+
+
+def decode_arguments(cls: type[Aggregate], name: str, data: bytes) -> msgspec.Struct:
+    """Upcast and decode the stored arguments of an event.
+
+    Raises:
+        UndecodableEventError: The class has no such event, or the arguments do not fit its method.
+    """
+    if name not in cls._methods:
+        raise UndecodableEventError(
+            f"{cls.__name__} has no method for the stored event {name!r}. If the method was renamed, "
+            f'decorate it with @event(name="{name}").',
+            type_major=1,
+        )
+    kind = cls._type_of(name)
+    try:
+        if kind.method.upcast is not None:
+            data = _ENCODE(kind.method.upcast(msgspec.json.decode(data)))
+        arguments = kind.decode(data)
+        # Dataclasses and models drop unknown fields silently.
+        if kind.has_nested_fields and (known := _ENCODE(arguments)) != bytes(data):
+            _check_fields_kept(msgspec.json.decode(data), msgspec.json.decode(known), "$")
+    except ValueError as e:
+        raise UndecodableEventError(
+            f"The event {cls.__name__}.{name} does not fit its method: {e}. Give a new argument a "
+            "default, or convert renamed and removed arguments with @event(upcast=...). If a newer "
+            "release wrote the event, deploy that release.",
+            type_major=1,
+        ) from None
+    return arguments
+
+
+def _check_fields_kept(stored: Any, known: Any, path: str) -> None:
+    if isinstance(stored, dict) and isinstance(known, dict):
+        for name, value in stored.items():
+            if name not in known:
+                raise ValueError(f"Object contains unknown field `{name}` - at `{path}`")
+            _check_fields_kept(value, known[name], f"{path}.{name}")
+    elif isinstance(stored, list) and isinstance(known, list):
+        for index, pair in enumerate(zip(stored, known, strict=False)):
+            _check_fields_kept(*pair, f"{path}[{index}]")
 
 
 def fold(state: Aggregate, stored: bytes) -> None:
-    """Let one stored event happen to a state that is being made from the log.
+    """Apply one stored event to a state.
 
     Raises:
-        UndecodableEventError: the class does not know it, or stores other arguments now.
+        UndecodableEventError: The class has no such event, or the arguments do not fit its method.
     """
-    kind_name = type(state).__name__
     try:
         for name, data in _STORED.decode(stored).items():
-            if name not in state._methods:
-                raise UndecodableEventError(
-                    f"{state.id!r} has the event {name!r}, and {kind_name} has no such method: if it was "
-                    f'renamed, write @event(name="{name}") on the new one',
-                    type_major=1,
-                )
-            kind = state._type_of(name)
-            state._apply(kind, kind.decode(data))
-    except msgspec.MsgspecError as e:
+            arguments = decode_arguments(type(state), name, data)
+            state._apply(state._type_of(name), arguments)
+    except msgspec.DecodeError as e:
         raise UndecodableEventError(
-            f"an event of {kind_name} {state.id!r} cannot be read: {e}; new arguments of an event need "
-            "a default",
+            f"An event of {type(state).__name__} {state.id!r} is not a JSON object: {e}",
             type_major=1,
         ) from None
+    except UndecodableEventError as e:
+        e.add_note(f"While loading {type(state).__name__} {state.id!r}.")
+        raise
+
+
+def replay_decision(before: A, decided: A) -> A:
+    """Apply the events that a function recorded to the state it started from, as a restart would.
+
+    Returns:
+        The new state, which shares no object with the function's copy.
+
+    Raises:
+        ConfigurationError: The result differs from the state that the function left.
+    """
+    replayed = before
+    if decided._happened:
+        replayed = copy_of(before, is_for_decision=False)
+        for stored in decided._happened:
+            fold(replayed, stored)
+    if name := find_difference(attributes_of(decided), attributes_of(replayed)):
+        raise ConfigurationError(
+            f"{type(decided).__name__}.{name} differs from the result of replaying the events, so "
+            "nothing was written. Change it only in methods decorated with @event; reading a missing "
+            "key of a defaultdict is a change too. Pass times and random values to events as "
+            "arguments, do not catch an exception raised by an event, and let upcast= return current "
+            "arguments unchanged."
+        )
+    return replayed
 
 
 def check_arguments(kind: type[Aggregate], name: str, data: bytes) -> None:
-    """Check an event that a client made, before it is kept for ever.
+    """Validate an event that a client created.
 
     Raises:
-        Refused: the class has no such event, or the event takes other arguments.
+        Refused: The class has no such event, or the event takes other arguments.
     """
     if name not in kind._methods:
         raise Refused("unknown-event", f"{kind.__name__} has no event {name!r}")
     try:
-        kind._type_of(name).decode(data)
-    except (msgspec.MsgspecError, ValueError) as e:
-        raise Refused("bad-event", f"{kind.__name__}.{name}: {e}") from None
+        decode_arguments(kind, name, data)
+    except UndecodableEventError as e:
+        raise Refused("bad-event", f"{kind.__name__}.{name}: {e.__context__}") from None
+
+
+def attributes_of(state: Aggregate) -> dict[str, Any]:
+    """Return the id, the version and the instance's public and private attributes, without copying."""
+    attributes = vars(state).copy()
+    del attributes["_happened"], attributes["_applying"]
+    return attributes
 
 
 def copy_of(state: A, *, is_for_decision: bool) -> A:
-    """A copy that can be changed, or only be looked at, without touching the original."""
+    """Return an independent copy. It accepts events only if it is for a decision."""
     made = object.__new__(type(state))
-    attributes = vars(made)
-    for name, value in vars(state).items():
-        if isinstance(value, _NEVER_CHANGES):
-            attributes[name] = value
-        elif name != "_happened":
-            attributes[name] = copy.deepcopy(value)
-    attributes["_happened"] = [] if is_for_decision else None
+    vars(made).update(
+        copy_attributes(attributes_of(state)),
+        _happened=[] if is_for_decision else None,
+        _applying=None,
+    )
     return made
 
 
 def from_dict(kind: type[A], values: dict[str, Any]) -> A:
-    """An aggregate to look at, made of what ``as_dict`` said."""
+    """Build a read-only aggregate from JSON values, converted to the attributes' types if possible."""
     state = kind(values["id"])
     if kind._hints is None:
-        kind._hints = typing.get_type_hints(kind)
+        try:
+            kind._hints = typing.get_type_hints(kind)
+        except NameError:
+            kind._hints = {}
     for name, value in values.items():
-        typed = msgspec.convert(value, kind._hints.get(name, Any), strict=False)
-        object.__setattr__(state, name, typed)
-    object.__setattr__(state, "_happened", None)
+        vars(state)[name] = _restore(value, kind._hints.get(name), getattr(state, name, None))
+    vars(state)["_happened"] = None
     return state
+
+
+def _restore(value: Any, hint: Any, initial: Any) -> Any:
+    if hint is None and not isinstance(initial, int | float | str | dict | None):
+        hint = type(initial)
+    if isinstance(initial, dict) and len(arguments := typing.get_args(hint)) == 2:
+        hint = hint if typing.get_origin(hint) is UnionType else GenericAlias(dict, arguments)
+    with suppress(TypeError, ValueError, ConfigurationError):
+        value = msgspec.convert(value, hint or Any, str_keys=True, dec_hook=from_plain)
+    if isinstance(initial, dict) and type(value) is dict:  # keep a defaultdict or a Counter
+        restored = copy.copy(initial)
+        restored.clear()
+        restored.update(value)
+        return restored
+    return value
 
 
 def told(stored: bytes) -> tuple[str, dict[str, Any]]:
@@ -280,7 +418,8 @@ def at_version(state: A, version: int) -> A:
 A = TypeVar("A", bound=Aggregate)
 
 
-def _event_type(cls: type[Aggregate], name: str, method: Callable[..., None]) -> _EventType:
+def _event_type(cls: type[Aggregate], declared: EventMethod) -> _EventType:
+    name, method, _ = declared
     _, *parameters = inspect.signature(method).parameters.values()
     where = f"{cls.__name__}.{method.__name__}"
     try:
@@ -297,24 +436,27 @@ def _event_type(cls: type[Aggregate], name: str, method: Callable[..., None]) ->
                 )
             default = () if parameter.default is parameter.empty else (parameter.default,)
             fields.append((parameter.name, hints[parameter.name], *default))
-        arguments = msgspec.defstruct(name, fields)
-        _check_types(msgspec.inspect.type_info(arguments), set())
+        arguments = msgspec.defstruct(name, fields, forbid_unknown_fields=True)
+        _, *nested = _walk_types(msgspec.inspect.type_info(arguments), set())
+        models = [one.cls for one in nested if isinstance(one, msgspec.inspect.CustomType)]
+        for model in models:
+            if not hasattr(model, "model_validate"):
+                raise TypeError(f"{model.__name__} is neither a dataclass nor a model")  # noqa: TRY301
+        has_fields = bool(models) or any(hasattr(one, "fields") for one in nested)
         decode = msgspec.json.Decoder(arguments, dec_hook=from_plain).decode
-        return _EventType(b"{%b:" % _ENCODE(name), method, arguments, decode)
+        return _EventType(b"{%b:" % _ENCODE(name), declared, arguments, decode, has_fields)
     except (TypeError, NameError) as e:
         raise ConfigurationError(f"{where}: its arguments cannot be stored as JSON: {e}") from None
 
 
-def _check_types(found: Any, seen: set[int]) -> None:
-    """Refuse types within a type that neither msgspec nor our hooks can store."""
+def _walk_types(found: Any, seen: set[int]) -> Iterator[Any]:
+    """Yield a node of ``msgspec.inspect`` and all nodes below it."""
     if id(found) in seen:
         return
     seen.add(id(found))
-    if isinstance(found, msgspec.inspect.CustomType) and not hasattr(found.cls, "model_validate"):
-        raise TypeError(f"{found.cls.__name__} is neither a dataclass nor a model")
     if isinstance(found, msgspec.Struct):
-        for name in found.__struct_fields__:
-            _check_types(getattr(found, name), seen)
-    elif isinstance(found, tuple):
+        yield found
+        found = msgspec.structs.astuple(found)
+    if isinstance(found, tuple):
         for one in found:
-            _check_types(one, seen)
+            yield from _walk_types(one, seen)

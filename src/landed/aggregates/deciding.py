@@ -9,25 +9,43 @@ from __future__ import annotations
 import asyncio
 import random
 from collections import OrderedDict
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from datetime import UTC, datetime
 from typing import Any, Final, NamedTuple, TypeVar, cast
 from uuid import UUID
 
-from landed.aggregates.aggregate import Aggregate, at_version, copy_of, fold, news_of, told
+from landed.aggregates.aggregate import (
+    Aggregate,
+    at_version,
+    copy_of,
+    fold,
+    news_of,
+    replay_decision,
+    told,
+)
 from landed.aggregates.commands.moves import Saw, after_read, after_write
 from landed.aggregates.commands.turns import Turn, Turns
-from landed.aggregates.key_records import KeyRecord, Names, event_of, read_record, record_part
+from landed.aggregates.key_records import (
+    KeyRecord,
+    Names,
+    event_of,
+    mention_part,
+    read_record,
+    record_part,
+)
 from landed.aggregates.known_kinds import KnownKinds
 from landed.aggregates.old_answers import OldAnswers
-from landed.aggregates.snapshots import Snapshots
+from landed.aggregates.snapshots import EventIdentity, Snapshots
 from landed.log.client.log import Log, for_decisions
-from landed.log.rules import Batch, Part, Read, ReadFilters, Write
+from landed.log.rules import Batch, Event, Part, Read, ReadFilters, Write
+from landed.log.rules.epochs import WRONG_EPOCH, build_epoch_guard
+from landed.shared.clock import SystemClock
 from landed.shared.errors import (
     AggregateClosedError,
     AggregateMissingError,
     LandedError,
+    NoFeedError,
     TrimmedError,
     VersionConflictError,
 )
@@ -105,6 +123,16 @@ class _Command(NamedTuple):
     places: Mapping[str, AggregateKey]
 
 
+class _Loaded(NamedTuple):
+    """A committed state. It is never modified."""
+
+    state: Aggregate
+    last_event: EventIdentity | None
+    """None at version 0."""
+    epoch_guard: tuple[Part, ...]
+    """The epoch in which the state was read. Empty if the server does not report one."""
+
+
 class AggregateStore:
     """The aggregates of one program. All calls on one event loop.
 
@@ -121,8 +149,10 @@ class AggregateStore:
         self._turns = Turns()
         self._snapshots = Snapshots(self._names, self._log)
         self._kinds = KnownKinds(self._names, self._log)
-        self._states: OrderedDict[bytes, Aggregate] = OrderedDict()
+        self._states: OrderedDict[bytes, _Loaded] = OrderedDict()
         """By packed key: bytes are hashed and compared in C."""
+        self._epoch_guard: tuple[Part, ...] | None = None
+        self._clock = SystemClock()
 
     @property
     def log(self) -> Log:
@@ -136,7 +166,8 @@ class AggregateStore:
             LandedError: the log cannot be read.
         """
         place = self._names.aggregate(kind._name, id)
-        return copy_of(await self._caught_up(place, kind, id), is_for_decision=False)
+        loaded = await self._catch_up(place, kind, id)
+        return copy_of(cast("A", loaded.state), is_for_decision=False)
 
     async def get_many(self, kind: type[A], ids: Sequence[str]) -> list[A]:
         """``get`` for several, in the order of their ids. Each is as it is now; they are not one moment.
@@ -165,6 +196,26 @@ class AggregateStore:
                     name, arguments = told(stored.value)
                     changes.append(Change(batch.version, at, name, arguments, stored.event_id))
         return changes
+
+    @asynccontextmanager
+    async def lock(self, kind: type[A], id: str) -> AsyncIterator[A]:
+        """Yield a copy of the current state while this process's other writers of it wait.
+
+        Raises:
+            Refused: The wait timed out.
+            LandedError: The log cannot be read.
+        """
+        turn = await self._turns.take([self._names.aggregate(kind._name, id)], timeout_s=TURN_S)
+        if turn is None:
+            raise _try_again("others were first")
+        try:
+            yield await self.get(kind, id)
+        finally:
+            self._turns.end(turn)
+
+    async def remember_kind(self, kind: type[Aggregate]) -> None:
+        """Record that the log contains aggregates of this class."""
+        await self._kinds.remember(kind)
 
     async def erase_answers(self, before_ms: int) -> int:
         """See ``OldAnswers.erase``."""
@@ -211,7 +262,8 @@ class AggregateStore:
     async def _attempt(self, command: _Command, decide: Decide, *, is_fresh: bool) -> Outcome:
         """Decide on what is known; and afresh where that must not count."""
         if not is_fresh:
-            states = await self._states_of(command, is_fresh=False)
+            loaded = await self._load(command, is_fresh=False)
+            states = _copy_states(loaded)
             try:
                 decision = await decide(states)
             except Exception:  # noqa: BLE001  # it may rest on an old state: it is raised afresh
@@ -219,16 +271,17 @@ class AggregateStore:
             # A refusal must rest on what is true now. A write with events says so itself.
             if decision is not None and not decision.is_refusal and _has_news(states):
                 with suppress(LandedError):  # the log's refusal may rest on an old state too
-                    return await self._write(command, states, decision)
+                    return await self._write(command, loaded, states, decision)
         # The key first: a retry of what landed must not be refused because of what it did.
         kept = await self._kept(command)
         if kept is not None:
             return kept
-        states = await self._states_of(command, is_fresh=True)
+        loaded = await self._load(command, is_fresh=True)
+        states = _copy_states(loaded)
         decision = await decide(states)
         if not decision.is_final:
             return Outcome(decision.answer, is_replayed=False)
-        return await self._write(command, states, decision)
+        return await self._write(command, loaded, states, decision)
 
     async def _kept(self, command: _Command) -> Outcome | None:
         """The answer that the key has already."""
@@ -251,73 +304,127 @@ class AggregateStore:
         return Outcome(kept.answer, is_replayed=True)
 
     async def _write(
-        self, command: _Command, states: Mapping[str, Aggregate], decision: Decision
+        self,
+        command: _Command,
+        loaded: Mapping[str, _Loaded],
+        states: Mapping[str, Aggregate],
+        decision: Decision,
     ) -> Outcome:
-        """Keep the answer and what happened, all or nothing."""
+        """Store the response and the events atomically."""
         _, record, places = command
-        kept = KeyRecord(command.request.fingerprint, decision.answer)
-        parts = [record_part(record, kept)]
+        parts = [record_part(record, KeyRecord(command.request.fingerprint, decision.answer))]
         is_changed = not decision.is_refusal and _has_news(states)
-        if is_changed:
-            for name, state in states.items():
-                # What was only read must not have changed either: a part without events sees to that.
-                events = tuple([event_of(record, value) for value in news_of(state)])
-                parts.append(Part(places[name], events, state.version, bool(events), False))
+        changed: dict[AggregateKey, _Loaded] = {}
+        now_ms = self._clock.wall_ms()
+        for name, state in states.items():
+            place, before = places[name], loaded[name]
+            after = before.state
+            events: tuple[Event, ...] = ()
+            if not decision.is_refusal:
+                after = replay_decision(before.state, state)
+                events = tuple([event_of(record, one, event_ms=now_ms) for one in news_of(state)])
+            if is_changed:
+                # An aggregate that was only read must not have changed either.
+                parts.append(Part(place, events, state.version, bool(events), False))
+            if events:
+                at_version(after, state.version + 1)
+                changed[place] = _Loaded(after, EventIdentity.of(events[-1]), before.epoch_guard)
+            else:
+                parts.append(mention_part(self._names.mentions(place), record))
+        guard, *other_guards = [one.epoch_guard for one in loaded.values()]
+        if any(other != guard for other in other_guards):
+            raise _ObstacleError("the log was restored")
+        await self._send(Write(self._names.client_id, (*parts, *guard)))
+        for place, committed in changed.items():
+            self._cache(place, committed)
+        for place, (state, last_event, _) in changed.items():
+            await self._kinds.remember(type(state))
+            if last_event is not None and state.version % self._snapshots.every == 0:
+                await self._snapshots.save(place, state, last_event)
+        return Outcome(decision.answer, is_replayed=False)
+
+    async def _send(self, write: Write) -> None:
         try:
-            await self._log.write(Write(self._names.client_id, tuple(parts)), timeout_s=ATTEMPT_S)
+            await self._log.write(write, timeout_s=ATTEMPT_S)
         except AggregateClosedError as error:
             why = "it was deleted for good, and its id is not used again"
             raise Refused("deleted", why, status=410) from error
         except LandedError as error:
             if after_write(error) in _FOR_GOOD:
                 raise
-            if isinstance(error, VersionConflictError) and after_write(error) is Saw.REGRESSED:
-                self._forget(places.values())  # the log was swapped or restored behind us
+            if isinstance(error, VersionConflictError) and error.actual == WRONG_EPOCH:
+                self._epoch_guard = None
+                self._states.clear()
             raise _ObstacleError(str(error)) from error
-        if is_changed:
-            for name, state in states.items():
-                if is_news := bool(news_of(state)):
-                    await self._kinds.remember(type(state))
-                self._keep(places[name], at_version(state, state.version + is_news))
-                if is_news and state.version % self._snapshots.every == 0:
-                    await self._snapshots.keep(places[name], copy_of(state, is_for_decision=False))
-        return Outcome(decision.answer, is_replayed=False)
 
-    async def _states_of(self, command: _Command, *, is_fresh: bool) -> dict[str, Aggregate]:
-        """Copies to decide on."""
-        states = {}
+    async def _load(self, command: _Command, *, is_fresh: bool) -> dict[str, _Loaded]:
+        """Return the command's aggregates, from the cache unless they must be fresh."""
+        loaded = {}
         for name, (kind, id) in command.request.aggregates.items():
             place = command.places[name]
-            known = None if is_fresh else self._states.get(place.packed)
+            known = None if is_fresh else self._get_cached(place, kind)
             if known is None:
                 async with _reading():
-                    known = await self._caught_up(place, kind, id)
-            states[name] = copy_of(known, is_for_decision=True)
-        return states
+                    known = await self._catch_up(place, kind, id)
+            loaded[name] = known
+        return loaded
 
-    async def _caught_up(self, place: AggregateKey, kind: type[A], id: str) -> A:
-        """The state with everything that is in the log now."""
-        known = self._states.get(place.packed)
-        state = kind(id) if known is None else copy_of(cast("A", known), is_for_decision=False)
-        snapshots, is_whole = self._snapshots, False
+    async def _catch_up(self, place: AggregateKey, kind: type[Aggregate], id: str) -> _Loaded:
+        """Return the state with every event that is in the log now."""
+        guard, snapshots = await self._get_epoch_guard(), self._snapshots
+        empty = _Loaded(kind(id), None, guard)
+        start = self._get_cached(place, kind)
+        batches: list[Batch] | None = None
         try:
-            if known is None:
+            if start is None:
                 await self._kinds.check(kind)
                 first = await self._batches(place, 1, last_version=snapshots.looked_for_after)
-                is_whole = len(first) < snapshots.looked_for_after
-                kept = None if is_whole else await snapshots.newest(place, kind)
-                state = _folded(state, first) if kept is None else kept
-            if not is_whole:
-                began_at = state.version
-                _folded(state, await self._batches(place, began_at + 1))
-                if state.version - began_at >= snapshots.every:
-                    await snapshots.keep(place, state)
+                if len(first) < snapshots.looked_for_after:
+                    start, batches = empty, first
+                elif snapshot := await snapshots.load(place, kind):
+                    start = _Loaded(*snapshot, guard)
+            if batches is None and start is not None:
+                batches = await self._read_after(place, start)
+            if batches is None or start is None:
+                self._states.pop(place.packed, None)
+                start, batches = empty, await self._batches(place, 1)
         except AggregateMissingError:
-            if state.version:
-                self._forget([place])
-                return await self._caught_up(place, kind, id)
-        self._keep(place, state)
-        return state
+            self._states.pop(place.packed, None)
+            start, batches = empty, []
+        state, last_event, _ = start
+        if batches:
+            state = copy_of(state, is_for_decision=False)
+            for batch in batches:
+                for stored in batch.events:
+                    fold(state, stored.value)
+                at_version(state, batch.version)
+            last_event = EventIdentity.of(batches[-1].events[-1])
+            if len(batches) >= snapshots.every:
+                await snapshots.save(place, state, last_event)
+        loaded = _Loaded(state, last_event, guard)
+        self._cache(place, loaded)
+        return loaded
+
+    async def _read_after(self, place: AggregateKey, start: _Loaded) -> list[Batch] | None:
+        """Return the batches that follow a state, or None if the log no longer has its last event."""
+        if start.last_event is None:
+            return await self._batches(place, 1)
+        try:
+            batches = await self._batches(place, start.state.version)
+        except TrimmedError:  # trimmed up to the state, which cannot be verified any more
+            return await self._batches(place, start.state.version + 1)
+        if batches and EventIdentity.of(batches[0].events[-1]) == start.last_event:
+            return batches[1:]
+        return None
+
+    async def _get_epoch_guard(self) -> tuple[Part, ...]:
+        if self._epoch_guard is None:
+            try:
+                log_id, epoch, _ = await self._log.info(timeout_s=ATTEMPT_S)
+                self._epoch_guard = (build_epoch_guard(self._names.org, log_id, epoch),)
+            except NoFeedError:
+                self._epoch_guard = ()
+        return self._epoch_guard
 
     async def _batches(
         self, place: AggregateKey, first_version: int, *, last_version: int | None = None
@@ -332,17 +439,19 @@ class AggregateStore:
             next_version = page.next_version
         return found
 
-    def _keep(self, place: AggregateKey, state: Aggregate) -> None:
-        known = self._states.get(place.packed)
-        if known is None or known.version <= state.version:
-            self._states[place.packed] = state
+    def _get_cached(self, place: AggregateKey, kind: type[Aggregate]) -> _Loaded | None:
+        cached = self._states.get(place.packed)
+        return cached if cached is not None and type(cached.state) is kind else None
+
+    def _cache(self, place: AggregateKey, loaded: _Loaded) -> None:
+        if loaded.epoch_guard != self._epoch_guard:
+            return  # the epoch changed while it was being loaded
+        cached = self._get_cached(place, type(loaded.state))
+        if cached is None or cached.state.version <= loaded.state.version:
+            self._states[place.packed] = loaded
         self._states.move_to_end(place.packed)
         if len(self._states) > STATES_MAX:
             self._states.popitem(last=False)
-
-    def _forget(self, places: Any) -> None:
-        for place in places:
-            self._states.pop(place.packed, None)
 
 
 class _ObstacleError(Exception):
@@ -362,12 +471,8 @@ async def _reading() -> AsyncIterator[None]:
         raise
 
 
-def _folded(state: A, batches: Iterable[Batch]) -> A:
-    for batch in batches:
-        for stored in batch.events:
-            fold(state, stored.value)
-        at_version(state, batch.version)
-    return state
+def _copy_states(loaded: Mapping[str, _Loaded]) -> dict[str, Aggregate]:
+    return {name: copy_of(one.state, is_for_decision=True) for name, one in loaded.items()}
 
 
 def _has_news(states: Mapping[str, Aggregate]) -> bool:

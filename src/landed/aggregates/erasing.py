@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Final, NamedTuple
 
-from landed.aggregates.key_records import Names
+from landed.aggregates.key_records import KEY_RECORDS, Names
 from landed.aggregates.old_answers import empty_answer
 from landed.log.client.log import Log
 from landed.log.rules import Batch, Delete, DeletePart, Read, ReadFilters
@@ -21,11 +21,11 @@ class KeptAggregate(NamedTuple):
 
     name: str
     """As the program has it: ``Card/7``."""
-    places: tuple[AggregateKey, ...]
-    """Its own, and that of its kept states."""
+    deletions: tuple[DeletePart, ...]
+    """Its snapshots, its mentions and the aggregate itself, at the versions that were read."""
     events: int
     records: frozenset[AggregateKey]
-    """Where the answers are that tell of its events."""
+    """The stored responses of all requests that took the aggregate."""
 
 
 async def find_aggregate(log: Log, program: str, name: str) -> KeptAggregate | None:
@@ -41,15 +41,25 @@ async def find_aggregate(log: Log, program: str, name: str) -> KeptAggregate | N
     }
     for kind in sorted(kinds):
         place = names.aggregate(kind, id)
-        if id and kind.lower() == wanted.lower() and (found := await _read(log, place)):
-            events = [one for batch in found for one in batch.events]
+        if not id or kind.lower() != wanted.lower():
+            continue
+        mentions, snapshots = names.mentions(place), names.snapshots(place)
+        found = {key: await _read(log, key) for key in (place, mentions, snapshots)}
+        if any(found.values()):
             records = {
-                AggregateKey(place.org, names.kinds().type, one.event_id)
-                for one in events
+                AggregateKey(place.org, KEY_RECORDS, one.event_id)
+                for batch in found[place] + found[mentions]
+                for one in batch.events
                 if one.event_id is not None
             }
-            places = (place, names.snapshots(place))
-            return KeptAggregate(f"{kind}/{id}", places, len(events), frozenset(records))
+            # A later request that only reads the erased id must still be able to store its response.
+            deletions = tuple(
+                DeletePart(key, batches[-1].version, key == mentions, allow_continuation=False)
+                for key, batches in found.items()
+                if batches
+            )
+            events = sum(len(batch.events) for batch in found[place])
+            return KeptAggregate(f"{kind}/{id}", deletions, events, frozenset(records))
     return None
 
 
@@ -65,14 +75,7 @@ async def erase_aggregate(log: Log, program: str, kept: KeptAggregate) -> None:
     for record in sorted(kept.records, key=str):
         for batch in await _read(log, record):
             await empty_answer(log, record, batch)
-    for place in reversed(kept.places):
-        with suppress(AggregateMissingError):
-            now = await log.details(place, timeout_s=TIMEOUT_S)
-            if not now.is_deleted:
-                part = DeletePart(
-                    place, now.version, allow_recreate=False, allow_continuation=False
-                )
-                await log.delete(Delete(Names(program).client_id, (part,)), timeout_s=TIMEOUT_S)
+    await log.delete(Delete(Names(program).client_id, kept.deletions), timeout_s=TIMEOUT_S)
 
 
 async def _read(log: Log, place: AggregateKey) -> list[Batch]:

@@ -46,35 +46,45 @@ class Names:
     """From a program's names to keys of the log: the same on every replica, for ever."""
 
     def __init__(self, program: str) -> None:
-        self._org = uuid5(_PROGRAMS, program)
-        self.client_id = ClientId(self._org)
+        self.org = uuid5(_PROGRAMS, program)
+        self.client_id = ClientId(self.org)
         self.aggregate = lru_cache(_REMEMBERED)(self._aggregate)
         """Where an aggregate is, by its kind and id. A UUID is taken as it is, in any letter case."""
+        self.mentions = lru_cache(_REMEMBERED)(self._mentions)
+        """The list of requests that read an aggregate without changing it, which erasure needs."""
 
     def _aggregate(self, kind: str, id: str) -> AggregateKey:
         return AggregateKey(
-            self._org, uuid5(self._org, kind), dashed_uuid(id) or uuid5(self._org, f"{kind}/{id}")
+            self.org, uuid5(self.org, kind), dashed_uuid(id) or uuid5(self.org, f"{kind}/{id}")
         )
 
     def key_record(self, scope: str, key: str) -> AggregateKey:
         """Where a caller's key is."""
-        return AggregateKey(self._org, KEY_RECORDS, uuid5(self._org, f"{len(scope)}:{scope}:{key}"))
+        return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, f"{len(scope)}:{scope}:{key}"))
 
     def is_ours(self, key: AggregateKey) -> bool:
         """Whether this program wrote it."""
-        return key.org == self._org
+        return key.org == self.org
 
     def erased_answers(self) -> AggregateKey:
         """Where it stands how far old answers are erased."""
-        return AggregateKey(self._org, KEY_RECORDS, uuid5(self._org, "erased answers"))
+        return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, "erased answers"))
 
     def kinds(self) -> AggregateKey:
         """Where the names of all kinds are."""
-        return AggregateKey(self._org, KEY_RECORDS, uuid5(self._org, "kinds"))
+        return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, "kinds"))
 
     def snapshots(self, place: AggregateKey) -> AggregateKey:
         """Where the kept states of an aggregate are."""
-        return AggregateKey(self._org, KEY_RECORDS, uuid5(self._org, f"snapshots/{place}"))
+        return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, f"snapshots/{place}"))
+
+    def _mentions(self, place: AggregateKey) -> AggregateKey:
+        return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, f"mentions/{place}"))
+
+
+def mention_part(mentions: AggregateKey, record: AggregateKey) -> Part:
+    """Return the part that links a stored response to an aggregate that received no event from it."""
+    return Part(mentions, (event_of(record, b""),), None, True, False)
 
 
 def record_part(record: AggregateKey, kept: KeyRecord) -> Part:
@@ -98,6 +108,10 @@ def read_record(event: Event) -> KeyRecord:
     return _DECODE(event.value)
 
 
-def event_of(record: AggregateKey, value: bytes, *, type_major: int = _EVENT_TYPE) -> Event:
+def event_of(
+    record: AggregateKey, value: bytes, *, type_major: int = _EVENT_TYPE, event_ms: int = 0
+) -> Event:
     """An event of a decision; its event id leads to the key record."""
-    return Event.new(type_major, value, client_seq=0, event_id=EventId(record.id))
+    return Event.new(
+        type_major, value, client_seq=0, event_id=EventId(record.id), event_ms=event_ms
+    )

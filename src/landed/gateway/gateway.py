@@ -3,7 +3,10 @@
 # No deferred annotations: FastAPI must see the caller's dependency, which is known here only.
 
 import inspect
+import logging
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from functools import partial
 from typing import Annotated, Any, Final, NamedTuple, Self, TypeVar
 from uuid import UUID, uuid5
 
@@ -13,8 +16,10 @@ from starlette.exceptions import HTTPException
 from starlette.requests import ClientDisconnect
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from landed.aggregates.aggregate import Aggregate, check_arguments
+from landed.aggregates.aggregate import Aggregate, check_arguments, fold
+from landed.aggregates.deciding import AggregateStore
 from landed.aggregates.key_records import Names
+from landed.aggregates.program_log import ProgramLog
 from landed.gateway import module
 from landed.gateway.requests import (
     BODY_BYTES_MAX,
@@ -24,14 +29,14 @@ from landed.gateway.requests import (
     SentEvent,
     SentEvents,
 )
-from landed.gateway.stream import AskLog, Copy, Followed, Follower, Streamed, tell
+from landed.gateway.stream import Copy, Followed, Follower, Streamed, tell
 from landed.idempotency.key_store import name_of
 from landed.log.client.log import Log
 from landed.offline.entries import CANNOT_TELL, QueuedEvent, Run
 from landed.offline.recovery.plan import AggregateRepair, plan_repair
 from landed.offline.sending.landing import InLog, NotTaken, land
 from landed.offline.sending.taken_numbers import NotShown, Regressed, owners_of
-from landed.shared.errors import ConfigurationError, LandedError
+from landed.shared.errors import ConfigurationError, LandedError, VersionConflictError
 from landed.shared.ids import AggregateKey, ClientId, EventId, UserId
 from landed.shared.refused import PROBLEM_TYPE, Refused
 
@@ -41,6 +46,10 @@ _EVENT_TYPE: Final = 1
 _KIND_OF_TEXTS: Final = "offline"
 """The kind of aggregates that have a name and no class."""
 
+_CONFLICTS_MAX: Final = 5
+_LOGGER: Final = logging.getLogger("landed")
+
+Landing = InLog | NotTaken | Regressed | NotShown
 KeyOf = Callable[[Any, str], Any]
 Check = Callable[[Any, str, str, Any], Any]
 T = TypeVar("T", bound=FromBrowser)
@@ -59,6 +68,7 @@ class Named(NamedTuple):
 
     key: AggregateKey
     kind: type[Aggregate] | None
+    id: str = ""
 
 
 class Gateway:
@@ -66,7 +76,7 @@ class Gateway:
 
     Args:
         program: its name, for ever.
-        ask: runs a function on the program's log.
+        log: the application's log.
         caller: the dependency that gives the current user; or ``"everybody"``.
         key: which thing a user means by a name.
         check: raises ``Refused`` for an event that may not land.
@@ -75,18 +85,19 @@ class Gateway:
     def __init__(
         self,
         program: str,
-        ask: AskLog,
+        log: ProgramLog,
         *,
         caller: Callable[..., Any] | str,
         key: KeyOf,
         check: Check | None,
     ) -> None:
         self._names = Names(program)
-        self._ask = ask
+        self._log = log
+        self._ask = log.ask
         self._caller = caller
         self._key = key
         self._check = check
-        self._follower = Follower(ask)
+        self._follower = Follower(log.ask)
         self._app: FastAPI | None = None
         self._otherwise: ASGIApp | None = None
 
@@ -156,14 +167,20 @@ class Gateway:
             return _told(body, InLog(0, 0), refused)
         run = Run(0, named.key, entries, body.tried)
 
-        async def append(log: Log) -> InLog | NotTaken | Regressed | NotShown:
+        async def append(store: AggregateStore) -> Landing | Refusal:
             user_id = UserId(self._id("user", user))
-            found = await land(log, run, client_id=client_id, user_id=user_id, timeout_s=WRITE_S)
+            send = partial(land, store.log, client_id=client_id, user_id=user_id, timeout_s=WRITE_S)
+            if named.kind is None:
+                found: Landing | Refusal = await send(run)
+            else:
+                found = await _append_applicable(store, named.kind, named.id, run, client_id, send)
             if isinstance(found, InLog) and found.version is None:
-                return found._replace(version=(await log.details(run.key)).version)
+                return found._replace(version=(await store.log.details(run.key)).version)
             return found
 
-        match await self._ask(append):
+        match await self._log.run(append):
+            case Refusal() as inapplicable:
+                return _told(body, InLog(0, 0), inapplicable)
             case InLog() as found:
                 return _told(body, found, refused if found.upto == run.last else None)
             case NotTaken(code, reason):
@@ -258,7 +275,9 @@ class Gateway:
         if found is None or found is False:
             return None
         if isinstance(found, Aggregate):
-            return Named(self._names.aggregate(found._name, str(found.id)), type(found))
+            return Named(
+                self._names.aggregate(found._name, str(found.id)), type(found), str(found.id)
+            )
         if isinstance(found, str):
             return Named(self._names.aggregate(_KIND_OF_TEXTS, found), None)
         raise ConfigurationError(
@@ -271,6 +290,48 @@ class Gateway:
 
     def _id(self, what: str, text: str) -> UUID:
         return uuid5(self._names.client_id, f"{what}\n{text}")
+
+
+async def _append_applicable(
+    store: AggregateStore,
+    kind: type[Aggregate],
+    id: str,
+    run: Run,
+    client_id: ClientId,
+    send: Callable[..., Awaitable[Landing]],
+) -> Landing | Refusal:
+    """Append the leading events whose methods succeed on the current state.
+
+    An event whose method raises would make the aggregate unreadable. It is rejected once it is the
+    first of a request; the browser sends the remaining events again.
+    """
+    for _ in range(_CONFLICTS_MAX):
+        async with store.lock(kind, id) as state:
+            applicable, error = _try_events(state, run.entries)
+            if not applicable:
+                seq = run.first
+                if await owners_of(store.log, run.key, client_id=client_id, first=seq, last=seq):
+                    # The number is taken, so this write only finds out which event has it.
+                    return await send(run._replace(entries=run.entries[:1]))
+                _LOGGER.warning("Rejected a browser's event of %s", kind.__name__, exc_info=error)
+                detail = f"The event cannot be applied to the current state of {kind.__name__}."
+                return Refusal(seq, "event_not_applicable", detail)
+            with suppress(VersionConflictError):
+                found = await send(run._replace(entries=applicable), expected_version=state.version)
+                await store.remember_kind(kind)
+                return found
+    raise Refused("try-again", "The aggregate kept changing.", status=503, try_again=True)
+
+
+def _try_events(
+    state: Aggregate, entries: tuple[QueuedEvent, ...]
+) -> tuple[tuple[QueuedEvent, ...], Exception | None]:
+    for index, entry in enumerate(entries):
+        try:
+            fold(state, entry.event().value)
+        except Exception as error:  # noqa: BLE001  # the application's method may raise anything
+            return entries[:index], error
+    return entries, None
 
 
 def _identity(caller: Any) -> str:

@@ -300,7 +300,7 @@ def full_name(function: Callable[..., Any]) -> str:
 
 def json_answer(returned: Any) -> StoredAnswer:
     """The answer of a function that is called without a web framework."""
-    return StoredAnswer(200, _to_json(returned))
+    return StoredAnswer(200, msgspec.json.encode(returned, enc_hook=to_plain))
 
 
 def refusal_answer(error: Exception) -> StoredAnswer | None:

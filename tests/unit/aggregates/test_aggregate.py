@@ -14,8 +14,9 @@ from pydantic import BaseModel
 import landed
 from landed.aggregates import Aggregate, event, is_key_record
 from landed.aggregates.aggregate import fold, news_of
+from landed.aggregates.code_digest import compute_code_digest
 from landed.aggregates.deciding import AggregateStore, Decision, Request
-from landed.aggregates.snapshots import Snapshots, _digest
+from landed.aggregates.snapshots import Snapshots
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.limits import Limits
 from landed.log.rules import FeedRead
@@ -103,7 +104,7 @@ async def test_a_renamed_event_keeps_its_name_in_the_log():
         cents: int = 0
 
         @event
-        def issued(self, cents: int) -> None:
+        def issued(self, cents: int, rate: Decimal, since: datetime) -> None:
             self.cents = cents
 
         @event(name="redeemed")
@@ -112,7 +113,7 @@ async def test_a_renamed_event_keeps_its_name_in_the_log():
 
     class Forgetful(Aggregate, name="Card"):
         @event
-        def issued(self, cents: int) -> None: ...
+        def issued(self, cents: int, rate: Decimal, since: datetime) -> None: ...
 
     log = await open_log()
     await issue(AggregateStore("shop", log), 5)
@@ -233,7 +234,7 @@ async def test_a_long_history_is_not_read_from_its_start(monkeypatch):
     monkeypatch.setattr(read, "_log", Asked(log, asked))
     found = await read.get(kind, "m")
     assert (found.version, found.total, found.last) == (25, 50, Decimal(2))
-    assert [(at.from_version, at.to_version) for at in asked] == [(1, 3), (21, None)]
+    assert [(at.from_version, at.to_version) for at in asked] == [(1, 3), (20, None)]
     other = await AggregateStore("shop", log).get(meter(3), "m")
     assert other.total == 150, "its rules are others now"
     await log.close()
@@ -243,7 +244,7 @@ class Asked:
     """A log that notes what is read."""
 
     def __init__(self, log, asked) -> None:
-        self._log, self._asked = log, asked
+        self._log, self._asked, self.info = log, asked, log.info
 
     async def read(self, read, *, timeout_s=None):
         self._asked.append(read.filters)
@@ -326,7 +327,7 @@ def test_a_kept_state_belongs_to_all_code_that_made_it(monkeypatch):
             def bought(self) -> None:
                 self.cents += self.price
 
-        return _digest(Order)
+        return compute_code_digest(Order)
 
     before = digest(1)
     assert before == digest(1) != digest(2)
@@ -353,3 +354,16 @@ async def test_a_write_that_an_old_state_makes_too_large_does_not_hide_the_first
         await write(behind, "first")
         await write(ahead, "second")
         assert await write(ahead, "third") == await write(behind, "third")
+
+
+async def test_a_log_with_several_shards_names_the_routing_rule_that_works():
+    async def open_sharded(rule: str) -> EmbeddedLog:
+        clock = HostClock(asyncio.get_running_loop().time)
+        limits = Limits(num_shards=64, routing_rule=rule)
+        return EmbeddedLog(await open_memory(limits=limits, clock=clock))
+
+    async with await open_sharded("aggregate_id") as log:
+        with pytest.raises(landed.InvalidWriteError, match="--routing-rule org_id"):
+            await issue(AggregateStore("shop", log), 5)
+    async with await open_sharded("org_id") as log:
+        await issue(AggregateStore("shop", log), 5)

@@ -9,7 +9,7 @@ from typing import Generic, TypeVar
 from landed.aggregates.commands.catch_up import CannotFold, CatchUpReader
 from landed.aggregates.commands.command import Command, Reject
 from landed.aggregates.commands.identity import ServiceIdentity
-from landed.aggregates.commands.moves import Attempt, Saw, after_read
+from landed.aggregates.commands.moves import Attempt, Saw, after_read, can_land
 from landed.aggregates.commands.outcomes import Done, How
 from landed.aggregates.commands.retry_policy import RetryPolicy
 from landed.aggregates.commands.turns import NO_TURN, Turn, Turns
@@ -87,6 +87,9 @@ class Execution(Generic[S, R]):
     """The states that the write makes if it lands."""
     unknown: tuple[Attempt, ...] = ()
     """Attempts that may still land, or have: judged after each catch-up."""
+    rejected: tuple[Attempt, ...] = ()
+    """Attempts that lost to a write that may not be durable. If its flush fails, a delayed duplicate
+    of such an attempt can still land."""
     versions: tuple[int, ...] = ()
     """What the log says the write became, in the order of the targets; empty if it does not say."""
 
@@ -127,9 +130,14 @@ class Execution(Generic[S, R]):
         return self.reader.projection
 
     @property
+    def may_land(self) -> bool:
+        """Whether an attempt, or a delayed duplicate of one, may still land."""
+        return bool(self.unknown) or any(can_land(one, self.views) for one in self.rejected)
+
+    @property
     def is_in_doubt(self) -> bool:
         """Whether an attempt may still land, or the last word of the log was "in flight"."""
-        return bool(self.unknown) or self.last_sent is Saw.IN_FLIGHT
+        return self.may_land or self.last_sent is Saw.IN_FLIGHT
 
     def done(self, how: How) -> Done[R]:
         """Make the answer from what is known of every target."""

@@ -42,7 +42,7 @@ def write_failed(call: Execution[S, R], error: LandedError) -> Saw:
         case Saw.UNKNOWN:
             call.unknown = (*call.unknown, call.attempt)
             call.known_log.is_known = False
-        case Saw.NOT_SENT:
+        case Saw.NOT_SENT | Saw.BUSY:
             call.known_log.is_known = False
         case Saw.TAKEN:
             call.taken = error if isinstance(error, SequenceTakenError) else None

@@ -188,7 +188,7 @@ class SafeLoop(Generic[S]):
         policy, reader = self.policy, call.reader
         left_s = reader.deadline_at - reader.now()
         is_over = call.attempts >= policy.attempts_max
-        is_worth_a_look = bool(call.unknown) and back_to is At.CATCH_UP and not call.is_last_look
+        is_worth_a_look = call.may_land and back_to is At.CATCH_UP and not call.is_last_look
         if left_s <= 0 or (is_over and not is_worth_a_look):
             return False
         ceiling_s = min(policy.backoff_max_s, policy.backoff_first_s * 2 ** (call.attempts - 1))
@@ -241,4 +241,7 @@ def _end(call: Execution[S, R], end: End, at: At) -> CommandOutcome[R, S]:
 def _applied(call: Execution[S, R]) -> Applied:
     if call.is_landed:
         return Applied.APPLIED
-    return Applied.UNKNOWN if call.unknown else Applied.NOT_APPLIED
+    # The other faults come from reading a durable change beyond the attempt's expected version.
+    is_unread = call.broken is not None and call.broken.kind is FaultKind.REFUSED
+    is_unknown = call.may_land if is_unread else bool(call.unknown)
+    return Applied.UNKNOWN if is_unknown else Applied.NOT_APPLIED

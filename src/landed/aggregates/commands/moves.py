@@ -194,7 +194,7 @@ def when_giving_up(obstacle: Saw, *, is_in_doubt: bool) -> End:
 
     Args:
         obstacle: what the last write or read that went wrong brought back.
-        is_in_doubt: an unknown attempt may still land, or the last write was answered "in flight".
+        is_in_doubt: an attempt or a delayed duplicate of it may still land.
     """
     if is_in_doubt:
         return End.UNRESOLVED
@@ -235,9 +235,12 @@ def weigh(attempt: Attempt, views: Seq[View[Any]]) -> tuple[Weighed, tuple[int, 
     )
     if contested:
         return Weighed.ASK_OWNER, contested
-    if any(view.version > guard for view, guard in zip(views, attempt.guards, strict=True)):
-        return Weighed.DEAD, ()
-    return Weighed.LIVE, ()
+    return (Weighed.LIVE if can_land(attempt, views) else Weighed.DEAD), ()
+
+
+def can_land(attempt: Attempt, views: Seq[View[Any]]) -> bool:
+    """Return True unless a read has shown a version above one of the attempt's expected versions."""
+    return all(view.version <= guard for view, guard in zip(views, attempt.guards, strict=True))
 
 
 def next_seq(view: View[Any]) -> int:

@@ -90,22 +90,25 @@ async def find_request(
     read_page: ReadPage,
     key: AggregateKey,
     *,
-    client_id: ClientId,
+    client_ids: frozenset[ClientId],
     event_id: EventId,
     since_ms: int,
     domain: Domain[Any],
 ) -> OwnEvent | None:
-    """Scan the recent batches of our client id for a request that nobody remembers.
+    """Scan the recent batches of all the service's client ids for a request whose result expired.
 
     ``since_ms`` is server time, milliseconds since 1970, never a host's clock.
 
     Raises:
         LandedError: the read failed.
     """
-    filters = ReadFilters(include_client=client_id, min_server_ms=max(0, since_ms - SCAN_SLACK_MS))
+    only_id = next(iter(client_ids)) if len(client_ids) == 1 else None  # a read filters by one id
+    filters = ReadFilters(include_client=only_id, min_server_ms=max(0, since_ms - SCAN_SLACK_MS))
 
     def look(batch: Batch) -> OwnEvent | None:
-        if any(event.event_id == event_id for event in batch.events):
+        if batch.client_id in client_ids and any(
+            event.event_id == event_id for event in batch.events
+        ):
             return OwnEvent(batch.version, fingerprint_in(batch.events, event_id, key, domain))
         return None
 

@@ -18,6 +18,7 @@ from landed.aggregates.commands.moves import (
     Attempt,
     Saw,
     Weighed,
+    can_land,
     is_behind,
     next_seq,
     next_versions,
@@ -44,6 +45,8 @@ _KEPT: Final = Saw.KEPT
 
 _MAY_BE_STALE: Final = (Saw.CONFLICT, Saw.TAKEN, Saw.MISSING, Saw.REFUSED)
 """What the log answers to a write that rests on old states."""
+_REVERSIBLE: Final = (Saw.CONFLICT, Saw.IN_FLIGHT, Saw.MISSING)
+"""Rejections that may be caused by a write that is not durable yet (rule S18)."""
 
 _tuple_new = tuple.__new__
 """Named tuples are made by it where every command passes: a third of the cost."""
@@ -118,8 +121,10 @@ async def catch_up_all(call: Execution[S, R]) -> Saw:
 
 async def judge(call: Execution[S, R]) -> Saw:
     """Weigh every unknown attempt against what is visible now."""
+    if call.rejected:
+        call.rejected = tuple([one for one in call.rejected if can_land(one, call.views)])
     if not call.unknown:
-        return _CLEAR
+        return Saw.LAST_LOOK if call.is_last_look else _CLEAR
     live = []
     for attempt in call.unknown:
         weighed, parts = weigh(attempt, call.views)
@@ -152,7 +157,7 @@ def _decide(call: Execution[S, R]) -> Saw:
         if not call.is_fresh:
             return Saw.STALE
         call.rejection = decision
-        return Saw.REJECTED_IN_DOUBT if call.unknown else Saw.REJECTED
+        return Saw.REJECTED_IN_DOUBT if call.may_land else Saw.REJECTED
     _check_shape(decision, len(views))
     if call.is_deriving:
         client_seqs = tuple([next_seq(view) for view in views])
@@ -191,11 +196,15 @@ async def send(call: Execution[S, R]) -> Saw:
         landed = await call.reader.log.write(call.write, timeout_s=timeout_s)
     except LandedError as error:
         call.last_sent = write_failed(call, error)
-        if not call.is_fresh and call.last_sent in _MAY_BE_STALE:
-            return Saw.STALE
-        if call.last_sent is Saw.REGRESSED:
-            return await _why_below(call)
-        return call.last_sent
+        saw = call.last_sent
+        if not call.is_fresh and saw in _MAY_BE_STALE:
+            saw = Saw.STALE
+        elif saw is Saw.REGRESSED:
+            saw = await _why_below(call)
+        is_reversible = saw is Saw.CONFLICT or call.last_sent in _REVERSIBLE
+        if is_reversible and call.attempt not in call.rejected:
+            call.rejected = (*call.rejected, call.attempt)
+        return saw
     call.versions = landed.versions
     call.is_landed = True
     return _LANDED
@@ -334,7 +343,7 @@ async def _scan(call: Execution[S, R], horizon_s: float) -> Saw:
         found = await find_request(
             reader.page,
             view.key,
-            client_id=call.identity.client_id,
+            client_ids=call.identity.own,
             event_id=call.event_id,
             since_ms=view.newest_ms - int(horizon_s * 1000),
             domain=reader.domain,

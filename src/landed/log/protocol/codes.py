@@ -135,6 +135,16 @@ def _invalid(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedEr
     return InvalidWriteError(_described(row, failure), code=row.code, fields=dict(failure.fields))
 
 
+def _misrouted(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedError:
+    return InvalidWriteError(
+        f"{_described(row, failure)}. One write cannot span shards. Keep each organization on one "
+        "shard: start Celeriant with `--routing-rule org_id`, or `landed serve` with "
+        "`--set routing_rule=org_id`.",
+        code=row.code,
+        fields=dict(failure.fields),
+    )
+
+
 def _too_large(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedError:
     size, allowed = (number_of(failure.fields, name) for name in ("size", "allowed"))
     unit = text_of(failure.fields, "detail") or "bytes"
@@ -274,7 +284,7 @@ _ROWS: Iterable[Code] = (
     Code(8005, "WATCH_TOO_MANY_SUBSCRIBERS", _READ, "too many subscribers", ("active_subscribers", "max_subscribers"), _node_failed),
     # routing, identity, load
     Code(9000, "SHARD_ROUTING_NO_KEY", _N, "nothing to route by", (), _invalid),
-    Code(9001, "SHARD_ROUTING_MULTIPLE_SHARDS", _N, "the keys lie on several shards", ("num_shards",), _invalid),
+    Code(9001, "SHARD_ROUTING_MULTIPLE_SHARDS", _N, "the keys lie on several shards", ("num_shards",), _misrouted),
     Code(9002, "SHARD_ROUTING_INCOMPATIBLE_FILTERS", _N, "nothing to route by, or no such shard", (*_D, "num_shards"), _invalid),
     Code(10001, "IDENTIFY_INVALID_NONCE", _N, "the nonce is malformed or outside the window", (), _not_allowed),
     Code(10002, "IDENTIFY_INVALID_SIGNATURE", _N, "the key or the signature is invalid", (), _not_allowed),

@@ -21,6 +21,7 @@ from landed.shared.errors import (
     RefusedError,
     RequestTooLargeError,
     SequenceTakenError,
+    VersionConflictError,
 )
 from landed.shared.ids import ClientId, UserId
 
@@ -42,7 +43,13 @@ class NotTaken(NamedTuple):
 
 
 async def land(
-    log: Log, run: Run, *, client_id: ClientId, user_id: UserId | None = None, timeout_s: float
+    log: Log,
+    run: Run,
+    *,
+    client_id: ClientId,
+    user_id: UserId | None = None,
+    timeout_s: float,
+    expected_version: int | None = ANY,
 ) -> InLog | NotTaken | Regressed | NotShown:
     """Append a run, or find out that it is there.
 
@@ -51,13 +58,14 @@ async def land(
 
     Raises:
         SendingFaultError: the log gave an answer that is impossible here: a bug in Landed.
+        VersionConflictError: the aggregate is not at ``expected_version``.
         LandedError: nobody knows, or not now: send the same events again.
     """
     write = Write.to(
         run.key,
         [entry.event() for entry in run.entries],
         client_id=client_id,
-        expected_version=ANY,
+        expected_version=expected_version,
         user_id=user_id,
     )
     fewer = run.entries[: len(run.entries) // 2]
@@ -68,6 +76,8 @@ async def land(
             return await _judge(log, run, client_id, taken)
         fewer = run.entries[:1]  # without the highest sequence, each is asked about alone
     except LandedError as error:
+        if isinstance(error, VersionConflictError) and expected_version is not ANY:
+            raise
         following = after_write(error)
         if following is Next.FAULT:
             raise SendingFaultError(
@@ -82,7 +92,14 @@ async def land(
     else:
         return InLog(run.last, appended.versions[0])
     rest = run._replace(entries=fewer)
-    return await land(log, rest, client_id=client_id, user_id=user_id, timeout_s=timeout_s)
+    return await land(
+        log,
+        rest,
+        client_id=client_id,
+        user_id=user_id,
+        timeout_s=timeout_s,
+        expected_version=expected_version,
+    )
 
 
 async def _judge(

@@ -142,7 +142,7 @@ async def test_a_scan_is_bound_by_server_time_with_a_second_of_slack() -> None:
     found = await find_request(
         script.page,
         KEY,
-        client_id=SERVICE,
+        client_ids=frozenset({SERVICE}),
         event_id=MINE,
         since_ms=50_000,
         domain=Accounts(),

@@ -29,8 +29,10 @@ from landed.log.rules import (
     Trim,
     Trimmed,
     Unknown,
+    VersionConflict,
     Write,
 )
+from landed.log.rules.epochs import check_epoch_guard
 from landed.log.rules.judge import AdmittedChanges, judge_delete, judge_trim, judge_write
 from landed.log.rules.shards import misrouted
 from landed.log.rules.writes import PlainWrite
@@ -172,6 +174,12 @@ class GroupCommitWriter:
                 plain = PlainWrite(key, client_id, user_id, version, may_create, events[0])
                 self.submit_plain(plain, done, request)
                 return
+        if type(request) is Write:
+            checked = check_epoch_guard(request, *self.identity)
+            if isinstance(checked, VersionConflict):
+                done(checked)
+                return
+            request = checked
         self._submit_any(request, done)
 
     def submit_plain(

@@ -102,7 +102,8 @@ LOAD: Final = Statement(
     f"SELECT s.xid, s.shift, s.is_here, {', '.join(f'h.{name}' for name in HEAD_COLUMNS)}, "
     "m.highest_seq, m.row_check FROM "
     "(SELECT pg_current_xact_id()::text::bigint AS xid, shift,"
-    f" timeline = {TIMELINE} AS is_here, set_config('statement_timeout', '0', true)"
+    f" timeline = {TIMELINE} AND restore_epoch = ANY($3::bigint[]) AS is_here,"
+    " set_config('statement_timeout', '0', true)"
     " FROM landed.landed_log WHERE only_row OFFSET 0) AS s "
     "CROSS JOIN unnest($1::bytea[], $2::uuid[]) WITH ORDINALITY AS p (key, client, nth) "
     "LEFT JOIN landed.landed_log_heads AS h ON h.key = p.key "
@@ -142,8 +143,12 @@ class GroupEnd(NamedTuple):
     """The newest of the group, if it landed."""
 
 
+class EpochChangedError(StorageError):
+    """The log was restored after the pending writes were submitted. None of them was applied."""
+
+
 class _ElsewhereError(Exception):
-    """The log lies elsewhere than its row says: a standby was promoted under this connection."""
+    """A standby was promoted, or the restore epoch was raised, while this connection was open."""
 
 
 class _LockTimeoutError(Exception):
@@ -174,6 +179,8 @@ class Committer:
         self._warnings: list[str] = []
         self.identity: LogIdentity | None = None
         """Of the log that the newest connection leads to."""
+        self._judged_in: LogIdentity | None = None
+        """The identity when the previous group was judged."""
 
     def judge(self, arrivals: Sequence[WaitingChange]) -> Judged:
         """Begin the transaction of a group and judge it: first round trip.
@@ -251,6 +258,7 @@ class Committer:
             ConfigurationError, StorageError: see ``Sessions.open_writer``.
         """
         connection = self.connect()
+        self._judged_in = self.identity
         try:
             with transaction(connection):
                 row = connection.execute(NEWEST).fetchone()
@@ -296,6 +304,9 @@ class Committer:
         tried = every if tries_all else [lock for lock in every if lock in self._stuck]
         waited = [] if tries_all else [lock for lock in every if lock not in self._stuck]
         found, had = self._begin(keys, pairs, waited, tried)
+        if self._judged_in != self.identity:
+            self._judged_in = self.identity
+            raise EpochChangedError("The log was restored. Send the write again.")
         missed = {lock for lock, is_had in zip(tried, had, strict=True) if not is_had}
         self._stuck = (self._stuck - set(tried)) | missed
         if len(self._stuck) > _STUCK_MAX:
@@ -325,6 +336,7 @@ class Committer:
     ) -> tuple[list[Any], list[bool]]:
         """Begin, lock and load: as many statements, one round trip."""
         self.connect()
+        assert self.identity is not None
         limits = self._limits
         settings = (
             _ms(limits.lock_wait_s),
@@ -343,7 +355,7 @@ class Committer:
             calls.append(BoundStatement(LOCK, (ints(waited),)))
         if tried:
             calls.append(BoundStatement(TRY_LOCK, (ints(tried),)))
-        calls.append(BoundStatement(LOAD, load))
+        calls.append(BoundStatement(LOAD, (*load, ints([self.identity.restore_epoch]))))
         try:
             rows = self._run(calls, within_s=self._silence_s)
         except (psycopg.errors.LockNotAvailable, psycopg.errors.QueryCanceled):

@@ -24,8 +24,10 @@ from landed.log.rules import (
     SequenceInFlight,
     Trim,
     Unknown,
+    VersionConflict,
     Write,
 )
+from landed.log.rules.epochs import check_epoch_guard
 from landed.log.rules.judge import judge_write
 from landed.log.rules.shards import misrouted
 from landed.log.rules.writes import PlainWrite
@@ -35,7 +37,7 @@ from landed.log.storage.group_commit.reclaim import Reclaimer
 from landed.log.storage.group_commit.uncommitted import CacheMiss, UncommittedState
 from landed.log.storage.group_commit.waiting import WaitingChange, WaitingChanges
 from landed.log.storage.interface import LogIdentity, OnAnswer
-from landed.log.storage.postgres.commit import Committer, GroupEnd
+from landed.log.storage.postgres.commit import Committer, EpochChangedError, GroupEnd
 from landed.log.storage.postgres.judge_group import AnswerWhen, ChangeVerdict, Judged
 from landed.log.storage.postgres.reads import Readers
 from landed.log.storage.postgres.reclaim import reclaim
@@ -155,6 +157,12 @@ class PostgresEngine:
         if self._closed is not None:
             done(Busy())
         elif isinstance(request, (Write, Trim, Delete)):
+            if isinstance(request, Write):
+                checked = check_epoch_guard(request, *self.identity)
+                if isinstance(checked, VersionConflict):
+                    done(checked)
+                    return
+                request = checked
             refusal = self._refusal(request)
             if refusal is not None:
                 done(refusal)
@@ -334,6 +342,8 @@ class PostgresEngine:
             "writer.load_failed", {"error": str(error) or repr(error), "changes": len(group)}
         )
         answer = _refusal_for(error)
+        if isinstance(error, EpochChangedError):  # their guards were checked against the old epoch
+            group = [*group, *self._arrivals.take_all()]
         self._end_group(0)
         self._answer(iter([ChangeVerdict(one, answer, AnswerWhen.REFUSED) for one in group]))
 

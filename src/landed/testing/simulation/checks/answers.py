@@ -145,17 +145,9 @@ def what_is_not_applied_has_no_event(history: History) -> Iterator[str]:
 
     An outcome covers the attempts of its own call, so one call that was cut off, that succeeded or
     whose outcome is unknown excuses the event. So does a pool that sends again by itself: the loop
-    sees only the answer to the second copy. And so does a copy that arrives after a flush failed: a write
-    may have been refused for one that was then rolled back, whose version is free again.
+    sees only the answer to the second copy.
     """
-    copied: set[Any] = set()
-    if any(entry.what == "writer.flush_failed" for entry in history.entries):
-        copied = {
-            entry.fields["event_id"] for entry in history.entries if entry.what == "log.again"
-        }
     for event_id in {request.event_id: None for request in history.requests}:
-        if event_id in copied:
-            continue
         calls = history.calls_of(event_id)
         if not all(_is_denied(call) for call in calls):
             continue

@@ -32,6 +32,8 @@ TWICE: Final = "delivered twice"
 
 _DEFINITE: Final = (VersionConflictError, SequenceTakenError, SequenceInFlightError)
 """Answers to a copy that an old pool passes on. Any other says nothing of the first sending."""
+_REJECTED_FACTOR: Final = 4
+"""Rejected writes are duplicated more often, because their duplicates land only after a failed flush."""
 
 
 class DuplicatedWrites:
@@ -53,10 +55,13 @@ class DuplicatedWrites:
         """
         try:
             landed = await self._send(log, write, timeout_s, again)
-        except (OutcomeUnknownError, *_DEFINITE):
-            self._copy_later(log, write, again)
+        except OutcomeUnknownError:
+            self._copy_later(log, write, again, self._plan.copy)
             raise
-        self._copy_later(log, write, again)
+        except _DEFINITE:
+            self._copy_later(log, write, again, self._plan.copy * _REJECTED_FACTOR)
+            raise
+        self._copy_later(log, write, again, self._plan.copy)
         return landed
 
     async def _send(
@@ -75,8 +80,8 @@ class DuplicatedWrites:
             except LandedError:
                 raise unknown from None
 
-    def _copy_later(self, log: Log, write: Write, again: Again) -> None:
-        if not self._is_calm and self._rng.random() < self._plan.copy:
+    def _copy_later(self, log: Log, write: Write, again: Again, probability: float) -> None:
+        if not self._is_calm and self._rng.random() < probability:
             delay_s = self._plan.policy.attempt_timeout_s * 4 * self._rng.random()
             task = asyncio.create_task(self._copy(log, write, delay_s, again))
             self._copies.add(task)
