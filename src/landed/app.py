@@ -7,7 +7,7 @@ import logging
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
-from datetime import timedelta
+from datetime import timedelta, tzinfo
 from functools import cached_property, lru_cache
 from typing import (
     TYPE_CHECKING,
@@ -35,6 +35,7 @@ from landed.decisions import (
     log_beside,
     log_beside_django,
 )
+from landed.effects.declaring.cron import CronSchedule
 from landed.effects.declaring.limits import LimitOptions
 from landed.effects.effect import Effect
 from landed.effects.job import Job
@@ -331,7 +332,15 @@ class Landed:
     def job(self, function: Callable[Concatenate[D, P], Any], /) -> Job[P]: ...
     @overload
     def job(
-        self, /, *, name: str | None = None, key: str | None = None, **limits: Unpack[LimitOptions]
+        self,
+        /,
+        *,
+        name: str | None = None,
+        key: str | None = None,
+        cron: str | None = None,
+        timezone: str | tzinfo | None = None,
+        catch_up: bool = False,
+        **limits: Unpack[LimitOptions],
     ) -> Callable[[Callable[Concatenate[D, P], Any]], Job[P]]: ...
     def job(
         self,
@@ -340,20 +349,33 @@ class Landed:
         *,
         name: str | None = None,
         key: str | None = None,
+        cron: str | None = None,
+        timezone: str | tzinfo | None = None,
+        catch_up: bool = False,
         **limits: Unpack[LimitOptions],
     ) -> Any:
-        """Let a function that only writes to your database be done later, once for each key.
+        """Register a function that a worker runs in one database transaction, once for each key.
 
         Args:
-            function: its first parameter is the session.
-            name: for ever, if the function may be renamed; its own name by default.
-            key: how the key is made of its arguments, as ``{order}/{part}``; the first one by default.
+            function: Its first parameter is the session.
+            name: Defaults to the function's name. It must not change after deployment.
+            key: A template over the arguments, such as ``"{order}/{part}"``. Defaults to the first argument.
+            cron: A five-field cron expression. The job then runs once per tick across all workers. It may
+                take the tick as a ``datetime`` parameter.
+            timezone: The time zone of ``cron``, such as ``"Europe/Berlin"``. Defaults to UTC.
+            catch_up: Run every tick that was missed while no worker ran. By default, only the latest runs.
             limits: ``retries`` (9), ``backoff`` (about 1 second), ``timeout`` (30 seconds) and
                 ``concurrency`` (per worker process). See :class:`LimitOptions`.
+
+        Raises:
+            ConfigurationError: An option or the function's signature is invalid.
         """
 
         def declare(found: Callable[..., Any]) -> Job[Any]:
-            job: Job[Any] = Job(self.background, found, name=name, key=key, limits=limits)
+            schedule = CronSchedule.parse(name or found.__name__, cron, timezone, catch_up=catch_up)
+            job: Job[Any] = Job(
+                self.background, found, name=name, key=key, schedule=schedule, limits=limits
+            )
             self.background.add(job)
             return job
 

@@ -24,6 +24,10 @@ class PayloadMismatchError(HandlingError):
         self.requested = requested
 
 
+class ScheduleMismatchError(HandlingError):
+    """A job's key was enqueued again for another time. The request would otherwise be ignored."""
+
+
 class OrderConflictError(HandlingError):
     """Two effects claim one version of one order key."""
 

@@ -1,50 +1,115 @@
-"""``@landed.job``: something that a program asks itself to do later, in its own database."""
+"""``@landed.job``: a function that a worker runs in one transaction of the application's database."""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Awaitable, Callable
-from datetime import timedelta
-from typing import Any, Concatenate, Final, Generic, ParamSpec, TypeVar, overload
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from enum import Enum
+from functools import partial
+from inspect import Parameter
+from typing import (
+    Any,
+    Concatenate,
+    Final,
+    Generic,
+    Literal,
+    ParamSpec,
+    Protocol,
+    TypeVar,
+    overload,
+)
 
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
+from landed.effects.database.session import LedgerConnection
+from landed.effects.declaring.cron import CronSchedule
 from landed.effects.declaring.functions import Arguments, Taken, delay, taken
 from landed.effects.declaring.limits import LimitOptions
 from landed.effects.effect import Program, Requested
+from landed.effects.queue import outbox
 from landed.effects.transactions.soon import within
+from landed.effects.transactions.tx import Tx
 from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import canonical_json
 
 P = ParamSpec("P")
+R = TypeVar("R")
 D = TypeVar("D", AsyncSession, Session)
+JobState = Literal["pending", "done", "cancelled", "parked"]
 
-_STATES: Final = {"queued": "pending"}
-"""A row's word where an effect's is another."""
+_STATES: Final[dict[str, JobState]] = {
+    "queued": "pending",
+    "done": "done",
+    "cancelled": "cancelled",
+    "parked": "parked",
+}
+_TICK: Final = (Parameter("tick", Parameter.POSITIONAL_OR_KEYWORD, annotation=datetime),)
+"""The stored argument of a cron job, in UTC, whether or not its function takes it."""
+
+
+class JobProgram(Program, Protocol):
+    """The parts of the application that a job uses."""
+
+    async def query(self, work: Callable[[LedgerConnection], R]) -> R:
+        """Read committed data in a transaction of its own."""
+
+    def query_sync(self, work: Callable[[LedgerConnection], R]) -> R:
+        """Run ``query`` without an event loop."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class JobStatus:
+    """The state of one job, as returned by :meth:`Job.get`.
+
+    Attributes:
+        key: The job's key, as a string.
+        state: ``pending`` (waiting, running or between retries), ``done``, ``cancelled``, or ``parked``
+            (its retries are exhausted, and an incident is open).
+        scheduled_at: The earliest time of its first attempt, in UTC.
+        failures: The number of failed attempts.
+    """
+
+    key: str
+    state: JobState
+    scheduled_at: datetime
+    failures: int
 
 
 class Job(Generic[P]):
-    """A function with a session and no other system, done once for each key, in one transaction."""
+    """A function that takes a session, calls no other system, and commits once for each key."""
 
     def __init__(
         self,
-        program: Program,
+        program: JobProgram,
         function: Callable[Concatenate[D, P], Any],
         *,
         name: str | None = None,
         key: str | None = None,
+        schedule: CronSchedule | None = None,
         limits: LimitOptions | None = None,
     ) -> None:
         self._program = program
         self.function: Taken = taken(function, name=name, limits=limits)
         self.name = self.function.name
+        self.schedule = schedule
+        parameters = self.function.parameters
         if self.function.session is None:
             raise ConfigurationError(
-                f"job {self.name} must say where it writes: `{self.name}(db: AsyncSession, …)`. What calls "
-                "another system is an effect"
+                f"Job {self.name} needs a session: `{self.name}(db: AsyncSession, …)`. To call another "
+                "system, use an effect."
             )
-        self._arguments = Arguments(self.name, self.function.parameters, key)
+        if schedule is not None:
+            is_tick = [parameter.annotation in (datetime, Any) for parameter in parameters]
+            if key is not None or is_tick not in ([], [True]):
+                raise ConfigurationError(
+                    f"The key of cron job {self.name} is its tick, and it gets no other argument. Write "
+                    f"`{self.name}(db)` or `{self.name}(db, tick: datetime)`, without key=."
+                )
+            parameters = _TICK
+        self._arguments = Arguments(self.name, parameters, key)
         self.about = self._arguments.about
         self.mismatch = self._arguments.mismatch
         self._plain: Callable[..., Any] = function
@@ -52,7 +117,7 @@ class Job(Generic[P]):
         self.__doc__ = function.__doc__ or type(self).__doc__
 
     def __call__(self, db: Any, /, *args: P.args, **kwargs: P.kwargs) -> Any:
-        """Call the plain function, in a test."""
+        """Call the function directly, as in a unit test."""
         return self._plain(db, *args, **kwargs)
 
     @overload
@@ -68,43 +133,111 @@ class Job(Generic[P]):
     @overload
     def later(self, db: Session, /, *args: Any, after: timedelta, **kwargs: Any) -> Requested: ...
     def later(self, db: Any, /, *args: Any, **kwargs: Any) -> Any:
-        """Have it done after this session's commit, once for each key; in an async one, await it for the result.
+        """Enqueue the job in the session's transaction. With an ``AsyncSession``, await the call.
+
+        A worker runs the job after the commit. Repeating the call for the same key does nothing.
 
         Args:
-            db: your session. Nothing is kept if you roll back.
-            args: of the function, without its session. The first one is the key.
-            kwargs: likewise; and ``after``, a ``timedelta`` to wait first.
+            db: Your session. A rollback discards the job.
+            args: The function's arguments, without its session. By default, the first is the key. A cron
+                job takes a tick, which need not be on its schedule.
+            kwargs: Further arguments, and ``after``, a ``timedelta`` to wait before the first attempt.
 
         Raises:
-            PayloadMismatchError: it was asked for under this key with other arguments.
-            TypeError: the function does not take these arguments.
+            PayloadMismatchError: The key was enqueued with other arguments.
+            ScheduleMismatchError: The key was enqueued for another time, or is that of the running job.
+            TypeError: The function does not accept the arguments.
         """
         after = delay(kwargs)
+        if self.schedule is not None:
+            args, kwargs = _tick_in_utc(self.name, [*args, *kwargs.values()]), {}
         key, document = self._arguments.kept(args, kwargs)
 
-        def ask(session: Session) -> Requested:
+        def enqueue(session: Session) -> Requested:
             tx = self._program.tx(session)
             found, is_new = tx.do_once(self.name, key, canonical_json(document), after=after)
-            return Requested(key=key, is_new=is_new, state=_STATES.get(found.state, found.state))
+            return Requested(key=key, is_new=is_new, state=_STATES[found.state])
 
-        return within(db, ask)
+        return within(db, enqueue)
 
     @overload
     def cancel(self, db: AsyncSession, key: object, /) -> Awaitable[bool]: ...
     @overload
     def cancel(self, db: Session, key: object, /) -> bool: ...
     def cancel(self, db: Any, key: object, /) -> Any:
-        """Give up what was asked for, with this session's commit; await it if ``db`` is async.
+        """Cancel a job in the session's transaction. With an ``AsyncSession``, await the call.
 
-        Returns True if it is never done. False: there is nothing under this key, or it is done. What was
-        cancelled stays so: ask for it under another key.
+        Returns ``True`` if the job will never run, and ``False`` if it is done or does not exist. A
+        cancelled key cannot be used again.
         """
+        stored_key = self._stored_key(key)
+        return within(
+            db, lambda session: self._program.tx(session).cancel_job(self.name, stored_key)
+        )
 
-        def give_up(session: Session) -> bool:
-            return self._program.tx(session).cancel_job(self.name, str(key))
+    @overload
+    def reschedule(
+        self, db: AsyncSession, key: object, /, *, after: timedelta
+    ) -> Awaitable[bool]: ...
+    @overload
+    def reschedule(self, db: Session, key: object, /, *, after: timedelta) -> bool: ...
+    def reschedule(self, db: Any, key: object, /, *, after: timedelta) -> Any:
+        """Move a pending job to ``after`` from now, earlier or later. With an ``AsyncSession``, await the call.
 
-        return within(db, give_up)
+        Returns ``True`` if the job was moved, and ``False`` if it is not pending or does not exist. If the
+        job is running, the call waits for its transaction to end.
+
+        Raises:
+            ScheduleMismatchError: The job tried to reschedule itself.
+        """
+        stored_key, wait = self._stored_key(key), delay({"after": after}) or timedelta(0)
+
+        def move(session: Session) -> bool:
+            return self._program.tx(session).reschedule_job(self.name, stored_key, after=wait)
+
+        return within(db, move)
+
+    async def get(self, key: object, /) -> JobStatus | None:
+        """Return the committed state of a job, or ``None`` if the key was never enqueued."""
+        return await self._program.query(partial(self._status, self._stored_key(key)))
+
+    def get_sync(self, key: object, /) -> JobStatus | None:
+        """Run :meth:`get` without an event loop."""
+        return self._program.query_sync(partial(self._status, self._stored_key(key)))
 
     def run(self, session: Any, arguments: bytes) -> Any:
-        """Call the function with the arguments that were kept."""
-        return self.function.call(session, **self._arguments.typed(json.loads(arguments)))
+        """Call the function with stored arguments."""
+        typed = self._arguments.typed(json.loads(arguments))
+        if self.schedule is not None:
+            return self.function.call(session, typed["tick"].astimezone(self.schedule.timezone))
+        return self.function.call(session, **typed)
+
+    def _stored_key(self, key: object) -> str:
+        if self.schedule is not None and isinstance(key, datetime):
+            key = key.astimezone(UTC)
+        return str(key.value if isinstance(key, Enum) else key)
+
+    def _status(self, key: str, db: LedgerConnection) -> JobStatus | None:
+        row = outbox.find(db.conn, destination=f"handler:{self.name}", message_id=key)
+        if row is None:
+            return None
+        scheduled_at = datetime.fromtimestamp((row.not_before or row.created_at) / 1_000_000, UTC)
+        return JobStatus(
+            key=key, state=_STATES[row.state], scheduled_at=scheduled_at, failures=row.tries
+        )
+
+
+def enqueue_tick(tx: Tx, job: str, tick: datetime) -> None:
+    """Enqueue one tick (in UTC) of a cron job, unless it exists or was cancelled."""
+    key, document = Arguments(job, _TICK).kept([tick], {})
+    # Another worker may have enqueued the tick, or an operator by hand and with a delay.
+    if outbox.find(tx.conn, destination=f"handler:{job}", message_id=key) is None:
+        tx.do_once(job, key, canonical_json(document), after=None)
+
+
+def _tick_in_utc(job: str, given: list[object]) -> tuple[datetime]:
+    match given:
+        case [datetime() as tick] if tick.tzinfo is not None:
+            return (tick.astimezone(UTC),)
+        case _:
+            raise TypeError(f"{job}.later takes the session and one datetime with a time zone.")

@@ -87,7 +87,7 @@ class Topic:
         Raises:
             TypeError: ``data`` cannot be stored as JSON, or ``type`` or ``key`` has the wrong type.
         """
-        if not isinstance(type, str) or not type:
+        if not (type and isinstance(type, str)):
             raise TypeError(f'{self.name}.publish: type must be a string such as "order.placed".')
         if not isinstance(key, str | int | UUID | None):
             raise TypeError(f"{self.name}.publish: key must be a string, an integer or a UUID.")

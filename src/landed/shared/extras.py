@@ -7,6 +7,7 @@ from typing import Any, Final
 
 _FASTAPI: Final = "fastapi"
 EXTRA_OF: Final = {
+    "cronsim": _FASTAPI,
     "cryptography": _FASTAPI,
     "fastapi": _FASTAPI,
     "httpx": _FASTAPI,

@@ -9,14 +9,14 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 from functools import cached_property, partial
 from threading import Lock
-from typing import Any, Final, Protocol
+from typing import Any, Final, Protocol, TypeVar
 
 import httpx
 from sqlalchemy import Connection, event
 from sqlalchemy.orm import Session
 
 from landed.effects.database import metadata, stored_time
-from landed.effects.database.session import transact
+from landed.effects.database.session import LedgerConnection, read, transact
 from landed.effects.declaring.effect_type import EffectType
 from landed.effects.declaring.events import Settlement
 from landed.effects.declaring.functions import Taken
@@ -39,6 +39,8 @@ from landed.webhooks.records import names
 from landed.webhooks.source import Sessions, Source, in_transaction
 from landed.webhooks.todo.hook import TodoHook
 from landed.webhooks.vendors import Vendor
+
+R = TypeVar("R")
 
 _LOG: Final = logging.getLogger("landed")
 
@@ -177,6 +179,8 @@ class Background:
             ledger.registry.jobs[job.name] = Handler(
                 name=job.name, function=run, mismatch=job.mismatch
             )
+            if job.schedule is not None:
+                ledger.registry.schedules[job.name] = job.schedule
         for topic in self.topics.values():
             ledger.registry.add_destination(topic.destination())
         for hook in self.todo_hooks:
@@ -277,6 +281,15 @@ class Background:
             assert now is not None, "it was kept"
             found = now
         return settlement_of(found)
+
+    async def query(self, work: Callable[[LedgerConnection], R]) -> R:
+        """Read committed data in a transaction of its own."""
+        return await asyncio.to_thread(self.query_sync, work)
+
+    def query_sync(self, work: Callable[[LedgerConnection], R]) -> R:
+        """Run ``query`` without an event loop."""
+        self.prepare()
+        return read(self.ledger.engine, lambda conn: work(self.ledger.ledger_context.on(conn)))
 
     def load(self, environ: Mapping[str, str]) -> None:
         """Find the secrets of all vendors and APIs.

@@ -21,6 +21,7 @@ from landed.shared.instrumentation import Note
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.declaring.retention import check_retention
 from landed.webhooks.handling.handlers import HandlerAgent
+from landed.webhooks.handling.scheduler import Scheduler
 from landed.webhooks.operations.housekeeping import Housekeeper
 from landed.webhooks.replays.agent import ReplayAgent
 
@@ -56,6 +57,8 @@ def agents_of(
             note=worker_context.note,
         ),
     ]
+    if worker_context.registry.schedules:
+        agents.insert(0, Scheduler(worker_context.database, worker_context.registry))
     rate_limiters: list[RateLimiter] = []
     for recipient in sorted(worker_context.registry.recipients):
         rate_limiter = RateLimiter(
@@ -97,6 +100,8 @@ def queue_of(agent: Agent) -> str:
 
 def _is_of(agent: Agent, queue: str) -> bool:
     name = queue_of(agent)
+    if name == "cron" and queue == "handle":  # a worker that runs jobs also schedules them
+        return True
     return name == queue or name.partition(":")[0] == queue
 
 

@@ -147,6 +147,23 @@ def add_once(
     return found, is_new
 
 
+def reschedule(db: LedgerConnection, *, destination: str, message_id: str, after_us: int) -> bool:
+    """Make a queued job due ``after_us`` from now, even if it is claimed. Return whether there was one."""
+    outbox_id = db.conn.scalar(
+        update(outbox)
+        .where(
+            outbox.c.destination == destination,
+            outbox.c.message_id == message_id,
+            outbox.c.state == "queued",
+        )
+        .values(not_before=db.now + after_us)
+        .returning(outbox.c.outbox_id)
+    )
+    if outbox_id is not None:
+        schedule.move(db, kind=OUTBOX, subject_id=outbox_id, queue="handle", delay_us=after_us)
+    return outbox_id is not None
+
+
 def find(conn: Connection, *, destination: str, message_id: str) -> OutboxRow | None:
     """Read the one row of a destination and message id."""
     row = conn.execute(
@@ -251,6 +268,19 @@ _DONE: Final = Prepared(
     ),
     proof=TEXT,
 )
+_JOB_DONE: Final = Prepared(
+    lambda shape: (
+        update(outbox)
+        .where(
+            outbox.c.outbox_id == shape["outbox_id"],
+            outbox.c.state == "queued",
+            outbox.c.not_before.is_not_distinct_from(shape["not_before"]),
+        )
+        .values(state="done", done_at=shape.at, last_error=None)
+    ),
+    outbox_id=ID,
+    not_before=NUMBER,
+)
 _HANDED_ON: Final = Each(
     lambda each: (
         update(outbox)
@@ -273,6 +303,11 @@ def mark_done(
     if not outbox_ids:
         return set()
     return set(_DONE.execute(db, ids=list(outbox_ids), proof=proof).scalars().all())
+
+
+def mark_job_done(db: LedgerConnection, row: OutboxRow) -> bool:
+    """Mark a job as done. Return ``False`` if it was finished or rescheduled since ``row`` was read."""
+    return _JOB_DONE.execute(db, outbox_id=row.outbox_id, not_before=row.not_before).rowcount == 1
 
 
 def mark_handed_on(db: LedgerConnection, proofs: Mapping[UUID, str]) -> int:

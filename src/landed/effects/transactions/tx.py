@@ -20,7 +20,7 @@ from landed.effects.database.session import LedgerConnection, as_retry
 from landed.effects.declaring.effect_type import EffectType, to_json
 from landed.effects.declaring.events import ReceivedEvent, TransportRef
 from landed.effects.declaring.registry import Destination, EffectRegistry
-from landed.effects.errors import PayloadMismatchError
+from landed.effects.errors import PayloadMismatchError, ScheduleMismatchError
 from landed.effects.queue import outbox, reviews
 from landed.effects.records import effects, settle
 from landed.effects.records.effects import EffectRef
@@ -36,6 +36,8 @@ R = TypeVar("R")
 
 
 CORRELATION_CHARS_MAX: Final = 1000
+_MICROSECOND: Final = timedelta(microseconds=1)
+_SAME_TIME_US: Final = 60_000_000
 
 
 class Tx:
@@ -123,12 +125,15 @@ class Tx:
     def do_once(
         self, job: str, key: str, arguments: bytes, *, after: timedelta | None
     ) -> tuple[outbox.OutboxRow, bool]:
-        """Find or create the one job of a name and key. Provisional until your commit.
+        """Find or create the job with this name and key. Return its row, and whether it is new.
 
         Raises:
-            PayloadMismatchError: it was asked for with other arguments.
+            PayloadMismatchError: The key was enqueued with other arguments.
+            ScheduleMismatchError: The key was enqueued for another time, or is that of the running job.
         """
+        self._reject_running_job(job, key)
         digest = self._db.context.content_digest(arguments)
+        after_us = 0 if after is None else after // _MICROSECOND
         message = outbox.OutboxMessage(
             kind="job",
             destination=f"handler:{job}",
@@ -138,14 +143,53 @@ class Tx:
             type=job,
             body=arguments,
             queue="handle",
-            headers=json.dumps({"digest": digest.hex()}),
+            headers=json.dumps({"digest": digest.hex(), "after_us": after_us}),
         )
-        after_us = None if after is None else int(after.total_seconds() * 1_000_000)
-        found, is_new = self._run(lambda: outbox.add_once(self._db, message, after_us=after_us))
-        if found.headers != message.headers:
-            recorded = bytes.fromhex(json.loads(found.headers)["digest"])
+        found, is_new = self._run(
+            lambda: outbox.add_once(self._db, message, after_us=after_us or None)
+        )
+        first = json.loads(found.headers)
+        if first["digest"] != digest.hex():
+            recorded = bytes.fromhex(first["digest"])
             raise PayloadMismatchError(job, key, recorded=recorded, requested=digest)
+        if first["after_us"] != after_us and found.state in ("queued", "cancelled"):
+            self._reject_another_time(found, first["after_us"], after_us)
         return found, is_new
+
+    def _reject_another_time(self, found: outbox.OutboxRow, first_us: int, after_us: int) -> None:
+        """Accept a duplicate that computed its delay from a fixed time, as in ``after=visit - now``."""
+        now_us = self._db.now_us()
+        requested_us = now_us + max(0, after_us)
+        for due_us in (found.created_at + first_us, found.not_before or found.created_at):
+            if abs(max(due_us, now_us) - requested_us) <= _SAME_TIME_US:
+                return
+        fix = (
+            "It was cancelled since, so use a new key."
+            if found.state == "cancelled"
+            else f"To move it, call {found.type}.reschedule(db, key, after=…)."
+        )
+        raise ScheduleMismatchError(
+            f"Job {found.type} {found.message_id!r} was already enqueued for another time. {fix}"
+        )
+
+    def _reject_running_job(self, job: str, key: str) -> None:
+        if (self._cause.kind, self._cause.id) == ("job", f"{job}/{key}"):
+            raise ScheduleMismatchError(
+                f"Job {job} {key!r} runs once and cannot schedule itself again. Enqueue the next run "
+                "with a new key, or use cron=."
+            )
+
+    def reschedule_job(self, job: str, key: str, *, after: timedelta) -> bool:
+        """Move a pending job to ``after`` from now. Return whether there was one."""
+        self._reject_running_job(job, key)
+        return self._run(
+            lambda: outbox.reschedule(
+                self._db,
+                destination=f"handler:{job}",
+                message_id=key,
+                after_us=after // _MICROSECOND,
+            )
+        )
 
     def cancel_job(self, job: str, key: str) -> bool:
         """Give up a job; returns whether it is never done."""

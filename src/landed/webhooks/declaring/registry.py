@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
+from landed.effects.declaring.cron import CronSchedule
 from landed.effects.declaring.limits import Limits
 from landed.effects.declaring.registry import EffectRegistry
 from landed.effects.rules.retention_periods import InstallationDelays, RetentionLimits
@@ -46,6 +47,8 @@ class Registry(EffectRegistry):
     handlers: dict[str, Handler] = field(default_factory=dict)
     jobs: dict[str, Handler] = field(default_factory=dict)
     """What the program asks itself to do later, by name."""
+    schedules: dict[str, CronSchedule] = field(default_factory=dict)
+    """The schedules of cron jobs, by job name."""
     installation: InstallationDelays = field(default_factory=InstallationDelays)
     """What the installation knows of late arrivals."""
     limits: RetentionLimits = field(default_factory=RetentionLimits)

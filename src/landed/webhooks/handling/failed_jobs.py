@@ -7,7 +7,12 @@ from collections.abc import Callable
 
 from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import LedgerConnection, jittered_us
-from landed.effects.errors import CeilingReachedError, OrderConflictError, PayloadMismatchError
+from landed.effects.errors import (
+    CeilingReachedError,
+    OrderConflictError,
+    PayloadMismatchError,
+    ScheduleMismatchError,
+)
 from landed.effects.queue import outbox, reviews, schedule
 from landed.effects.records.origins import run_of
 from landed.shared.errors import StorageError
@@ -63,6 +68,8 @@ class FailedJobs:
         match cause:
             case PayloadMismatchError():
                 return await self._set_aside(job, QuarantineReason.EFFECT_PAYLOAD_CONFLICT, failure)
+            case ScheduleMismatchError():  # a retry would fail in the same way
+                return await self._set_aside(job, QuarantineReason.HANDLER_POISON, failure)
             case OrderConflictError():
                 return await self._set_aside(job, QuarantineReason.ORDER_CONFLICT, failure)
             case CeilingReachedError():

@@ -41,13 +41,15 @@ class HandlerTransaction:
         self._initial: dict[str, str] | None = None
 
     def begin(self, timeout_s: float) -> bool:
-        """Mark the work as done. Return ``False`` if an earlier commit already did.
+        """Mark the work as done. Return ``False`` if it is no longer due.
 
         The mark comes first, so that a second worker waits for it instead of running the handler too.
         """
         conn = self._db.conn
         # In a savepoint of a test's transaction, the timeouts would outlast the handler.
         self._initial = self._read_settings(None if conn.in_nested_transaction() else timeout_s)
+        if self._job.row.kind == "job":
+            return outbox.mark_job_done(self._db, self._job.row)
         return bool(outbox.mark_done(self._db, [self._job.row.outbox_id]))
 
     def finish(self) -> None:

@@ -1,0 +1,284 @@
+"""Cron schedules, ``reschedule`` and ``get``."""
+
+from __future__ import annotations
+
+import random
+import subprocess
+import sys
+import time
+from contextlib import AsyncExitStack
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+import pytest
+from sqlalchemy import update
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
+
+from landed import ConfigurationError
+from landed.effects.database.tables import schedule
+from landed.effects.errors import ScheduleMismatchError
+from landed.shared.clock import SystemClock
+from landed.testing import Crash
+from tests.both_databases.conftest import DIGEST_KEY
+from tests.both_databases.programs import Program, note
+
+ON_SQLITE = pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+HOUR, DAY = timedelta(hours=1), timedelta(days=1)
+SPRING, AUTUMN = (
+    datetime(2027, 3, 27, 23, 50, tzinfo=UTC),
+    datetime(2027, 10, 30, 23, 50, tzinfo=UTC),
+)
+# Written by hand from Berlin's rules, for the 153 minutes after each start.
+TICKS = {
+    SPRING: {
+        "30 2 * * *": ["03:00+02:00"],
+        "0 * * * *": ["01:00+01:00", "03:00+02:00", "04:00+02:00"],
+    },
+    AUTUMN: {
+        "30 2 * * *": ["02:30+02:00"],
+        "0 * * * *": ["02:00+02:00", "02:00+01:00", "03:00+01:00"],
+    },
+}
+
+
+@pytest.fixture(autouse=True)
+def _digest_key(monkeypatch):
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+
+
+def add_cron_job(app: Program, cron: str, *, name: str = "report", **options: Any) -> Any:
+    @app.landed.job(name=name, cron=cron, timezone="Europe/Berlin", **options)
+    def report(db: Session, tick: datetime) -> None:
+        db.execute(note(f"{cron} {tick:%H:%M}{tick.isoformat()[-6:]}"))
+
+    return report
+
+
+def new_worker(app: Program, now: Any) -> Any:
+    """Return a worker without any state in memory, whose scheduler reads the time from ``now()``."""
+    worker = app.landed.ledger.worker(queues=["handle"])
+    worker.agents[0].now = now
+    return worker
+
+
+async def run_at(app: Program, *moments: datetime) -> None:
+    for moment in moments:
+        await new_worker(app, lambda moment=moment: moment).run_until_idle()
+
+
+@pytest.mark.parametrize("start", TICKS, ids=["spring", "autumn"])
+async def test_three_workers_that_crash_run_each_tick_once_across_daylight_saving(ledger_db, start):
+    rng, now, crashes = random.Random(start.month), start, []
+
+    def crash_sometimes(name: str, fields: Any) -> None:
+        if name == "crash_point" and len(crashes) < 5 and rng.random() < 0.5:
+            crashes.append(fields["point"])
+            raise Crash(fields["point"])
+
+    async with AsyncExitStack() as stack:
+        apps = [Program(ledger_db) for _ in range(3)]
+        for app in apps:
+            for number, cron in enumerate(TICKS[start]):
+                add_cron_job(app, cron, name=f"job{number}")
+            await stack.enter_async_context(app)
+            app.landed.ledger.note = crash_sometimes
+        workers = [new_worker(app, lambda: now) for app in apps]
+        while now < start + timedelta(minutes=170):
+            for index in rng.sample(range(3), 3):
+                try:
+                    await workers[index].run_until_idle()
+                    is_restarted = rng.random() < 0.3
+                except Crash:
+                    is_restarted = True
+                    with ledger_db.engine.begin() as conn:
+                        conn.execute(update(schedule).values(lease_until=1))
+                if is_restarted:
+                    workers[index] = new_worker(apps[index], lambda: now)  # noqa: B023
+            now += timedelta(minutes=17)
+        expected = [f"{cron} {tick}" for cron, ticks in TICKS[start].items() for tick in ticks]
+        assert sorted(apps[0].notes()) == sorted(expected)
+    assert crashes
+
+
+WORKER = """
+import asyncio, sys, time
+from datetime import UTC, datetime, timedelta
+from sqlalchemy import create_engine, text
+from sqlalchemy.orm import Session, sessionmaker
+from landed import Landed
+
+url, start, started_s = sys.argv[1], datetime.fromisoformat(sys.argv[2]), float(sys.argv[3])
+landed = Landed("tests", sessionmaker(create_engine(url)))
+
+@landed.job(cron="*/5 * * * *", timezone="Europe/Berlin", catch_up=True)
+def report(db: Session, tick: datetime) -> None:
+    db.execute(text("INSERT INTO notes (text) VALUES (:t)"), {"t": tick.astimezone(UTC).isoformat()})
+    time.sleep(0.3)
+
+async def main():
+    worker = (await landed.start()).worker()
+    elapsed = lambda: timedelta(minutes=min(150, 10 * (time.time() - started_s)))
+    worker.agents[0].now = lambda: start + elapsed()
+    await worker.run()
+
+asyncio.run(main())
+"""
+
+
+@pytest.mark.long
+async def test_three_processes_that_are_killed_run_each_tick_once(ledger_db):
+    """The schedule's clock runs 600 times as fast, through the hour that autumn repeats."""
+    app = Program(ledger_db)
+    add_cron_job(app, "*/5 * * * *")
+    async with app:
+        await run_at(app, AUTUMN)
+    command = [
+        sys.executable,
+        "-c",
+        WORKER,
+        ledger_db.url,
+        AUTUMN.isoformat(),
+        str(SystemClock().wall_ms() / 1000),
+    ]
+    expected = [(AUTUMN + timedelta(minutes=5 * n)).isoformat() for n in range(1, 31)]
+    workers = [subprocess.Popen(command) for _ in range(3)]  # noqa: ASYNC220
+    kills, deadline_s = 0, time.monotonic() + 100
+    try:
+        while (done := len(set(app.notes()))) < len(expected) and time.monotonic() < deadline_s:
+            if done > 4 * kills:
+                workers[kills % 3].kill()
+                workers[kills % 3].wait(20)
+                workers[kills % 3] = subprocess.Popen(command)  # noqa: ASYNC220
+                kills += 1
+            time.sleep(0.1)  # noqa: ASYNC251  # polls other processes
+    finally:
+        for worker in workers:
+            worker.kill()
+            worker.wait(20)
+    assert sorted(app.notes()) == expected
+    assert kills >= 5
+
+
+@ON_SQLITE
+@pytest.mark.parametrize(("catch_up", "count"), [(False, 1), (True, 120)])
+async def test_after_downtime_the_latest_tick_runs_or_all_of_them(ledger_db, catch_up, count):
+    app = Program(ledger_db)
+    add_cron_job(app, "* * * * *", catch_up=catch_up)
+    async with app:
+        await run_at(app, SPRING - DAY, SPRING - DAY + 2 * HOUR)
+    assert len(set(app.notes())) == len(app.notes()) == count
+    assert max(app.notes()) == "* * * * * 02:50+01:00"
+
+
+@ON_SQLITE
+async def test_a_new_or_changed_expression_does_not_apply_to_the_past(ledger_db):
+    old, new, noon = Program(ledger_db), Program(ledger_db), datetime(2027, 1, 4, 11, tzinfo=UTC)
+    add_cron_job(old, "0 9 * * *")
+    add_cron_job(new, "0 10 * * *")
+    async with old, new:
+        await run_at(old, noon, noon + DAY)
+        await run_at(new, noon + DAY + HOUR, noon + 2 * DAY)
+    assert old.notes() == ["0 9 * * * 09:00+01:00", "0 10 * * * 10:00+01:00"]
+
+
+@ON_SQLITE
+async def test_a_failed_run_does_not_end_the_schedule(ledger_db):
+    app, calls = Program(ledger_db, "sqlite+aiosqlite"), []
+
+    @app.landed.job(cron="0 0 * * *", retries=0)
+    async def nightly(db: AsyncSession) -> None:
+        calls.append(db)
+        assert len(calls) > 1
+
+    first = datetime(2027, 1, 4, tzinfo=UTC)
+    async with app:
+        await run_at(app, first - HOUR, first, first + DAY)
+        states = [(await nightly.get(tick)).state for tick in (first, first + DAY)]
+        async with app.sessions.begin() as db:
+            same_tick = datetime.fromisoformat("2027-01-05T01:00+01:00")
+            assert not (await nightly.later(db, same_tick)).is_new
+    assert states == ["parked", "done"]
+
+
+@ON_SQLITE
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"cron": "61 * * * *"}, r"cron='61 \* \* \* \*' is invalid \(bad minute\)"),
+        ({"cron": "* * * * * *"}, "wrong number of fields"),
+        ({"cron": "@daily"}, "wrong number of fields"),
+        ({"cron": "0 0 30 2 *"}, "is invalid"),
+        ({"cron": "0 0 * * *", "timezone": "Berlin"}, "timezone='Berlin' is unknown"),
+        ({"timezone": "UTC"}, "require cron="),
+        ({"cron": "0 0 * * *"}, "gets no other argument"),
+    ],
+)
+def test_an_invalid_schedule_is_rejected_at_declaration(ledger_db, options, message):
+    def report(db: Session, order: int) -> None: ...
+
+    with pytest.raises(ConfigurationError, match=message):
+        Program(ledger_db).landed.job(**options)(report)
+
+
+class Clinic(Program):
+    def __init__(self, db: Any) -> None:
+        super().__init__(db)
+
+        @self.landed.job
+        def remind(db: Session, visit: str) -> None:
+            db.execute(note(visit))
+            if visit == "again":
+                remind.later(db, visit, after=DAY)
+
+        self.remind = remind
+
+    def call(self, method: str, *args: Any, **kwargs: Any) -> Any:
+        with self.sessions.begin() as db:
+            return getattr(self.remind, method)(db, *args, **kwargs)
+
+
+async def test_a_pending_job_is_moved_earlier_or_later_even_after_it_was_claimed(ledger_db):
+    async with Clinic(ledger_db) as app:
+        app.call("later", "earlier", after=3 * DAY)
+        app.call("later", "later")
+        (agent,) = app.landed.ledger.worker(queues=["handle"]).agents
+        (claimed,) = await agent.take(5)
+        assert app.call("reschedule", "later", after=DAY)
+        assert app.call("reschedule", "earlier", after=timedelta(0))
+        await agent.work(claimed)
+        await app.work()
+        assert app.notes() == ["earlier"]
+        status = app.remind.get_sync("later")
+        assert (status.state, status.failures) == ("pending", 0)
+        assert (
+            abs(
+                status.scheduled_at
+                - datetime.fromtimestamp(SystemClock().wall_ms() / 1000, UTC)
+                - DAY
+            )
+            < HOUR
+        )
+        assert await app.remind.get("missing") is None
+        assert [app.call("reschedule", key, after=DAY) for key in ("earlier", "missing")] == [
+            False
+        ] * 2
+        assert app.call("reschedule", "later", after=timedelta(0))
+        await app.work()
+        assert app.notes() == ["earlier", "later"]
+
+
+async def test_a_request_for_another_time_is_never_ignored(ledger_db):
+    async with Clinic(ledger_db) as app:
+        app.call("later", "visit", after=DAY)
+        for duplicate in (DAY, DAY - timedelta(seconds=5)):
+            assert not app.call("later", "visit", after=duplicate).is_new
+        with pytest.raises(ScheduleMismatchError, match=r"remind\.reschedule"):
+            app.call("later", "visit", after=HOUR)
+        assert app.call("cancel", "visit")
+        assert app.call("later", "visit", after=DAY).state == "cancelled"
+        with pytest.raises(ScheduleMismatchError, match="use a new key"):
+            app.call("later", "visit")
+        app.call("later", "again")
+        await app.work()
+        assert (app.notes(), app.remind.get_sync("again").state) == ([], "parked")
