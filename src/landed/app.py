@@ -21,7 +21,8 @@ from typing import (
     overload,
 )
 
-from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy import Engine
+from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession
 from sqlalchemy.orm import Session
 
 from landed.aggregates.aggregate import Aggregate
@@ -35,6 +36,7 @@ from landed.decisions import (
     log_beside,
     log_beside_django,
 )
+from landed.effects.database.engines import check_worker_engine, watch_engine
 from landed.effects.declaring.cron import CronSchedule
 from landed.effects.declaring.limits import LimitOptions
 from landed.effects.effect import Effect
@@ -77,8 +79,15 @@ P = ParamSpec("P")
 D = TypeVar("D", AsyncSession, Session)
 
 _DECLARED_MAX: Final = 1_000
+_ZERO: Final = timedelta(0)
 _HOUR_S: Final = 3_600.0
 _LOGGER: Final = logging.getLogger("landed")
+
+
+def _engine_of(database: object) -> Engine | AsyncEngine | None:
+    """Return the engine of a sessionmaker, or the engine itself."""
+    bind = getattr(database, "kw", {}).get("bind", database)
+    return bind if isinstance(bind, Engine | AsyncEngine) else None
 
 
 class Landed:
@@ -98,6 +107,12 @@ class Landed:
         keep_answers: how long, in a program with ``lifespan``; None: for good. Keys always stay.
         payload_keys: what payloads and kept answers are encrypted with in your database; the first one
             protects, all of them read. Without it ``LANDED_PAYLOAD_KEYS`` says so, or nothing is encrypted.
+        retention: How long webhook bodies, job arguments, and the arguments and results of effects are
+            stored after their work has finished; 14 days by default. A worker erases them. Duplicates
+            are still detected afterwards.
+        worker_engine: An engine for the same database, whose settings and pool size Landed uses for its
+            own connections (worker, webhook intake, migrations, dashboard). By default Landed opens a
+            separate pool with the settings of the engine in ``database``.
     """
 
     def __init__(
@@ -110,14 +125,31 @@ class Landed:
         migrate: bool = True,
         keep_answers: timedelta | None = None,
         payload_keys: Sequence[str] | None = None,
+        retention: timedelta | None = None,
+        worker_engine: Engine | AsyncEngine | None = None,
     ) -> None:
         hold(payload_keys)
+        if retention is not None and not (isinstance(retention, timedelta) and retention > _ZERO):
+            raise ConfigurationError(
+                f"retention must be a positive timedelta, such as timedelta(days=30), not {retention!r}."
+            )
+        if isinstance(database, str | None) and (retention or worker_engine is not None):
+            raise ConfigurationError(
+                "retention and worker_engine apply to webhooks, jobs and effects, which need your "
+                f'database: Landed("{name}", sessionmaker(engine), ...).'
+            )
+        if (engine := _engine_of(database)) is not None:
+            watch_engine(engine)
+            if worker_engine is not None:
+                check_worker_engine(worker_engine, engine)
+        self._retention = retention
+        self._worker_engine = worker_engine
         self.name = name
         self._is_migrating = migrate
         self._keep_answers = keep_answers
         self._caller = caller
         self._database = database
-        self._log_url = log or (database if isinstance(database, str) else log_beside(database))
+        self._log_url = log or (database if isinstance(database, str) else None)
         self._log: ProgramLog | None = None
         self._once: dict[Callable[..., Any], OnceFunction] = {}
         # Of functions without the decorator, which may be made for one call: reading one takes longer than
@@ -494,7 +526,9 @@ class Landed:
         """What vendors and browsers call, and the page of what needs a person: ``app.mount("/landed", landed.app())``.
 
         Args:
-            login: who may see the page: gives a name, or None for nobody. Without it the page is closed.
+            login: Returns the operator's name, or a user object with an ``email``, ``username`` or ``id``
+                whose ``is_authenticated``, if it has one, is ``True``. Any other result gets a 403.
+                Without it the dashboard is closed.
             only: one of the two, where the page must not be public; browsers' queues are beside the webhooks.
             queues: files of ``landed.offline.Queue`` on this machine; the page lists what they cannot send.
         """
@@ -516,7 +550,11 @@ class Landed:
                 f'events and effects need your sessionmaker: Landed("{self.name}", sessionmaker(engine))'
             )
         self._key_store.background = found = Background(
-            self.name, sessions, is_migrating=self._is_migrating
+            self.name,
+            sessions,
+            is_migrating=self._is_migrating,
+            worker_engine=self._worker_engine,
+            retention=self._retention,
         )
         return found
 
@@ -546,6 +584,8 @@ class Landed:
     def _aggregates(self) -> ProgramLog:
         if self._log is None:
             url: str | Callable[[], str] | None = self._log_url
+            if url is None:
+                url = log_beside(self._worker_engine or _engine_of(self._database))
             if url is None and self._database is None and "django" in sys.modules:
                 url = log_beside_django
             if url is None:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import inspect
+import math
+import re
 import typing
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
@@ -11,13 +13,15 @@ from urllib.parse import quote, urlencode
 from uuid import uuid4
 
 import msgspec
-from sqlalchemy import URL
+from sqlalchemy import URL, Engine
 from sqlalchemy.dialects.postgresql.psycopg import PGDialect_psycopg
+from sqlalchemy.ext.asyncio import AsyncEngine
 from sqlalchemy.orm import Session
 
 from landed.aggregates.aggregate import Aggregate, from_dict
 from landed.aggregates.deciding import AggregateStore, Decision, Request
 from landed.aggregates.program_log import ProgramLog
+from landed.effects.database.engines import connect_arguments, sync_engine_of
 from landed.idempotency.checks import hints_of
 from landed.idempotency.guard import StoredAnswer
 from landed.idempotency.key_store import KeyStore, Result
@@ -33,8 +37,23 @@ _DIALECT: Final[Any] = PGDialect_psycopg
 NO_LOG: Final = 'say where aggregates live: Landed(..., log="postgresql://user@host/database")'
 EXPECT_VERSION: Final = "expect_version"
 """An argument of every function that decides: the version of its first aggregate that the caller saw."""
-_OF_LIBPQ: Final = {"host": "host", "port": "port", "ssl": "sslmode"}
-"""Options of asyncpg's URLs, as libpq calls them."""
+_LIBPQ_NAMES: Final = {
+    "database": "dbname",
+    "ssl": "sslmode",
+    **{name: name for name in ("host", "port", "user", "password", "passfile")},
+    **{name: name for name in ("target_session_attrs", "krbsrvname", "gsslib", "service")},
+}
+"""The arguments of ``asyncpg.connect`` that libpq has too."""
+_CLIENT_SIDE: Final = frozenset(
+    {
+        *("context", "autocommit", "prepare_threshold", "row_factory", "cursor_factory"),
+        *("prepared_statement_cache_size", "prepared_statement_name_func", "command_timeout"),
+        *("statement_cache_size", "max_cached_statement_lifetime", "max_cacheable_statement_size"),
+        *("connection_class", "record_class"),
+    }
+)
+"""Arguments of psycopg and asyncpg that do not affect where or how securely a connection is made."""
+_SPECIAL: Final = re.compile(r"[\\\s]")
 
 RefusalOf = Callable[[Exception], Awaitable[StoredAnswer | None]]
 
@@ -205,14 +224,27 @@ def declare_deciding(
     )
 
 
-def log_beside(database: Any) -> str | None:
-    """Where the aggregates of a program live that named only its database; None: it has to say.
+def log_beside(engine: Engine | AsyncEngine | None) -> str | None:
+    """Return the URL of the log for an application that did not pass ``log=``.
 
-    On PostgreSQL that is the same database, and beside a file of SQLite another file.
+    On PostgreSQL the log is in the same database. Beside a SQLite file it is another file.
+
+    Returns:
+        ``None`` if there is no engine, or if its database cannot hold a log.
+
+    Raises:
+        ConfigurationError: The engine has settings that the log's own connections cannot use.
     """
-    engine = getattr(database, "kw", {}).get("bind", database)
-    url = getattr(engine, "url", None)
-    return None if url is None else log_at(url)
+    if engine is None:
+        return None
+    source = sync_engine_of(engine)
+    if source.dialect.name != "postgresql":
+        return log_at(source.url)
+    arguments = connect_arguments(source)
+    if arguments is None or arguments[0] not in ([], [""]):
+        raise _not_transferable("creator, async_creator or do_connect")
+    is_asyncpg = source.dialect.driver == "asyncpg"
+    return _libpq_url(_from_asyncpg(arguments[1]) if is_asyncpg else arguments[1])
 
 
 def log_beside_django() -> str:
@@ -236,13 +268,48 @@ def log_at(url: URL) -> str | None:
         return "memory:" if "memory" in path.partition(":")[2] else f"sqlite:///{quote(path)}-log"
     if url.get_backend_name() != "postgresql" or not url.database:
         return None  # another database; or only a function of the program knows which
-    query = dict(url.query)
-    if url.get_driver_name() == "asyncpg":  # its other options mean nothing to libpq
-        query = {_OF_LIBPQ[name]: value for name, value in query.items() if name in _OF_LIBPQ}
-    _, told = _DIALECT().create_connect_args(url.set(query=query))
-    user, password, name = [quote(str(told.pop(x, "")), "") for x in ("user", "password", "dbname")]
-    who = f"{user}:{password}@" if password else f"{user}@"
-    return f"postgresql://{who}/{name}?{urlencode(told, quote_via=quote)}"
+    return _libpq_url(_DIALECT().create_connect_args(url)[1])
+
+
+def _from_asyncpg(arguments: Mapping[str, Any]) -> dict[str, Any]:
+    """Translate the arguments of ``asyncpg.connect`` to libpq's."""
+    translated: dict[str, Any] = {}
+    for name, value in arguments.items():
+        if value is None or name in _CLIENT_SIDE:
+            continue
+        if name == "ssl" and isinstance(value, bool):
+            # True verifies the certificate and the host name against the system's authorities.
+            verified = {"sslmode": "verify-full", "sslrootcert": "system"}
+            translated |= verified if value else {"sslmode": "disable"}
+        elif name == "server_settings":
+            settings = (f"{setting}={text}" for setting, text in value.items())
+            translated["options"] = " ".join("-c " + _SPECIAL.sub(r"\\\g<0>", s) for s in settings)
+        elif name == "timeout":
+            translated["connect_timeout"] = math.ceil(float(value))
+        elif name in ("host", "port") and isinstance(value, list | tuple):
+            translated[name] = ",".join(map(str, value))
+        elif name in _LIBPQ_NAMES and isinstance(value, str | int):
+            translated[_LIBPQ_NAMES[name]] = value
+        else:
+            raise _not_transferable(f"{name}={type(value).__name__}(...)")
+    return translated
+
+
+def _libpq_url(arguments: Mapping[str, Any]) -> str:
+    options = {n: v for n, v in arguments.items() if v is not None and n not in _CLIENT_SIDE}
+    user, password, name = [
+        quote(str(options.pop(part, "")), "") for part in ("user", "password", "dbname")
+    ]
+    login = f"{user}:{password}@" if password else f"{user}@"
+    return f"postgresql://{login}/{name}?{urlencode(options, quote_via=quote)}"
+
+
+def _not_transferable(setting: str) -> ConfigurationError:
+    return ConfigurationError(
+        f"Aggregates are stored in a log that opens its own connections, and cannot use your engine's "
+        f"setting: {setting}. Pass the log's URL with equivalent settings: "
+        'Landed(..., log="postgresql://user@host/database?sslmode=verify-full&sslrootcert=ca.pem").'
+    )
 
 
 def _is_annotated(annotation: Any) -> bool:

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import socket
 import subprocess
 import tempfile
 from collections.abc import Iterator
@@ -19,12 +20,15 @@ from dataclasses import dataclass, field
 from importlib.util import find_spec
 from itertools import count
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import psycopg
 from psycopg import sql
 
 from tests.support.lines import kill_with_children
+
+if TYPE_CHECKING:
+    from tests.support.certificates import Authority
 
 NOBODY = 65534
 CHOSEN = os.environ.get("LANDED_TEST_POSTGRES", "")
@@ -60,6 +64,7 @@ class Cluster:
     sockets: Path
     programs: Path
     """The folder of its programs, such as ``pg_dump``."""
+    port: int = 5432
     _numbers: Iterator[int] = field(default_factory=lambda: count(1))
     _admin: psycopg.Connection[Any] | None = None
 
@@ -71,7 +76,7 @@ class Cluster:
         return f"postgresql://postgres@/{database}?host={self.sockets}"
 
     def conninfo(self, database: str = "postgres") -> str:
-        return f"host={self.sockets} user=postgres dbname={database}"
+        return f"host={self.sockets} port={self.port} user=postgres dbname={database}"
 
     def create(self, template: str | None = None, *, name: str | None = None) -> str:
         """Make a database, empty or cloned, and return its name."""
@@ -112,15 +117,18 @@ class Cluster:
 
 
 @contextmanager
-def cluster(folder: Path | None = None) -> Iterator[Cluster]:
-    """Start a cluster of its own, in memory or below a folder; stop and remove it at the end."""
+def cluster(folder: Path | None = None, *, tls: Authority | None = None) -> Iterator[Cluster]:
+    """Start a cluster of its own, in memory or below a folder; stop and remove it at the end.
+
+    With ``tls`` it also listens on 127.0.0.1, where it offers TLS and accepts client certificates.
+    """
     home = Path(tempfile.mkdtemp(prefix="pg-", dir=folder or in_memory()))
     data = home / "data"
     user: dict[str, Any] = {}
     if os.geteuid() == 0:
         user = {"user": NOBODY, "group": NOBODY, "extra_groups": []}
         os.chown(home, NOBODY, NOBODY)
-    programs = programs_for(home)
+    programs = programs_for(home) if tls is None else distribution_programs()
     environment = {**os.environ, "LC_ALL": "C", "LANDED_CLUSTER": str(home), "HOME": str(home)}
     watcher = None
     try:
@@ -130,7 +138,10 @@ def cluster(folder: Path | None = None) -> Iterator[Cluster]:
             cwd=home,
             **user,
         )
-        settings = [part for name, value in _SETTINGS.items() for part in ("-c", f"{name}={value}")]
+        port = 5432 if tls is None else _free_port()
+        environment["PGPORT"] = str(port)
+        chosen = _SETTINGS if tls is None else {**_SETTINGS, **_tls_settings(tls, home)}
+        settings = [part for name, value in chosen.items() for part in ("-c", f"{name}={value}")]
         log = (home / "log").open("wb")
         watcher = subprocess.Popen(
             [
@@ -155,13 +166,32 @@ def cluster(folder: Path | None = None) -> Iterator[Cluster]:
         )
         log.close()
         _wait_until_ready(programs, home, watcher, environment)
-        running = Cluster(home, programs)
+        running = Cluster(home, programs, port)
         yield running
         running.close()
     finally:
         if watcher is not None:
             end(watcher)
         shutil.rmtree(home, ignore_errors=True)
+
+
+def _free_port() -> int:
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        return int(probe.getsockname()[1])
+
+
+def _tls_settings(authority: Authority, home: Path) -> dict[str, str]:
+    files = {"ssl_ca_file": authority.ca, "ssl_key_file": authority.issue("server")}
+    for name, source in files.items():
+        copy = Path(shutil.copy(source, home / name))
+        copy.chmod(0o600)
+        os.chown(copy, home.stat().st_uid, home.stat().st_gid)
+    return {
+        "listen_addresses": "127.0.0.1",
+        "ssl": "on",
+        "ssl_cert_file": str(home / "ssl_key_file"),
+        **{name: str(home / name) for name in files},
+    }
 
 
 def end(watcher: subprocess.Popen[bytes]) -> None:
@@ -187,6 +217,11 @@ def chosen_programs() -> Path | None:
     """The folder that ``LANDED_TEST_POSTGRES`` names, whether or not it is there; None for the wheel's."""
     if CHOSEN != "debian":
         return Path(CHOSEN) if CHOSEN else None
+    return distribution_programs()
+
+
+def distribution_programs() -> Path:
+    """Return the folder of the system's PostgreSQL, which may not exist. The wheel's has no TLS."""
     versions = sorted(_DISTRIBUTION.glob("*/bin"), key=lambda found: int(found.parent.name))
     return versions[-1] if versions else _DISTRIBUTION
 

@@ -1,13 +1,14 @@
 """The list of subcommands, and what all of them have in common.
 
 Exit codes: 0 done, 1 failed, 2 used wrongly; 130 interrupted. A user's mistake is one line, never a
-traceback. Every option can also be given as ``LANDED_<OPTION>``.
+traceback. Deployment settings can also be set in the environment; see ``FROM_ENVIRONMENT``.
 """
 
 from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Iterable
 from importlib import import_module
 from typing import Any, Final
 
@@ -75,6 +76,19 @@ COMMANDS: Final = {
 """Every command by its section of the list: the module that holds it, and its line. A command is loaded
 when it is asked for: to load them all takes longer than to run most of them."""
 
+_LOGGING: Final = ("--log-format", "--verbose")
+FROM_ENVIRONMENT: Final = {
+    "serve": (
+        *("--engine", "--listen", "--advertise", "--callers", "--admin", "--set", "--loop"),
+        *("--tls-cert", "--tls-key", "--tls-client-ca", *_LOGGING),
+    ),
+    "receive": ("--listen", *_LOGGING),
+    "work": ("--queues", "--concurrency", "--admin", *_LOGGING),
+    "accounts": ("--listen", "--verbose"),
+}
+"""The deployment settings of each server. Confirmations, approvals and the name of the actor are never
+read from the environment, where a leftover variable would apply to every later command."""
+
 _BY_NAME: Final = {name: entry for section in COMMANDS.values() for name, entry in section.items()}
 
 
@@ -99,7 +113,7 @@ class Commands(TyperGroup):
             holder.command(cmd_name)(found)
         group: Any = typer.main.get_command(holder)
         command = group.commands[cmd_name]
-        read_environment(command)
+        read_environment(command, FROM_ENVIRONMENT.get(cmd_name, ()))
         return command
 
     def format_commands(self, ctx: Any, formatter: Any) -> None:  # noqa: ARG002
@@ -161,24 +175,15 @@ def run(arguments: list[str]) -> int:
         return EXIT_INTERRUPTED
 
 
-def read_environment(command: Any) -> None:
-    """Let every option of every command be given as ``LANDED_<OPTION>`` as well.
+def read_environment(command: Any, flags: Iterable[str]) -> None:
+    """Let these options of a command be set as ``LANDED_<OPTION>``: ``--tls-key`` as ``LANDED_TLS_KEY``.
 
-    In one place, so that no command can forget it; ``Any`` because the class of a command differs
-    between the releases of typer.
+    ``command`` is ``Any`` because its class differs between the releases of typer.
     """
-    for subcommand in getattr(command, "commands", {}).values():
-        read_environment(subcommand)
     for parameter in command.params:
-        flags = [flag for flag in parameter.opts if flag.startswith("--")]
-        if parameter.param_type_name == "option" and flags and parameter.name != "help":
-            parameter.envvar = parameter.envvar or environment_name(flags[0])
+        if (flag := parameter.opts[0]) in flags:
+            parameter.envvar = "LANDED_" + flag.lstrip("-").replace("-", "_").upper()
             parameter.show_envvar = True
-
-
-def environment_name(flag: str) -> str:
-    """Name the environment variable of an option: ``LANDED_API_KEYS`` for ``--api-keys``."""
-    return "LANDED_" + flag.lstrip("-").replace("-", "_").upper()
 
 
 def _shown(message: str, arguments: list[str]) -> str:

@@ -29,11 +29,21 @@ T = TypeVar("T")
 _DATABASE: Final = {
     "database": Annotated[
         str | None,
-        typer.Option("--database", metavar="URL", help="sqlite:///PATH or postgresql://…"),
+        typer.Option(
+            "--database",
+            metavar="URL",
+            envvar="LANDED_DATABASE",
+            help="sqlite:///PATH or postgresql://…",
+        ),
     ],
     "ledger": Annotated[
         str | None,
-        typer.Option("--ledger", metavar="MODULE:LEDGER", help="Where the ledger is declared."),
+        typer.Option(
+            "--ledger",
+            metavar="MODULE:LEDGER",
+            envvar="LANDED_LEDGER",
+            help="Where the ledger is declared.",
+        ),
     ],
 }
 ByOption = Annotated[

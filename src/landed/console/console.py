@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import logging
 import secrets
 from collections.abc import Awaitable, Callable, Collection, MutableMapping, Sequence
 from ipaddress import ip_address
@@ -36,6 +37,7 @@ R = TypeVar("R")
 Json = dict[str, Any]
 Scope = MutableMapping[str, Any]
 
+_LOG: Final = logging.getLogger("landed")
 _CLOSED: Final = "For staff only: landed.app(login=…) says who that is."
 _PAGES: Final = {"": "index.html"}
 _DEVELOPERS_PAGES: Final = {**_PAGES, "dev": "dev.html"}
@@ -218,10 +220,35 @@ class Console:
         if self._background.is_dev and is_local(request):
             return "you"
         found = None if self._login is None else self._login(request)
-        found = await found if inspect.isawaitable(found) else found
-        if not found:
-            return None
-        return str(getattr(found, "email", None) or getattr(found, "id", None) or found)
+        return _operator_name(await found if inspect.isawaitable(found) else found)
+
+
+def _operator_name(user: object) -> str | None:
+    """Return the name of an authenticated user, or ``None`` for any other result of ``login``.
+
+    Applications deny access in many ways: with an anonymous user, a redirect or an exception object.
+    So only a non-empty string or an identifiable user that is not marked as unauthenticated is accepted.
+    """
+    if isinstance(user, str):
+        return user.strip() or None
+    if not user or isinstance(user, BaseException | Response | type):
+        return None
+    if not hasattr(user, "is_authenticated"):
+        attributes: tuple[str, ...] = ("email", "username", "id")
+    elif user.is_authenticated is True:  # not a method, which would always be truthy
+        attributes = ("email", "username", "id", "display_name")
+    else:
+        return None
+    for attribute in attributes:
+        name = getattr(user, attribute, None)
+        if isinstance(name, str | int | UUID) and not isinstance(name, bool) and name != "":
+            return str(name)
+    _LOG.warning(
+        "The dashboard stays closed: login returned a %s without an email, username or id. Return the "
+        "user's name as a string.",
+        type(user).__name__,
+    )
+    return None
 
 
 def _is_from_here(request: Request) -> bool:

@@ -7,16 +7,30 @@ import logging
 import os
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
+from datetime import timedelta
 from functools import cached_property, partial
 from threading import Lock
 from typing import Any, Final, Protocol, TypeVar
 
 import httpx
-from sqlalchemy import Connection, event
+from sqlalchemy import Connection, Engine, event
+from sqlalchemy.ext.asyncio import AsyncEngine
 from sqlalchemy.orm import Session
+from sqlalchemy.util.concurrency import await_only, in_greenlet
 
 from landed.effects.database import metadata, stored_time
-from landed.effects.database.session import LedgerConnection, read, transact
+from landed.effects.database.engines import (
+    check_worker_engine,
+    derive_engine,
+    sync_engine_of,
+    use_running_loop,
+)
+from landed.effects.database.session import (
+    LedgerConnection,
+    discard_read_only_connections,
+    read,
+    transact,
+)
 from landed.effects.declaring.effect_type import EffectType
 from landed.effects.declaring.events import Settlement
 from landed.effects.declaring.functions import Taken
@@ -25,10 +39,12 @@ from landed.effects.job import Job
 from landed.effects.publishing import LogSink
 from landed.effects.records import settle
 from landed.effects.records.effects import EffectRef
+from landed.effects.rules.retention_periods import InstallationDelays
 from landed.effects.sending.api import Api
 from landed.effects.topic import Topic
 from landed.effects.transactions.tx import Tx
 from landed.effects.transactions.under_session import lent
+from landed.shared.environment import environment_flag
 from landed.shared.errors import ConfigurationError, StorageError
 from landed.webhooks.declaring.registry import Handler
 from landed.webhooks.handling.events import settlement_of
@@ -73,15 +89,27 @@ class Background:
         name: the program's.
         sessions: where its own sessions come from.
         is_migrating: make missing tables.
+        worker_engine: Opens Landed's own connections instead of the engine of ``sessions``.
+        retention: How long payloads are stored after their work has finished.
     """
 
-    def __init__(self, name: str, sessions: Sessions, *, is_migrating: bool = True) -> None:
+    def __init__(
+        self,
+        name: str,
+        sessions: Sessions,
+        *,
+        is_migrating: bool = True,
+        worker_engine: Engine | AsyncEngine | None = None,
+        retention: timedelta | None = None,
+    ) -> None:
         self._name = name
+        self._worker_engine = worker_engine
+        self._retention = retention
         self._is_migrating = is_migrating
         self.sessions = sessions
         self.sources: dict[str, Source] = {}
         self.effects: dict[str, Effect[Any]] = {}
-        self.is_dev = bool(os.environ.get("LANDED_DEV"))
+        self.is_dev = environment_flag("LANDED_DEV")
         """On the machine of its developer: nothing needs a secret, and the page is open there."""
         self._made_up: dict[str, dict[str, str]] = {}
         """In development, the environments of vendors without secrets: the same at each start."""
@@ -138,7 +166,10 @@ class Background:
     @cached_property
     def ledger(self) -> Ledger:
         """The ledger underneath, with everything declared; the database is not opened yet."""
-        return self._declared(self._database())
+        ledger = self._declared(self._database())
+        if self._worker_engine is not None:
+            ledger.engine = derive_engine(self._worker_engine, is_dedicated=True)
+        return ledger
 
     def ledger_on(self, url: str) -> Ledger:
         """Make ``ledger`` anew for a test, which hands it a connection and opens nothing."""
@@ -162,10 +193,25 @@ class Background:
                 "events and effects outlive a process, so a database in memory cannot hold them: write "
                 "sqlite+aiosqlite:///app.sqlite"
             )
-        return bind
+        discard_read_only_connections(
+            sync_engine_of(bind)
+        )  # the bind may have been configured late
+        if self._worker_engine is None:
+            return bind
+        check_worker_engine(self._worker_engine, bind)
+        return self._worker_engine
+
+    async def off_loop(self, function: Callable[[], R]) -> R:
+        """Run blocking database work on a thread. Its connections may use this event loop."""
+        if isinstance(engine := self._worker_engine or self.sessions.kw.get("bind"), AsyncEngine):
+            use_running_loop(engine)
+        return await asyncio.to_thread(function)
 
     def _declared(self, database: Any) -> Ledger:
         ledger = Ledger(self._name, database, note=_log)
+        if self._retention is not None:
+            seconds = self._retention.total_seconds()
+            ledger.retention(installation=InstallationDelays(operator_s=seconds))
         for source in self.sources.values():
             source.declare(ledger, self.sessions)
         for effect in self.effects.values():
@@ -217,8 +263,14 @@ class Background:
         Raises:
             ConfigurationError: a function seems to have another name than before.
         """
+        if self.is_prepared:
+            return
+        if in_greenlet():
+            # Called from an AsyncSession. Blocking here would stop the loop that the connections need.
+            await_only(self.off_loop(partial(self.prepare, is_migrating=is_migrating)))
+            return
         with self._preparing:
-            if self.is_prepared:
+            if self._is_prepared:
                 return
             self.ledger.prepare(is_migrating=self._is_migrating and is_migrating)
             try:
@@ -273,7 +325,7 @@ class Background:
                 lambda tx: tx.request(effect_type, key, arguments), cause=settle.CALL
             )
 
-        asked = await asyncio.to_thread(ask)
+        asked = await self.off_loop(ask)
         try:
             found = await ledger.wait(asked, timeout_s=wait_s)
         except TimeoutError:
@@ -321,7 +373,7 @@ class Background:
     async def start(self) -> Ledger:
         """Check everything, and make the tables."""
         self.load(os.environ)
-        await asyncio.to_thread(self.prepare)
+        await self.off_loop(self.prepare)
         return self.ledger
 
     @asynccontextmanager
@@ -348,7 +400,7 @@ class Background:
         for api in {effect.api for effect in self.effects.values() if effect.api}:
             await api.pools.aclose()
         if "ledger" in self.__dict__:
-            self.ledger.close()
+            await asyncio.to_thread(self.ledger.close)
 
     async def receiving(self) -> WebhookApp:
         """What takes deliveries: an ASGI application with one path for each vendor."""

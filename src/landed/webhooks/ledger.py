@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 from uuid import UUID
 
 from sqlalchemy import Connection, Engine
-from sqlalchemy.event import listen
 from sqlalchemy.orm import Session
 
 from landed.effects.database import stored_time
+from landed.effects.database.engines import derive_engine
 from landed.effects.database.metadata import digest_key, prepare
 from landed.effects.database.migrations import migrate
 from landed.effects.database.session import LedgerContext, close_engine, open_engine, transact
@@ -69,9 +69,8 @@ class Ledger(Declarations):
 
     Args:
         name: for ever; another name would do every effect again.
-        database: a URL (``sqlite:///app.db``, ``postgresql://…``), or an engine. A synchronous
-            PostgreSQL engine is used as it is; of any other only the URL is taken, and the ledger
-            opens connections of its own, set up as durable writers.
+        database: a URL (``sqlite:///app.db``, ``postgresql://…``), or an engine, whose
+            connection settings are used for a separate pool.
         digest_key: the secret that identities are digested with, at least 16 bytes. None: from
             ``LANDED_DIGEST_KEY`` or ``LANDED_DIGEST_KEY_FILE``, else one that is kept in the database.
         payload_keys: what payloads are encrypted with at rest; the first one protects, all of them read.
@@ -117,12 +116,9 @@ class Ledger(Declarations):
     def engine(self) -> Engine:
         """The ledger's own connections. On SQLite every transaction of it begins as a writer."""
         database = self._database
-        if isinstance(database, Engine) and database.dialect.name == "postgresql":
-            return database
-        engine = open_engine(self._url)
-        if isinstance(database, Engine):
-            _connect_like(engine, database)
-        return engine
+        if isinstance(database, Path):
+            database = f"sqlite:///{database}"
+        return open_engine(database) if isinstance(database, str) else derive_engine(database)
 
     @cached_property
     def ledger_context(self) -> LedgerContext:
@@ -177,7 +173,7 @@ class Ledger(Declarations):
 
     def close(self) -> None:
         """Let go of the connections that the ledger opened; of one in use, when that is over."""
-        if "engine" in self.__dict__ and self.engine is not self._database:
+        if "engine" in self.__dict__:
             close_engine(self.engine)
 
     def notify(self) -> None:
@@ -376,21 +372,6 @@ class Ledger(Declarations):
 
     # --- Inside ---------------------------------------------------------------------------------
 
-    @cached_property
-    def _url(self) -> str:
-        database = self._database
-        if isinstance(database, str):
-            return database
-        if isinstance(database, Path):
-            return f"sqlite:///{database}"
-        url = database.url
-        plain = {"sqlite": "sqlite", "postgresql": "postgresql+psycopg"}.get(url.get_backend_name())
-        if plain is None:
-            raise ConfigurationError(
-                f"records live in sqlite or postgresql, not {url.get_backend_name()}"
-            )
-        return url.set(drivername=plain).render_as_string(hide_password=False)
-
     def _tx(self, conn: Connection, session: Session | None = None, *, cause: str = "local") -> Tx:
         by = effects.Cause(kind=cause, id=str(self.ledger_context.new_id()))
         return Tx(self.ledger_context.on(conn), self.registry, cause=by, session=session)
@@ -415,14 +396,3 @@ def _lines(headers: Given) -> dict[str, list[str]]:
     for name, value in pairs:
         lines.setdefault(name.lower(), []).append(value)
     return lines
-
-
-def _connect_like(ours: Engine, theirs: Engine) -> None:
-    """Set connections up as the program does, ``PRAGMA foreign_keys`` for one: its handlers run on ours.
-
-    Ours come last, so that no setting of the program makes a commit less durable.
-    """
-    for listener in reversed(list(theirs.pool.dispatch.connect)):
-        is_built_in = getattr(listener, "__module__", "").startswith(("sqlalchemy.", "landed."))
-        if not is_built_in and listener not in ours.pool.dispatch.connect:
-            listen(ours, "connect", listener, insert=True)

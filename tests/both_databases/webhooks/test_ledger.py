@@ -17,8 +17,7 @@ import msgspec
 import psycopg
 import pydantic
 import pytest
-from sqlalchemy import create_engine, insert, select
-from sqlalchemy.ext.asyncio import create_async_engine
+from sqlalchemy import insert, select
 
 from landed.effects.database.tables import contracts, receipts
 from landed.effects.database.tables import effects as effects_table
@@ -211,22 +210,6 @@ def test_a_digest_key_comes_from_the_environment_or_a_file(tmp_path: Path, monke
     monkeypatch.setenv("LANDED_DIGEST_KEY", "short")
     with pytest.raises(ConfigurationError, match="at least 16"):
         _ = Ledger("mine", url).ledger_context
-
-
-async def test_an_engine_of_the_users_is_taken_as_it_is_or_by_its_address(ledger_db: LedgerDb):
-    with shop(ledger_db):
-        url = ledger_db.url.replace("postgresql://", "postgresql+psycopg://")
-        mine = create_engine(url)
-        ledger = Ledger(LEDGER, mine, digest_key=DIGEST_KEY)
-        await ledger.start()
-        assert (ledger.engine is mine) == ledger_db.is_postgres
-        ledger.close()
-        mine.dispose()
-        theirs = create_async_engine(url.replace("sqlite:", "sqlite+aiosqlite:"))
-        ledger = Ledger(LEDGER, theirs, digest_key=DIGEST_KEY)
-        await ledger.start()
-        ledger.close()
-        await theirs.dispose()
 
 
 # --- Requests ------------------------------------------------------------------------------------

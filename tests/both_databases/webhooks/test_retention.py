@@ -152,12 +152,13 @@ def test_a_late_answer_is_still_compared_after_the_erasure(ledger_db):
 def test_downtime_does_not_use_up_the_time_in_which_late_deliveries_may_come(ledger_db):
     handled_event(ledger_db)
     settle(ledger_db)
-    aged(ledger_db, wall_us=10 * DAY, received_us=0)
+    aged(ledger_db, wall_us=0, received_us=1000 * DAY)
     assert erase(ledger_db).total == 0
-    aged(ledger_db, wall_us=0, received_us=10 * DAY)
+    aged(ledger_db, wall_us=1000 * DAY, received_us=0)
+    assert erase(ledger_db) == (1, 0, 1, 0, 0), "payloads, and no identities"
     assert erase(ledger_db).total == 0
-    aged(ledger_db, wall_us=10 * DAY, received_us=10 * DAY)
-    assert erase(ledger_db).total == 2
+    aged(ledger_db, wall_us=1000 * DAY, received_us=1000 * DAY)
+    assert erase(ledger_db) == (0, 1, 0, 1, 0)
 
 
 def test_the_ingest_clock_stands_still_while_nobody_beats(ledger_db):

@@ -9,6 +9,7 @@ from datetime import timedelta
 import fastapi  # where it is installed as well, all must be as it is without it
 import pytest
 from flask import Flask
+from psycopg.conninfo import conninfo_to_dict
 from sqlalchemy import create_engine
 from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
@@ -130,6 +131,13 @@ def test_aggregates_live_in_the_database_that_the_program_named(url, place):
         *dsn.conninfo.split()
     }
     assert "p@s" not in f"{dsn} {shown}"
+
+
+def test_the_log_gets_the_connect_args_of_asyncpg_in_the_terms_of_libpq():
+    arguments = {"ssl": True, "server_settings": {"role": "the shop"}, "statement_cache_size": 0}
+    engine = create_async_engine("postgresql+asyncpg://me@db/x", connect_args=arguments)
+    found = conninfo_to_dict(parse_dsn(log_beside(engine)).conninfo)
+    assert (found["sslmode"], found["options"]) == ("verify-full", r"-c role=the\ shop")
 
 
 def test_a_function_that_decides_cannot_ask_for_more(landed):

@@ -28,7 +28,8 @@ def scratch(monkeypatch):
     class Late:
         def main(self, **options):
             command = typer.main.get_command(app)
-            cli.read_environment(command)
+            for subcommand in command.commands.values():
+                cli.read_environment(subcommand, ("--page-size", "--set"))
             return command.main(**options)
 
     monkeypatch.setattr(cli, "app", Late())
@@ -91,28 +92,21 @@ def test_a_bug_keeps_its_traceback(scratch):
         cli.run(["fail"])
 
 
-def test_every_option_of_every_command_has_an_environment_variable():
-    serve = cli.app.get_command(None, "serve")
-    for name in cli.app.list_commands(None):
-        for parameter in cli.app.get_command(None, name).params:
-            if parameter.param_type_name == "option" and parameter.name != "help":
-                assert str(parameter.envvar).startswith("LANDED_"), name
-    assert {
-        "LANDED_ADVERTISE",
-        "LANDED_CALLERS",
-        "LANDED_LISTEN",
-        "LANDED_TLS_CERT",
-        "LANDED_TLS_CLIENT_CA",
-        "LANDED_TLS_KEY",
-        "LANDED_ENGINE",
-        "LANDED_ADMIN",
-        "LANDED_INSECURE",
-        "LANDED_SET",
-        "LANDED_ACCEPT_DATA_LOSS",
-        "LANDED_LOOP",
-        "LANDED_LOG_FORMAT",
-        "LANDED_VERBOSE",
-    } == {parameter.envvar for parameter in serve.params} - {None}
+def options_of(command):
+    yield from (one for one in command.params if one.param_type_name == "option")
+    for subcommand in getattr(command, "commands", {}).values():
+        yield from options_of(subcommand)
+
+
+def test_only_deployment_settings_are_read_from_the_environment():
+    """A leftover variable must never confirm, approve or sign a later command."""
+    commands = [cli.app.get_command(None, name) for name in cli.app.list_commands(None)]
+    read = {one.opts[0] for command in commands for one in options_of(command) if one.envvar}
+    assert read == {
+        *("--database", "--ledger", "--engine", "--listen", "--port", "--advertise", "--admin"),
+        *("--callers", "--tls-cert", "--tls-key", "--tls-client-ca", "--set", "--loop"),
+        *("--queues", "--concurrency", "--log-format", "--verbose"),
+    }
 
 
 def test_a_flag_wins_over_the_environment_and_the_environment_over_the_default(

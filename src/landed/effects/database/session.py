@@ -33,6 +33,7 @@ from sqlalchemy import (
     type_coerce,
 )
 from sqlalchemy.dialects import postgresql, sqlite
+from sqlalchemy.engine import ExceptionContext
 from sqlalchemy.exc import ArgumentError, DBAPIError, OperationalError
 from sqlalchemy.pool import ConnectionPoolEntry
 
@@ -73,7 +74,7 @@ a machine that vanished must not hold its locks until the connection is found de
 _OWN: Final = (
     f"{_RAISE}, pg_catalog.set_config('idle_in_transaction_session_timeout', '{IDLE_S}s', true)"
 )
-_KEEPALIVES: Final = {
+KEEPALIVES: Final = {
     "keepalives": 1,
     "keepalives_idle": 30,
     "keepalives_interval": 10,
@@ -84,6 +85,7 @@ _KEEPALIVES: Final = {
 # SQLSTATE: serialization failure, deadlock. Nothing of the transaction was kept.
 _RETRYABLE_STATES: Final = frozenset({"40001", "40P01"})
 _LOCK_NOT_AVAILABLE: Final = "55P03"
+_READ_ONLY: Final = "25006"
 _NO_RIGHT: Final = "42501"
 _RIGHTS: Final = (
     "The service's role needs USAGE on the schema landed, and SELECT, INSERT, UPDATE and DELETE on its "
@@ -224,7 +226,7 @@ def open_engine(url: str, *, pool_size: int = 5) -> Engine:
         url = "postgresql+psycopg://" + url.removeprefix("postgresql://")
     # A handler that takes too long has its connection taken away.
     options: dict[str, Any] = (
-        {"factory": CancellableConnection} if url.startswith("sqlite:") else dict(_KEEPALIVES)
+        {"factory": CancellableConnection} if url.startswith("sqlite:") else dict(KEEPALIVES)
     )
     try:
         engine = create_engine(
@@ -247,8 +249,27 @@ def open_engine(url: str, *, pool_size: int = 5) -> Engine:
         ) from None
     if engine.dialect.name == "sqlite":
         configure_sqlite(engine)
+    discard_read_only_connections(engine)
     refuse_in_child(engine)
     return engine
+
+
+def discard_read_only_connections(engine: Engine) -> None:
+    """Have the engine replace its pooled connections when PostgreSQL rejects a write as read-only.
+
+    After a failover they may lead to the demoted server, and no ping notices that.
+    """
+    if is_postgres(engine.dialect) and not event.contains(engine.dialect, "handle_error", _recycle):
+        event.listen(engine.dialect, "handle_error", _recycle)
+
+
+def _recycle(context: ExceptionContext) -> None:
+    error, conn = context.original_exception, context.connection
+    state = getattr(error, "sqlstate", None) or getattr(error, "pgcode", None)
+    if state == _READ_ONLY and conn is not None and not conn.invalidated:
+        # Not is_disconnect: the transaction may be read-only on purpose, and must stay usable after a
+        # rollback to a savepoint. The connections are replaced at their next checkout.
+        conn.engine.pool._invalidate(conn.connection, _checkin=False)
 
 
 def close_engine(engine: Engine) -> None:
@@ -457,7 +478,10 @@ def jittered_us(base_us: int, tries: int, cap_us: int, chance: random.Random) ->
 def _is_commit_answer_lost(error: DBAPIError) -> bool:
     if error.connection_invalidated:
         return True
-    return getattr(error.orig, "sqlstate", None) is None and not is_retryable(error)
+    state = getattr(error.orig, "sqlstate", None)
+    if state is not None:
+        return bool(state.startswith(("08", "57P")))  # the connection or the server went away
+    return not is_retryable(error)
 
 
 def _first_line(error: DBAPIError) -> str:

@@ -126,7 +126,8 @@ class _Cancellation:
         with self._lock:
             self._is_cancelled = True
             if self._sqlite is not None:
-                self._sqlite.cancel()
+                # A connection from the application's own creator or factory can only be interrupted.
+                getattr(self._sqlite, "cancel", self._sqlite.interrupt)()
 
     def _check(self, *_statement: object) -> None:
         if self._is_cancelled:

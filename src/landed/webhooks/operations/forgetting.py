@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any, Final
 from uuid import UUID
 
-from sqlalchemy import Column, Connection, literal, or_, select, tuple_, update
+from sqlalchemy import Column, Connection, literal, or_, select, tuple_
 
 from landed.effects.database.session import LedgerConnection
 from landed.effects.database.tables import (
@@ -115,11 +115,7 @@ def forget(
             if with_names:
                 erasing.effect_identities(db.conn, page)
         for page in _pages(over["messages"]):
-            db.conn.execute(
-                update(outbox)
-                .where(outbox.c.outbox_id.in_(page))
-                .values(body=None, last_error=None)
-            )
+            erasing.message_bodies(db.conn, page)
         every = [id for ids in over.values() for id in ids]
         handled = [row.outbox_id for row in _rows(db.conn, outbox.c.cause_id, every)]
         for page in _pages([*every, *handled]):

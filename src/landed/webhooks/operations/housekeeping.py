@@ -10,7 +10,7 @@ from functools import partial
 from typing import Final
 from uuid import UUID
 
-from landed.effects.database import stored_time
+from landed.effects.database import receiving_time, stored_time
 from landed.effects.database.session import LedgerConnection
 from landed.effects.queue import reviews
 from landed.effects.records import deadlines, settle
@@ -39,6 +39,7 @@ class Housekeeper:
         self._flows = tuple(rate_limiters)
         assert isinstance(worker_context.registry, Registry)
         self._policy = policy_of(worker_context.registry)
+        self._has_sources = bool(worker_context.registry.producers)
         self._erased_ms: float | None = None
         self._gauged_ms: float | None = None
         self._page: UUID | None = None
@@ -156,6 +157,8 @@ class Housekeeper:
 
         def _work(db: LedgerConnection) -> tuple[list[deadlines.DoubtAge], int]:
             stored_time.keep(db)
+            if not self._has_sources:  # there is no receiver to advance the clock
+                receiving_time.beat(db)
             return (
                 list(deadlines.doubt_ages(db)),
                 deadlines.alert_age_us(db),

@@ -115,6 +115,14 @@ def effect_identities(conn: Connection, ids: Sequence[UUID]) -> None:
         )
 
 
+def message_bodies(conn: Connection, ids: Sequence[UUID]) -> None:
+    """Erase the bodies of finished jobs and messages. The headers hold the digest, so they stay."""
+    if ids:
+        conn.execute(
+            update(outbox).where(outbox.c.outbox_id.in_(ids)).values(body=None, last_error=None)
+        )
+
+
 def reference_digest(reference: str) -> str:
     """What stays of a recipient's reference, so that a late answer can still be compared."""
     if reference.startswith(DIGEST_PREFIX):

@@ -22,6 +22,7 @@ from sqlalchemy import (
     insert,
     literal_column,
     select,
+    text,
     update,
 )
 
@@ -37,6 +38,7 @@ from landed.effects.database.tables import (
     receipts,
     reviews,
 )
+from landed.effects.database.tables.sending import ERASABLE_MESSAGES
 from landed.effects.errors import ActionRefusedError
 from landed.effects.queue.reviews import IS_OPEN
 from landed.effects.rules.states import TERMINAL
@@ -82,6 +84,8 @@ class Erased(NamedTuple):
     receipts_2: int
     effects_1: int
     effects_2: int
+    messages: int = 0
+    """Bodies of jobs, outbox messages and alerts."""
 
     @property
     def total(self) -> int:
@@ -132,13 +136,15 @@ def erase_due(db: LedgerConnection, policy: RetentionPolicy, *, limit: int = BAT
     second = _due_receipts(db, list(policy.receipts_us.items()), level=1, limit=limit)
     third = _due_effects(db, [(None, policy.payload_us)], level=0, limit=limit)
     fourth = _due_effects(db, list(policy.effects_us.items()), level=1, limit=limit)
+    fifth = _due_messages(db, policy.payload_us, limit=limit)
+    erasing.message_bodies(db.conn, fifth)
     erasing.receipt_payloads(db, first)
     erasing.receipt_identities(db.conn, second)
     erasing.effect_payloads(db.conn, third)
     erasing.effect_identities(db.conn, fourth)
-    erased = Erased(len(first), len(second), len(third), len(fourth))
+    erased = Erased(len(first), len(second), len(third), len(fourth), len(fifth))
     if erased.total:
-        report(db, policy.declaration(), erased, [*first, *second, *third, *fourth])
+        report(db, policy.declaration(), erased, [*first, *second, *third, *fourth, *fifth])
     return erased
 
 
@@ -217,11 +223,13 @@ _Ages = Sequence[tuple[str, int | None]] | Sequence[tuple[None, int | None]]
 _Age = Callable[[int], ColumnElement[bool]]
 
 
-def _old_enough(db: LedgerConnection, table: Table) -> _Age:
-    """On both clocks at once: wall time, and the time in which we were able to receive."""
+def _old_enough(db: LedgerConnection, table: Table, level: int) -> _Age:
+    """Payloads age by the wall clock. Identities age only while late duplicates could be received."""
     at = db.now
 
     def holds(age_us: int) -> ColumnElement[bool]:
+        if level == 0:
+            return table.c.settled_at <= at - age_us
         return and_(
             table.c.settled_at <= at - age_us,
             ingest_us() - table.c.settled_ingest_us >= age_us,
@@ -243,7 +251,7 @@ def _due_receipts(db: LedgerConnection, ages: _Ages, *, level: int, limit: int) 
     waits = exists().where(
         quarantine.c.receipt_id == receipts.c.receipt_id, quarantine.c.decision == "open"
     )
-    due = _ages(ages, receipts.c.namespace, _old_enough(db, receipts))
+    due = _ages(ages, receipts.c.namespace, _old_enough(db, receipts, level))
     return _due(db.conn, receipts, receipts.c.receipt_id, due, ~waits, level=level, limit=limit)
 
 
@@ -255,8 +263,21 @@ def _due_effects(db: LedgerConnection, ages: _Ages, *, level: int, limit: int) -
         effects.c.is_contradicted.is_(False),
         ~_has_open_outbox(id),
     )
-    due = _ages(ages, effects.c.recipient, _old_enough(db, effects))
+    due = _ages(ages, effects.c.recipient, _old_enough(db, effects, level))
     return _due(db.conn, effects, id, due, is_over, level=level, limit=limit)
+
+
+def _due_messages(db: LedgerConnection, age_us: int | None, *, limit: int) -> list[UUID]:
+    """Return finished jobs and messages whose bodies are old enough to be erased."""
+    if age_us is None:
+        return []
+    id, finished = outbox.c.outbox_id, text(ERASABLE_MESSAGES)
+    # A cancellation stores no time, so the age of a cancelled row starts here.
+    cancelled = select(id).where(finished, outbox.c.done_at.is_(None)).limit(limit)
+    db.conn.execute(update(outbox).where(is_among(db.conn, id, cancelled)).values(done_at=db.now))
+    is_old = outbox.c.done_at <= db.now_us() - age_us
+    due = select(id).where(finished, is_old, _nobody_looks(db.conn, id))
+    return list(db.conn.execute(due.order_by(outbox.c.done_at).limit(limit)).scalars())
 
 
 def _due(

@@ -105,6 +105,11 @@ Index(
     outbox.c.created_at,
     **only("state = 'queued' AND last_error IS NOT NULL"),
 )
+ERASABLE_MESSAGES: Final = (
+    "kind IN ('job','event','alert') AND state IN ('done','cancelled') AND body IS NOT NULL"
+)
+"""Finished rows whose body is not erased together with a receipt or an effect."""
+Index(PREFIX + "outbox_erasable", outbox.c.done_at, **only(ERASABLE_MESSAGES))
 store(outbox, "fillfactor = 85")
 
 effects: Final = Table(

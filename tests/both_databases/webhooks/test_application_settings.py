@@ -1,0 +1,145 @@
+"""Settings of ``Landed`` that guard data: the dashboard's login, development mode, and retention."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import httpx
+import pytest
+from fastapi import HTTPException
+from sqlalchemy import create_engine, select, update
+from sqlalchemy.orm import Session
+from starlette.authentication import SimpleUser, UnauthenticatedUser
+from starlette.responses import RedirectResponse
+
+from landed import ConfigurationError, Landed
+from landed.effects.database.tables import effects, ingest_clock, outbox
+from landed.effects.errors import PayloadMismatchError
+from landed.webhooks import Stripe
+from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
+
+DAY_US = 86_400_000_000
+
+
+@pytest.fixture
+def landed(tmp_path: Path) -> Landed:
+    return Landed("shop", create_engine(f"sqlite:///{tmp_path}/shop.db"))
+
+
+async def test_only_a_name_or_an_authenticated_user_opens_the_dashboard(landed: Landed) -> None:
+    async def opens(user: Any) -> bool:
+        transport = httpx.ASGITransport(landed.app(login=lambda _request: user))  # type: ignore[arg-type]
+        async with httpx.AsyncClient(transport=transport, base_url="http://shop") as client:
+            return {200: True, 403: False}[(await client.get("/")).status_code]
+
+    denied = [
+        *(None, False, True, "", " ", 401, object(), {"error": "denied"}, ("denied", 403)),
+        *(UnauthenticatedUser(), RedirectResponse("/login"), HTTPException(401), PermissionError),
+        SimpleNamespace(id=7, is_authenticated=False),
+        SimpleNamespace(id=7, is_authenticated=lambda: False),
+        SimpleNamespace(id=None, email=""),
+    ]
+    allowed = [
+        *(
+            "ann",
+            SimpleUser("ann"),
+            SimpleNamespace(id=7),
+            SimpleNamespace(email="ann@example.com"),
+        ),
+        SimpleNamespace(id=7, is_authenticated=True),
+    ]
+    assert [user for user in [*denied, *allowed] if await opens(user)] == allowed
+
+
+@pytest.mark.parametrize(
+    ("value", "error"),
+    [
+        *((value, "STRIPE_WEBHOOK_SECRET") for value in ("false", "0", "No", "OFF", "")),
+        *((value, None) for value in ("1", "True")),
+        ("production", "LANDED_DEV must be true or false"),
+    ],
+)
+async def test_development_mode_is_on_only_for_a_true_value(
+    landed: Landed, monkeypatch: pytest.MonkeyPatch, value: str, error: str | None
+) -> None:
+    """Only development mode starts without a provider's secret."""
+    monkeypatch.setenv("LANDED_DEV", value)
+    monkeypatch.delenv("STRIPE_WEBHOOK_SECRET", raising=False)
+
+    async def start() -> None:
+        landed.webhooks(Stripe())
+        await landed.start()
+        await landed.close()
+
+    if error is None:
+        await start()
+    else:
+        with pytest.raises(ConfigurationError, match=error):
+            await start()
+
+
+@pytest.mark.parametrize(("retention", "days"), [(None, 14), (timedelta(days=3), 3)])
+async def test_arguments_of_finished_jobs_and_effects_are_erased_without_any_webhook(
+    ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch, retention: timedelta | None, days: int
+) -> None:
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+    landed, runs = Landed("tests", ledger_db.engine, retention=retention), []
+
+    @landed.job
+    def export(db: Session, id: str, address: str) -> None:
+        runs.append(id)
+
+    @landed.effect
+    def mail(api: Any, id: str, address: str) -> None:
+        runs.append(id)
+
+    async def stored_after(days: float) -> set[str]:
+        """Let the time pass and a new worker run, and return the keys whose arguments are stored."""
+        with ledger_db.engine.begin() as conn:
+            for column in (outbox.c.done_at, effects.c.settled_at):
+                conn.execute(update(column.table).values({column: column - int(days * DAY_US)}))
+        for _ in range(2):
+            await landed.ledger.worker().run_until_idle()
+        with ledger_db.engine.connect() as conn:
+            jobs = select(outbox.c.message_id).where(outbox.c.body.is_not(None))
+            mails = select(effects.c.effect_key).where(effects.c.payload.is_not(None))
+            return {*conn.scalars(jobs), *conn.scalars(mails)}
+
+    await landed.start()
+    try:
+        with Session(ledger_db.engine) as db, db.begin():
+            export.later(db, "done", "ann@example.com")
+            mail.later(db, "sent", "ann@example.com")
+            for id in ("pending", "cancelled"):
+                export.later(db, id, "ann@example.com", after=timedelta(days=100))
+            assert export.cancel(db, "cancelled")
+        await stored_after(0)
+        assert await stored_after(days - 0.1) == {"done", "sent", "pending", "cancelled"}
+        assert await stored_after(0.2) == {"pending"}
+
+        with Session(ledger_db.engine) as db, db.begin():
+            assert not export.later(db, "done", "ann@example.com").is_new
+            assert not mail.later(db, "sent", "ann@example.com").is_new
+            with pytest.raises(PayloadMismatchError):
+                export.later(db, "done", "ben@example.com")
+            assert db.scalar(select(ingest_clock.c.id)) == 1, "the keys of effects age too"
+        await stored_after(0)
+        assert sorted(runs) == ["done", "sent"]
+    finally:
+        await landed.close()
+
+
+@pytest.mark.parametrize(
+    ("database", "retention"),
+    [
+        (create_engine("sqlite://"), 30),
+        (create_engine("sqlite://"), timedelta(0)),
+        ("memory:", timedelta(1)),
+    ],
+)
+def test_a_retention_that_cannot_be_applied_is_rejected(database: Any, retention: Any) -> None:
+    with pytest.raises(ConfigurationError, match="retention"):
+        Landed("shop", database, retention=retention)
