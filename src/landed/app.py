@@ -79,9 +79,12 @@ P = ParamSpec("P")
 D = TypeVar("D", AsyncSession, Session)
 
 _DECLARED_MAX: Final = 1_000
-_ZERO: Final = timedelta(0)
 _HOUR_S: Final = 3_600.0
 _LOGGER: Final = logging.getLogger("landed")
+
+
+def _is_positive_duration(value: object) -> bool:
+    return isinstance(value, timedelta) and value > timedelta(0)
 
 
 def _engine_of(database: object) -> Engine | AsyncEngine | None:
@@ -129,7 +132,7 @@ class Landed:
         worker_engine: Engine | AsyncEngine | None = None,
     ) -> None:
         hold(payload_keys)
-        if retention is not None and not (isinstance(retention, timedelta) and retention > _ZERO):
+        if retention is not None and not _is_positive_duration(retention):
             raise ConfigurationError(
                 f"retention must be a positive timedelta, such as timedelta(days=30), not {retention!r}."
             )

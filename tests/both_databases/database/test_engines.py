@@ -31,6 +31,7 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Aggregate, ConfigurationError, Landed
 from landed import event as aggregate_event
+from landed.effects.database.engines import derive_engine
 from landed.shared.errors import StorageError
 from landed.webhooks import ReceivedEvent, Stripe
 from tests.support import postgres
@@ -331,6 +332,15 @@ def test_asyncpg_does_not_need_psycopg(empty_postgres: str) -> None:
     command = [sys.executable, "-W", "error", "-c", _WITHOUT_PSYCOPG, url]
     ended = subprocess.run(command, capture_output=True, text=True, check=False)
     assert (ended.stdout, ended.stderr) == ("True\n", "")
+
+
+@pytest.mark.parametrize("driver", ["psycopg_async", "asyncpg"])
+def test_results_can_be_streamed_through_an_async_driver(empty_postgres: str, driver: str) -> None:
+    """The search for events that confirm an effect reads with ``yield_per``."""
+    engine = derive_engine(engine_for(driver, address_of(empty_postgres)))
+    with engine.connect().execution_options(yield_per=2) as conn:
+        assert list(conn.scalars(text("SELECT generate_series(1, 5)"))) == [1, 2, 3, 4, 5]
+    engine.dispose()
 
 
 def test_a_loop_bound_creator_works_without_lifespan_and_on_successive_loops(

@@ -102,9 +102,11 @@ class BridgedConnection:
         else:
             self.call(setattr, self._adapted, name, value)
 
-    def cursor(self) -> _BufferedCursor:
-        """Return a cursor that needs one round trip to the loop per statement."""
+    def cursor(self, *args: Any, **kwargs: Any) -> _BufferedCursor | _ServerSideCursor:
+        """Return a cursor. The dialects pass arguments only to ask for a server-side one."""
         self._has_executed = True
+        if args or kwargs:
+            return _ServerSideCursor(self, self.call(self._adapted.cursor, *args, **kwargs))
         return _BufferedCursor(self, self._adapted)
 
     def commit(self) -> None:
@@ -152,8 +154,20 @@ def operational_error(dialect: Dialect, error: Exception) -> Exception:
     return wrapped
 
 
+class _ServerSideCursor:
+    """A cursor for ``yield_per``, whose every call is a round trip to the loop."""
+
+    def __init__(self, connection: BridgedConnection, cursor: Any) -> None:
+        self._connection = connection
+        self._cursor = cursor
+
+    def __getattr__(self, name: str) -> Any:
+        value = getattr(self._cursor, name)
+        return partial(self._connection.call, value) if callable(value) else value
+
+
 class _BufferedCursor:
-    """A cursor that fetches all rows together with the execution."""
+    """A cursor that executes and fetches all rows in one round trip to the loop."""
 
     def __init__(self, connection: BridgedConnection, adapted: Any) -> None:
         self._connection = connection

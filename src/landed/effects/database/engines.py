@@ -155,10 +155,10 @@ def _from_sync(source: Engine, options: dict[str, Any]) -> Engine:
     """Derive from a synchronous engine. Handlers run on these connections, so all listeners apply."""
     arguments = None if is_postgres(source.dialect) else connect_arguments(source)
 
-    def connect(connection_record: ConnectionPoolEntry) -> Any:
+    def connect(rec: ConnectionPoolEntry) -> Any:
         if arguments is not None:
             return source.dialect.connect(*arguments[0], **_for_sqlite3(arguments[1]))
-        return _connect(source, lambda: _open(source, connection_record))
+        return _connect(source, lambda: _open(source, rec))
 
     pool = QueuePool(
         connect,
@@ -169,7 +169,7 @@ def _from_sync(source: Engine, options: dict[str, Any]) -> Engine:
     )
     derived = _engine_on(pool, source, dict(source.get_execution_options()))
     if is_postgres(source.dialect):
-        derived.dispatch = derived.dispatch._join(source.dispatch)  # type: ignore[assignment]
+        derived.dispatch = derived.dispatch._join(source.dispatch)
         event.listen(derived, "begin", _end_autocommit)
     elif arguments is None:
         event.listen(derived, "checkout", _replace_if_of_another_thread)
@@ -221,13 +221,13 @@ class _AsyncConnector:
             or callable(self._arguments[1].get("password"))
         )
 
-    def connect(self, connection_record: ConnectionPoolEntry) -> Any:
+    def connect(self, rec: ConnectionPoolEntry) -> Any:
         """Open a connection and run the application's connect listeners on it."""
         source = self._source
-        if not is_postgres(source.dialect) and (direct := self._open_sqlite3(connection_record)):
+        if not is_postgres(source.dialect) and (direct := self._open_sqlite3(rec)):
             return direct
         loop = self._loop()
-        adapted = _connect(source, lambda: run_on(loop, lambda: self._open(connection_record)))
+        adapted = _connect(source, lambda: run_on(loop, lambda: self._open(rec)))
         return BridgedConnection(adapted, source.dialect, loop)
 
     def check(self, connection: object, *_: object) -> None:
@@ -248,7 +248,7 @@ class _AsyncConnector:
             return private_loop()
         return loop
 
-    def _open(self, record: ConnectionPoolEntry) -> Any:
+    def _open(self, record: Any) -> Any:
         source = self._source
         record.dbapi_connection = adapted = _open(source, record)  # listeners may read it there
         try:
