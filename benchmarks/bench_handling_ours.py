@@ -28,7 +28,7 @@ from landed.webhooks import (
     ReceivedEvent,
     SameKey,
     SigningKey,
-    StandardWebhooks,
+    StandardScheme,
     Tx,
 )
 from landed.webhooks.deliveries.classify import AcceptedEvent, fingerprint_event
@@ -64,7 +64,7 @@ class Measured:
         ledger = Ledger("bench", url, digest_key=b"the benchmark's digest key", note=self._note)
         shop = ledger.producer(
             "shop",
-            authentication=StandardWebhooks(keys=(SigningKey(id="k1", secret=_SECRET),)),
+            authentication=StandardScheme(keys=(SigningKey(id="k1", secret=_SECRET),)),
             types={"order.placed": None},
         )
         contract = Contract(

@@ -32,7 +32,7 @@ from landed.webhooks import (
     SameKey,
     Settlement,
     SigningKey,
-    StandardWebhooks,
+    StandardScheme,
     Tx,
 )
 
@@ -57,7 +57,7 @@ class Charge:
 
 shop = ledger.producer(
     "shop",
-    authentication=StandardWebhooks(keys=(SigningKey(id="2026-11", secret=SECRET),)),
+    authentication=StandardScheme(keys=(SigningKey(id="2026-11", secret=SECRET),)),
     types={"invoice.finalized": InvoiceFinalized},
     owner="team-billing",
 )

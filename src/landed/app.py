@@ -57,6 +57,7 @@ from landed.shared.errors import ConfigurationError
 from landed.shared.payload_keys import hold
 from landed.views import check_routes, refuse_routed, view
 from landed.webhooks.background import Background
+from landed.webhooks.source import OrderBy, Source
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -69,7 +70,6 @@ if TYPE_CHECKING:
     from landed.gateway import Gateway
     from landed.idempotency.key_store import Database
     from landed.webhooks.ledger import Ledger
-    from landed.webhooks.source import Source
     from landed.webhooks.vendors import Vendor
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -316,9 +316,50 @@ class Landed:
 
     # --- Events in, effects out -------------------------------------------------------------------
 
-    def webhooks(self, vendor: Vendor) -> Source:
-        """Take a vendor's webhooks, at the path ``/NAME`` of ``app``: ``stripe = landed.webhooks(Stripe())``."""
-        return self.background.source(vendor)
+    def webhooks(
+        self,
+        provider: Vendor,
+        *,
+        name: str | None = None,
+        ignore: Iterable[str] = (),
+        order_by: OrderBy | None = None,
+        owner: str | None = None,
+        max_body_bytes: int | None = None,
+        rate_limit: float | None = None,
+    ) -> Source:
+        """Receive a provider's webhooks at ``/landed/NAME``. Register handlers with ``@source.on(…)``.
+
+        Every authentic event is stored. A type that has no handler and is not ignored opens one incident.
+
+        Args:
+            provider: The sender, such as ``Stripe()``.
+            name: The source's name. Defaults to the provider's, such as ``stripe``. It is part of the URL, of the
+                secret's variable ``NAME_WEBHOOK_SECRET`` and of each event's identity, so it must not change.
+            ignore: Types that need no handler, or patterns such as ``"invoice.*"``. A handler overrides a pattern.
+            order_by: A template over ``event.object``, such as ``"{customer}"``, or a function that takes the event
+                and returns a ``str``, an ``int``, a ``UUID`` or ``None``. Events with the same key are handled one
+                at a time, in order of receipt, across all handlers. ``None`` and a JSON null mean no ordering.
+                The key is computed before the event is stored, so ``receipt_id`` and ``received_us`` are not set.
+            owner: The team or person named in this source's incidents and alerts.
+            max_body_bytes: The largest body. Defaults to 1 MiB, or 25 MiB for GitHub. A larger one gets status 413.
+            rate_limit: Authentic deliveries per second and process. Further ones get status 429.
+
+        Raises:
+            ConfigurationError: An option is invalid, or the name is already in use.
+        """
+        if isinstance(provider, type):
+            raise ConfigurationError(f"write landed.webhooks({provider.__name__}())")
+        source = Source(
+            self.background,
+            provider if name is None else provider.renamed(name),
+            ignore=ignore,
+            order_by=order_by,
+            owner=owner,
+            max_body_bytes=max_body_bytes,
+            rate_limit=rate_limit,
+        )
+        self.background.add_source(source)
+        return source
 
     @overload
     def effect(self, function: Callable[Concatenate[Any, P], Any], /) -> Effect[P]: ...

@@ -15,7 +15,7 @@ from sqlalchemy import Connection, Engine, event, update
 from landed.effects.database import migrations
 from landed.effects.database.session import LedgerContext, open_engine, transact
 from landed.testing import crash_at
-from landed.webhooks import StandardWebhooks
+from landed.webhooks import StandardScheme
 from landed.webhooks.declaring.event_type import event_types
 from landed.webhooks.declaring.registry import Handler, Registry
 from landed.webhooks.deliveries.events import IdentityRule
@@ -77,7 +77,7 @@ def _main(act: Act, url: str, arguments: tuple[object, ...], at: int | str) -> N
 
 SHOP = Producer(
     namespace="shop",
-    authentication=StandardWebhooks(keys=(KEY,)),
+    authentication=StandardScheme(keys=(KEY,)),
     types=event_types({TYPE: None}),
     identity=IdentityRule.WEBHOOK_ID,
 )

@@ -28,7 +28,7 @@ from landed.webhooks import (
     Producer,
     SameKey,
     SigningKey,
-    StandardWebhooks,
+    StandardScheme,
     Tx,
 )
 from landed.webhooks.handling.handlers import HandlerAgent
@@ -138,7 +138,7 @@ def shop(
     ledger = Ledger(LEDGER, db.url, digest_key=DIGEST_KEY)
     producer = ledger.producer(
         "shop",
-        authentication=StandardWebhooks(keys=(KEY,)),
+        authentication=StandardScheme(keys=(KEY,)),
         types={"invoice.finalized": Invoice},
         owner="team-billing",
     )

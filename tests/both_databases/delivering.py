@@ -16,7 +16,7 @@ from sqlalchemy import func, select
 
 from landed.effects.database.tables import metadata
 from landed.shared.instrumentation import Note, forget
-from landed.webhooks import Ledger, Producer, SigningKey, StandardWebhooks
+from landed.webhooks import Ledger, Producer, SigningKey, StandardScheme
 from landed.webhooks.deliveries.events import IdentityRule
 from landed.webhooks.receiving import Receiver, ReceiverLimits, WebhookApp
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
@@ -108,7 +108,7 @@ def plain_ledger(db: LedgerDb, **more: Any) -> tuple[Ledger, Producer]:
     """A ledger with one producer of webhooks and one handler that does nothing."""
     ledger = Ledger(LEDGER, db.url, digest_key=DIGEST_KEY)
     declared: dict[str, Any] = {
-        "authentication": StandardWebhooks(keys=(KEY,)),
+        "authentication": StandardScheme(keys=(KEY,)),
         "types": {TYPE: None},
         "ignore": {"invoice.viewed"},
         "owner": "team-billing",

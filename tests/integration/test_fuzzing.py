@@ -23,7 +23,7 @@ from landed.log.rules import Delete, DeletePart, FeedRead, GetDetails, Read, Tri
 from landed.shared.clock import SystemClock
 from landed.shared.signing_key import SigningKey
 from landed.shared.tls import client_context
-from landed.webhooks.deliveries.signatures import StandardWebhooks, sign
+from landed.webhooks.deliveries.signatures import StandardScheme, sign
 from tests.integration.accounts_process import CLIENT_ID, Process
 from tests.integration.process import Serving
 from tests.support.certificates import Authority
@@ -43,13 +43,13 @@ ODD = (
 )
 """What readers stumble over."""
 MODULE = """
-from landed.webhooks import IdentityRule, Ledger, SigningKey, StandardWebhooks
+from landed.webhooks import IdentityRule, Ledger, SigningKey, StandardScheme
 
 ledger = Ledger("fuzzed", "sqlite:///{path}", digest_key=bytes(32))
 keys = (SigningKey(id="k1", secret=bytes(range(32))),)
 shop = ledger.producer(
     "shop",
-    authentication=StandardWebhooks(keys=keys),
+    authentication=StandardScheme(keys=keys),
     types={{"paid": None}},
     identity=IdentityRule.WEBHOOK_ID,
 )
@@ -131,7 +131,7 @@ def doors(folder: Path) -> Iterator[list[Door]]:
         f"POST /api/accounts/{UUID(int=3)}/deposit", {"amountCents": 5}, "Idempotency-Key: k1"
     )
     paid = {"type": "paid", "data": {"order": 1}}
-    scheme = StandardWebhooks(keys=(SigningKey(id="k1", secret=bytes(range(32))),))
+    scheme = StandardScheme(keys=(SigningKey(id="k1", secret=bytes(range(32))),))
     now_s = int(SystemClock().wall_ms() / 1000)
     proof = sign(scheme, json.dumps(paid).encode(), id="a", now_s=now_s)
     signed = [f"{name}: {value}" for name, value in proof.items()]

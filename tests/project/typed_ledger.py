@@ -16,7 +16,7 @@ from landed.webhooks import (
     ReceivedEvent,
     Settlement,
     SigningKey,
-    StandardWebhooks,
+    StandardScheme,
     Tx,
 )
 
@@ -39,7 +39,7 @@ class Other:
 ledger = Ledger("mine", "sqlite:///app.db")
 shop = ledger.producer(
     "shop",
-    authentication=StandardWebhooks(keys=(SigningKey(id="k", secret=b"sixteen bytes or more"),)),
+    authentication=StandardScheme(keys=(SigningKey(id="k", secret=b"sixteen bytes or more"),)),
     types={"invoice.finalized": Invoice},
 )
 acme = ledger.recipient("acme", Contract())
@@ -51,7 +51,7 @@ async def send(call: Call) -> AttemptAnswer:
     return call.answer("200")
 
 
-@ledger.on(shop, "invoice.finalized", serial=lambda invoice: invoice.id)
+@ledger.on(shop, "invoice.finalized")
 def bill(tx: Tx, event: ReceivedEvent[Invoice]) -> None:
     ref = tx.request(collect, f"invoice/{event.data.id}/collect", Charge(event.data.id))
     is_new: bool = ref.is_created

@@ -319,9 +319,10 @@ def _document(source: Source, body: StoredPayload | None) -> Any:
     if isinstance(body, UnreadablePayload):
         return f"It cannot be read: {body.why}"
     try:
-        return source.vendor.document(body)
-    except ValueError:
-        return body.decode(errors="replace")
+        document = source.vendor.document(body)
+    except (ValueError, RecursionError):
+        document = body
+    return body.decode(errors="replace") if document is body else document
 
 
 def _example(source: Source, type: str) -> Any:

@@ -39,9 +39,9 @@ from landed.effects.transactions.tx import Tx
 from landed.shared.signing_key import SigningKey
 from landed.webhooks.deliveries.events import IdentityRule
 from landed.webhooks.deliveries.producers import EventType, Invalid, PayloadPolicy, Producer
-from landed.webhooks.deliveries.signatures import HmacScheme, StandardWebhooks
+from landed.webhooks.deliveries.signatures import HmacScheme, StandardScheme
 from landed.webhooks.ledger import Ledger
-from landed.webhooks.source import Source
+from landed.webhooks.source import Source, WebhookResponse
 from landed.webhooks.vendors import (
     CloudEvents,
     GitHub,
@@ -50,6 +50,7 @@ from landed.webhooks.vendors import (
     Shopify,
     Slack,
     Square,
+    StandardWebhooks,
     Stripe,
     Svix,
     Twilio,
@@ -108,6 +109,7 @@ __all__ = [
     "Slack",
     "Source",
     "Square",
+    "StandardScheme",
     "StandardWebhooks",
     "StoredErrors",
     "Stripe",
@@ -119,5 +121,6 @@ __all__ = [
     "Vendor",
     "VendorEvent",
     "Webhook",
+    "WebhookResponse",
     "Zendesk",
 ]

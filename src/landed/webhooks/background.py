@@ -37,6 +37,8 @@ from landed.effects.declaring.functions import Taken
 from landed.effects.effect import Effect
 from landed.effects.job import Job
 from landed.effects.publishing import LogSink
+from landed.effects.queue import subscriptions
+from landed.effects.queue.subscriptions import Subscription
 from landed.effects.records import settle
 from landed.effects.records.effects import EffectRef
 from landed.effects.rules.retention_periods import InstallationDelays
@@ -50,7 +52,7 @@ from landed.webhooks.declaring.registry import Handler
 from landed.webhooks.handling.events import settlement_of
 from landed.webhooks.handling.failures import FailedHandling
 from landed.webhooks.ledger import Ledger
-from landed.webhooks.receiving import WebhookApp
+from landed.webhooks.receiving import Receiver, WebhookApp
 from landed.webhooks.records import names
 from landed.webhooks.source import Sessions, Source, in_transaction
 from landed.webhooks.todo.hook import TodoHook
@@ -67,6 +69,10 @@ def _log(name: str, fields: Mapping[str, object]) -> None:
         failed = fields["error"]
         assert isinstance(failed, FailedHandling)
         failed.log(_LOG, fields["handler"])
+    elif name == "intake.failed":
+        _LOG.error(
+            "A webhook was not stored, and its sender was asked to retry: %s", fields["error"]
+        )
     elif name == "agent.failed":
         _LOG.warning("%s", fields)
 
@@ -125,22 +131,20 @@ class Background:
 
     # --- Declaring ------------------------------------------------------------------------------
 
-    def source(self, vendor: Vendor) -> Source:
-        """Take the webhooks of a vendor."""
-        if isinstance(vendor, type):
-            raise ConfigurationError(f"write landed.webhooks({vendor.__name__}())")
-        self._check_open(vendor.name)
-        if vendor.name in self.sources:
+    def add_source(self, source: Source) -> None:
+        """Register a source of events."""
+        self.check_open(source.name)
+        if source.name in self.sources:
             raise ConfigurationError(
-                f"{vendor.name} delivers already; for a second account give it a name of its own"
+                f"There is already a source named {source.name!r}. Give the second one another name: "
+                f'landed.webhooks(…, name="{source.name}_2").'
             )
-        found = self.sources[vendor.name] = Source(vendor)
-        return found
+        self.sources[source.name] = source
 
     def add(self, function: Effect[Any] | Job[Any]) -> None:
         """Take an effect or a job."""
         name = function.name
-        self._check_open(name)
+        self.check_open(name)
         if name in self.effects or name in self.jobs:
             raise ConfigurationError(f"two functions are called {name}; give one another name=")
         if isinstance(function, Effect):
@@ -150,12 +154,13 @@ class Background:
 
     def add_topic(self, topic: Topic) -> Topic:
         """Register an outbox."""
-        self._check_open(topic.name)
+        self.check_open(topic.name)
         if self.topics.setdefault(topic.name, topic) is not topic:
             raise ConfigurationError(f"Outbox {topic.name} is declared twice. Rename one of them.")
         return topic
 
-    def _check_open(self, name: str) -> None:
+    def check_open(self, name: str) -> None:
+        """Reject a registration after the application has started."""
         if "ledger" in self.__dict__:
             raise ConfigurationError(
                 f"{name} is declared after the program began to work: declare it where it is imported"
@@ -290,6 +295,9 @@ class Background:
             # Without its type: a function that handles another type now was not renamed.
             *(f"handler {name.partition('/')[0]}" for name in handlers),
         }
+        subscribed = self._subscriptions()
+        aliases = {f"handler {name}" for one in subscribed for name in one.former_names}
+        names.retire_aliases(conn, aliases - declared)
         gone, new = names.compare(conn, declared)
         if gone and new and not self.is_dev:  # where functions are renamed all day
             raise ConfigurationError(
@@ -302,6 +310,9 @@ class Background:
             # Perhaps the release before, which must be able to start: it does nothing twice.
             _LOG.warning("nothing does what was asked for of %s: it waits", ", ".join(gone))
         names.remember(conn, declared)
+        if self.is_dev:  # no other release runs beside it
+            subscriptions.remove(conn)
+        subscriptions.register(conn, subscribed)
         abouts = {name: effect.about for name, effect in self.effects.items()}
         abouts |= {name: job.about for name, job in self.jobs.items()}
         names.remember_abouts(conn, abouts)
@@ -310,6 +321,14 @@ class Background:
                 "what is asked for here waits, since no worker has ever run: write "
                 "FastAPI(lifespan=landed.lifespan), or start `landed work MODULE:APP` beside this process"
             )
+
+    def _subscriptions(self) -> list[Subscription]:
+        done = [
+            Subscription(subscriptions.effect_topic(effect_type.name), name, name)
+            for effect_type in self.ledger.registry.effect_types.values()
+            for name in effect_type.settled_handlers
+        ]
+        return [*(one for source in self.sources.values() for one in source.subscriptions()), *done]
 
     async def settled(
         self, effect_type: EffectType[Any], key: str, arguments: Any, *, wait_s: float
@@ -404,9 +423,24 @@ class Background:
 
     async def receiving(self) -> WebhookApp:
         """What takes deliveries: an ASGI application with one path for each vendor."""
-        if self._receiving is None:
-            self._receiving = (await self.start()).asgi()
-        return self._receiving
+        if self._receiving is not None:
+            return self._receiving
+        return await asyncio.to_thread(self._open_receiving)
+
+    def receiver(self) -> Receiver:
+        """Return the receiver of deliveries. Starts the application if necessary."""
+        return (self._receiving or self._open_receiving()).intake
+
+    async def receiver_async(self) -> Receiver:
+        """Return the receiver without blocking the event loop."""
+        return (await self.receiving()).intake
+
+    def _open_receiving(self) -> WebhookApp:
+        self.load(os.environ)
+        self.prepare()
+        with self._preparing:
+            self._receiving = self._receiving or self.ledger.asgi()
+            return self._receiving
 
 
 def _call_done(effect: Effect[Any], function: Taken, session: object, ended: Settlement) -> Any:

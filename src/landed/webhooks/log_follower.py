@@ -26,7 +26,7 @@ from landed.webhooks.declaring.event_type import Declared
 from landed.webhooks.deliveries.events import DeliveredEvent as Delivered
 from landed.webhooks.deliveries.events import IdentityRule, Verified
 from landed.webhooks.deliveries.producers import Producer
-from landed.webhooks.deliveries.signatures import StandardWebhooks
+from landed.webhooks.deliveries.signatures import StandardScheme
 from landed.webhooks.receiving.admission import AdmittedDelivery, Delivery, DeliveryVerifier
 from landed.webhooks.receiving.group_commit import keep_all
 from landed.webhooks.records import cursors
@@ -49,7 +49,7 @@ def log_producer(ledger: Ledger, namespace: str, types: Mapping[str, Declared]) 
     """Declare a log as a producer of a ledger. It has no key, so nothing over HTTP comes in its name."""
     return ledger.producer(
         namespace,
-        authentication=StandardWebhooks(keys=()),
+        authentication=StandardScheme(keys=()),
         types=types,
         identity=IdentityRule.FIELD,
         identity_field=("-",),

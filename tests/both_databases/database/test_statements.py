@@ -80,8 +80,8 @@ def _receive(c):
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
     c.path("new event, one handler", keep(*(worker_lives.arrival(f"e{n}") for n in range(5))))
     c.path(
-        "new event, handlers with a serial key",
-        keep(*(worker_lives.arrival(f"s{n}", serial_key=f"k{n}") for n in range(5))),
+        "new event, with an order key",
+        keep(*(worker_lives.arrival(f"s{n}", order_key=f"k{n}") for n in range(5))),
     )
     c.path("repeat", keep(*(worker_lives.arrival(f"e{n}") for n in range(5))))
     c.path("same event with another payload, first time", keep(worker_lives.arrival("e0", b"{}")))

@@ -16,7 +16,7 @@ from landed.effects.database.session import transact
 from landed.effects.database.tables import ingest_clock
 from landed.effects.queue import schedule
 from landed.shared.clock import MonotonicMs, SystemClock, WallMs
-from landed.webhooks import Ledger, StandardWebhooks
+from landed.webhooks import Ledger, StandardScheme
 from landed.webhooks.deliveries.events import RejectedDelivery
 from landed.webhooks.receiving.receive import Acknowledged
 from landed.webhooks.records import receipts
@@ -56,7 +56,7 @@ def life(folder: Path, host: Host, told: list[Any] | None = None) -> Iterator[Le
     )
     producer = ledger.producer(
         "shop",
-        authentication=StandardWebhooks(keys=(KEY,)),
+        authentication=StandardScheme(keys=(KEY,)),
         types={"invoice.finalized": Invoice},
     )
     ledger.on(producer, "invoice.finalized", name="bill")(lambda _tx, _event: None)

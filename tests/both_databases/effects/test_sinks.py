@@ -22,7 +22,7 @@ from landed.effects.queue import stopped_queues
 from landed.shared.errors import ConfigurationError
 from landed.shared.signing_key import SigningKey
 from landed.webhooks.deliveries.events import Verified
-from landed.webhooks.deliveries.signatures import StandardWebhooks, verify
+from landed.webhooks.deliveries.signatures import StandardScheme, verify
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.effects.test_publisher import due_now, publish, publisher, shop, states
@@ -140,7 +140,7 @@ async def test_every_try_has_the_same_id_and_bytes_and_a_fresh_valid_signature()
         for request, stamp in zip(server.requests, stamps, strict=True):
             assert isinstance(
                 verify(
-                    StandardWebhooks(keys=keys),
+                    StandardScheme(keys=keys),
                     namespace="us",
                     headers=request.headers,
                     body=request.body,

@@ -457,7 +457,7 @@ def test_an_emptied_schedule_is_rebuilt_from_what_remembers(ledger_db):
     def fill(conn):
         receipts.keep(
             ledger_context.on(conn),
-            [worker_lives.arrival("e1"), worker_lives.arrival("e2", serial_key="s")],
+            [worker_lives.arrival("e1"), worker_lives.arrival("e2", order_key="s")],
         )
         effects.request(ledger_context.on(conn), worker_lives.intent("pending"))
         worker_lives.doubted(ledger_context.on(conn), "doubted")

@@ -25,7 +25,7 @@ from landed.effects.sending import HttpOut
 from landed.effects.sending.context import WorkerContext, WorkerSettings
 from landed.shared.instrumentation import Note, forget
 from landed.testing import FaultyRecipient, invariants
-from landed.webhooks import Ledger, Order, Ordering, StandardWebhooks
+from landed.webhooks import Ledger, Order, Ordering, StandardScheme
 from landed.webhooks.deliveries.events import IdentityRule
 from landed.webhooks.worker import Worker, agents_of
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
@@ -160,7 +160,7 @@ async def billing(
     ledger = Ledger(LEDGER, db.given or db.url, digest_key=DIGEST_KEY, note=note)
     shop = ledger.producer(
         "shop",
-        authentication=StandardWebhooks(keys=(KEY,)),
+        authentication=StandardScheme(keys=(KEY,)),
         types={TYPE: Invoice, TERMS: Terms},
         owner="team-billing",
         identity=IdentityRule.CLOUDEVENTS,

@@ -12,7 +12,7 @@ import pytest
 
 from landed.effects.sending import HttpOut
 from landed.testing import FaultyRecipient, crash_at_every_boundary
-from landed.webhooks import Ledger, StandardWebhooks
+from landed.webhooks import Ledger, StandardScheme
 from landed.webhooks.deliveries.events import IdentityRule
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER
 from tests.both_databases.delivering import KEY, SECRET, TYPE, sign
@@ -39,7 +39,7 @@ class Program:
         ledger = Ledger(LEDGER, path, digest_key=DIGEST_KEY, note=note)
         self.shop = ledger.producer(
             "shop",
-            authentication=StandardWebhooks(keys=(KEY,)),
+            authentication=StandardScheme(keys=(KEY,)),
             types={TYPE: Invoice},
             owner="team",
             identity=IdentityRule.CLOUDEVENTS,

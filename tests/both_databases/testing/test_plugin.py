@@ -24,7 +24,7 @@ from dataclasses import dataclass
 import pytest
 from sqlalchemy import create_engine, text
 
-from landed.webhooks import Answers, Contract, Key, Ledger, SameKey, SigningKey, StandardWebhooks
+from landed.webhooks import Answers, Contract, Key, Ledger, SameKey, SigningKey, StandardScheme
 from landed.testing import Boundary
 
 KEYS = (SigningKey(id="k", secret=b"a secret of the shop"),)
@@ -60,7 +60,7 @@ class Program:
         collect.send(lambda call: self.send(self.bank, number, call))
         collect.settled(self.paid)
         shop = ledger.producer(
-            "shop", authentication=StandardWebhooks(keys=KEYS), types={"opened": Invoice}
+            "shop", authentication=StandardScheme(keys=KEYS), types={"opened": Invoice}
         )
         ledger.on(shop, "opened")(lambda tx, event: self.handle(self, tx, collect, event.data))
         ledger.prepare()

@@ -27,7 +27,6 @@ from landed.effects.rules.answers import Success
 from landed.shared.errors import StorageError
 from landed.testing import no_sockets
 from landed.webhooks import Order
-from landed.webhooks.deliveries.events import DeliveredEvent, IdentityRule
 from landed.webhooks.handling import running
 from landed.webhooks.handling.settings import HandlingSettings
 from landed.webhooks.records import runs
@@ -39,7 +38,6 @@ from tests.both_databases.declarations import (
     ACME,
     QUICK,
     Charge,
-    Invoice,
     Shop,
     begun,
     bill_row,
@@ -474,7 +472,6 @@ def test_a_handler_that_is_no_longer_declared_keeps_its_events(ledger_db: Ledger
         assert rows["handler:bill"].state == "done"
         left = rows["handler:gone"]
         assert (left.state, left.tries) == ("queued", 0)
-        assert left.last_error == "no handler gone is declared"
         assert work(made) == 0, "it does not keep everybody busy"
 
 
@@ -494,9 +491,8 @@ def test_what_a_release_has_no_function_for_is_one_matter_and_names_that_release
     ledger_db.transact(lambda conn: reviews.open_review(ledger_db.on(conn), failed))
     monkeypatch.setenv("LANDED_RELEASE", "4f2c")
     with shop(ledger_db) as made:
-        for _ in range(2):
-            ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
-            work(made)
+        ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
+        asyncio.run(made.ledger.worker().run_until_idle())
     monkeypatch.setenv("LANDED_RELEASE", "the next one")
     found = read(ledger_db.engine, lambda c: Todo(ledger_db.on(c)).page()[0])
     (entry,) = [entry for entry in found if entry["about"] == "i1"]
@@ -667,14 +663,9 @@ async def test_events_of_one_serial_key_are_handled_one_at_a_time_in_receipt_ord
         finally:
             running.remove(event.id)
 
-    def serial(data):
-        return data.id[0]
-
-    with shop(ledger_db, handler, serial=serial) as made:
-        route = made.ledger.registry.routes("shop")
+    with shop(ledger_db, handler) as made:
         for id in ("a1", "a2", "b1", "a3"):
-            (to,) = route(arriving(id), Invoice(id, 1))
-            made.receive(id, serial_keys={to.handler: to.serial_key})
+            made.receive(id, order_key=id[0])
         agents = [made.agent(owner=f"w{n}") for n in range(2)]
 
         # Nobody works yet, so whatever a second claim got would be worked on beside the first.
@@ -691,20 +682,14 @@ async def test_events_of_one_serial_key_are_handled_one_at_a_time_in_receipt_ord
         assert all(len(together) == 1 for together in met), "two of one key at once"
 
 
-def arriving(id: str) -> Any:
-    return DeliveredEvent(
-        source="/shop", id=id, identity_rule=IdentityRule.CLOUDEVENTS, type="invoice.finalized"
-    )
-
-
 def test_an_event_set_aside_holds_up_its_serial_key_and_no_other(ledger_db: LedgerDb):
     def handler(_tx, event):
         if event.id == "a1":
             raise ValueError("poison")
 
-    with shop(ledger_db, handler, serial=lambda data: data.id[0]) as made:
+    with shop(ledger_db, handler) as made:
         for id in ("a1", "a2", "b1"):
-            made.receive(id, serial_keys={"bill": id[0]})
+            made.receive(id, order_key=id[0])
         for _ in range(6):
             work(made)
         states = {row.message_id: row.state for row in made.outbox() if row.kind == "handle"}

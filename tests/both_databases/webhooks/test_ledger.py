@@ -38,7 +38,7 @@ from landed.webhooks import (
     Ledger,
     Order,
     Seal,
-    StandardWebhooks,
+    StandardScheme,
     TransportRef,
 )
 from landed.webhooks.declaring.event_type import check_of
@@ -47,7 +47,7 @@ from landed.webhooks.receiving.receive import Acknowledged
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.declarations import ACME, KEY, Charge, Invoice, Shop, begun, bills, shop
 
-AUTHENTICATION = StandardWebhooks(keys=(KEY,))
+AUTHENTICATION = StandardScheme(keys=(KEY,))
 
 
 def plain(url: str = "sqlite:///nowhere.db", name: str = LEDGER) -> Ledger:

@@ -20,7 +20,7 @@ from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReas
 from landed.webhooks.deliveries.producers import EventType, Producer
 from landed.webhooks.deliveries.signatures import HmacScheme
 from landed.webhooks.operations import actions, looking
-from landed.webhooks.records import quarantine, receipts, retention
+from landed.webhooks.records import receipts, retention
 from landed.webhooks.records.receipts import SeenBefore
 from tests.both_databases import worker_lives
 
@@ -36,8 +36,8 @@ STRICTER = Producer(
 )
 
 
-def routes(_event, _data):
-    return (quarantine.Route("bill"),)
+def routes(_event):
+    return ("bill",)
 
 
 def act(reason="looked at it", actor="ann", id=None):
@@ -62,11 +62,8 @@ def release(db, receipt_id, action=None, producer=SHOP, engine=None):
 
 def test_a_released_event_goes_the_way_of_every_other(ledger_db):
     receipt_id = set_aside(ledger_db)
+    assert set_aside(ledger_db) == receipt_id
     again = worker_lives.arrival("e")
-    assert isinstance(
-        ledger_db.transact(lambda c: receipts.keep(ledger_db.on(c), [again]))[0],
-        SeenBefore,
-    )
     done = release(ledger_db, receipt_id)
     assert len(done.after["handlings"]) == 1
     assert isinstance(

@@ -73,14 +73,14 @@ def test_identities_that_only_look_alike_are_distinct(ledger_db):
     assert len({t.receipt_id for t in taken}) == len(pairs)
 
 
-def test_an_ignored_event_is_settled_and_leaves_neither_payload_nor_work(ledger_db):
+def test_an_ignored_event_is_stored_and_leaves_no_work(ledger_db):
     arrival = worker_lives.arrival("e", disposition=IgnoredEvent("its type is ignored"))
     assert keep(ledger_db, arrival)[0].disposition == "ignored"
     assert type(keep(ledger_db, arrival)[0]) is SeenBefore
     with ledger_db.engine.connect() as conn:
         rows = worker_lives.counts(conn)
         assert conn.execute(select(receipt_rows.c.settled_at)).scalar() is not None
-    assert (rows["landed_payloads"], rows["landed_outbox"], rows["landed_schedule"]) == (0, 0, 0)
+    assert (rows["landed_payloads"], rows["landed_outbox"], rows["landed_schedule"]) == (1, 0, 0)
 
 
 def test_another_payload_under_one_identity_is_kept_once_as_evidence(ledger_db):
@@ -150,8 +150,8 @@ def test_many_deliveries_of_one_event_at_once_are_one_receipt(ledger_db):
 
 def test_handlings_with_a_serial_key_wait_for_each_other_in_receipt_order(ledger_db):
     ledger_context = ledger_db.ledger_context
-    keep(ledger_db, *(worker_lives.arrival(f"e{n}", serial_key="inv-1") for n in range(3)))
-    keep(ledger_db, worker_lives.arrival("other", serial_key="inv-2"), worker_lives.arrival("free"))
+    keep(ledger_db, *(worker_lives.arrival(f"e{n}", order_key="inv-1") for n in range(3)))
+    keep(ledger_db, worker_lives.arrival("other", order_key="inv-2"), worker_lives.arrival("free"))
 
     def claim():
         return ledger_db.transact(
@@ -198,7 +198,7 @@ def test_numbers_of_a_serial_key_go_on_without_gap_from_group_to_group(ledger_db
     for group in range(3):
         keep(
             ledger_db,
-            *(worker_lives.arrival(f"{group}-{n}", serial_key="inv-1") for n in range(group + 1)),
+            *(worker_lives.arrival(f"{group}-{n}", order_key="inv-1") for n in range(group + 1)),
         )
     with ledger_db.engine.connect() as conn:
         seqs = conn.execute(select(outbox.c.order_seq).order_by(outbox.c.order_seq)).scalars()

@@ -36,7 +36,7 @@ pytestmark = pytest.mark.real_loop
 MODULE = """
 from dataclasses import dataclass
 from landed.webhooks import (
-    Answers, Contract, IdentityRule, Key, Ledger, Lookup, SigningKey, StandardWebhooks,
+    Answers, Contract, IdentityRule, Key, Ledger, Lookup, SigningKey, StandardScheme,
 )
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.worker_lives import REPLAYS
@@ -44,7 +44,7 @@ from tests.both_databases.worker_lives import REPLAYS
 ledger = Ledger("{name}", "{url}", digest_key=DIGEST_KEY)
 shop = ledger.producer(
     "shop",
-    authentication=StandardWebhooks(keys=(SigningKey(id="k1", secret={secret!r}),)),
+    authentication=StandardScheme(keys=(SigningKey(id="k1", secret={secret!r}),)),
     types={{"invoice.finalized": None, {more}}},
     identity=IdentityRule.WEBHOOK_ID,
     retry_s=3 * 86400.0,

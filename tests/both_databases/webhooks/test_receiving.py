@@ -21,7 +21,7 @@ from landed.effects.database.tables import (
     reviews,
 )
 from landed.shared.fingerprint import canonical_json
-from landed.webhooks import HmacScheme, InstallationDelays, Invalid, StandardWebhooks
+from landed.webhooks import HmacScheme, InstallationDelays, Invalid, StandardScheme
 from landed.webhooks.deliveries.events import IdentityRule
 from landed.webhooks.receiving import ReceiverLimits
 from landed.webhooks.receiving.problems import STATUSES
@@ -67,7 +67,7 @@ async def test_a_repeat_changes_no_row_and_names_the_first_receipt(ledger_db: Le
 
 async def test_what_proves_nothing_leaves_a_count_and_no_payload(ledger_db: LedgerDb):
     expired = replace(NEXT_KEY, not_after_us=1)
-    async with door(ledger_db, authentication=StandardWebhooks(keys=(KEY, expired))) as at:
+    async with door(ledger_db, authentication=StandardScheme(keys=(KEY, expired))) as at:
         spaced = b'{ "type": "invoice.finalized" }'
         unsigned = at.webhook(INVOICE)
         del unsigned["headers"]["webhook-signature"]
@@ -201,14 +201,14 @@ async def test_what_does_not_fit_its_schema_or_says_two_things_is_set_aside(ledg
         }
 
 
-async def test_an_ignored_type_is_receipted_without_payload_or_work(ledger_db: LedgerDb):
+async def test_an_ignored_type_is_stored_without_work(ledger_db: LedgerDb):
     async with door(ledger_db) as at:
         answer = await at.post(at.webhook({"type": "invoice.viewed"}))
         assert answer.headers["landed-disposition"] == "ignored"
-        assert at.counts() == {"receipts": 1}
+        assert at.counts() == {"receipts": 1, "payloads": 1}
         again = await at.post(at.webhook({"type": "invoice.viewed"}))
         assert again.headers["landed-disposition"] == "duplicate"
-        assert at.counts() == {"receipts": 1}
+        assert at.counts() == {"receipts": 1, "payloads": 1}
 
 
 async def test_the_same_event_with_another_payload_is_kept_as_evidence_once(ledger_db: LedgerDb):
@@ -246,7 +246,7 @@ async def test_a_producer_speaks_only_in_its_own_name(ledger_db: LedgerDb):
     ledger, producer = plain_ledger(ledger_db, identity=IdentityRule.CLOUDEVENTS)
     rival = ledger.producer(
         "rival",
-        authentication=StandardWebhooks(keys=(NEXT_KEY,)),
+        authentication=StandardScheme(keys=(NEXT_KEY,)),
         types={TYPE: None},
         accepts_unsigned_attributes=True,
     )
@@ -414,9 +414,7 @@ async def test_the_vectors_of_the_id_style_scheme_verify(ledger_db: LedgerDb):
         "39205c2f206f6b222c20227a223a20312c202261223a20312e307d0a"
     )
     key = replace(KEY, secret=b"landed-test-secret-1")
-    async with door(
-        ledger_db, authentication=StandardWebhooks(keys=(key,), tolerance_s=10**9)
-    ) as at:
+    async with door(ledger_db, authentication=StandardScheme(keys=(key,), tolerance_s=10**9)) as at:
         headers = {
             "webhook-id": "msg_0001",
             "webhook-timestamp": "1767225600",
@@ -469,7 +467,7 @@ async def test_an_id_in_the_body_is_taken_as_it_is_spelled(ledger_db: LedgerDb):
             )
         ):
             answer = await at.post(at.webhook(body, id=f"delivery {number}"))
-            assert answer.headers["landed-disposition"] == "quarantined", "no double holds it"
+            assert answer.headers["landed-disposition"] == "accepted"
         twice = b'{"type":"invoice.finalized","event":{"id":"a","id":"b"}}'
         assert (await at.post(at.webhook(twice))).status_code == 400
         with ledger_db.engine.connect() as conn:
@@ -520,7 +518,7 @@ async def test_an_asymmetric_signature_is_checked(ledger_db: LedgerDb):
 
     private = Ed25519PrivateKey.generate()
     key = replace(KEY, secret=b"", public=private.public_key().public_bytes_raw())
-    async with door(ledger_db, authentication=StandardWebhooks(keys=(key,))) as at:
+    async with door(ledger_db, authentication=StandardScheme(keys=(key,))) as at:
         made = at.webhook(INVOICE)
         stamp = made["headers"]["webhook-timestamp"]
         signed = f"msg_1.{stamp}.".encode() + made["content"]
@@ -555,7 +553,7 @@ async def test_a_body_that_does_not_arrive_is_given_up(ledger_db: LedgerDb):
 
 
 def test_a_secret_is_never_shown():
-    assert SECRET.decode() not in repr(StandardWebhooks(keys=(KEY,)))
+    assert SECRET.decode() not in repr(StandardScheme(keys=(KEY,)))
 
 
 async def test_texts_that_no_database_holds_are_refused(ledger_db: LedgerDb):

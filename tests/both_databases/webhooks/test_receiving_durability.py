@@ -45,7 +45,7 @@ class Gate:
 
 async def ready(at: Door) -> None:
     """What is done once per process is done."""
-    await at.intake._door()
+    at.intake.verifier()
     at.intake._do_chores = lambda: None  # type: ignore[method-assign]
 
 

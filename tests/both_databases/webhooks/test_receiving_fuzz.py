@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from sqlalchemy import func, select
 
 from landed.effects.database.tables import receipts
-from landed.webhooks import StandardWebhooks
+from landed.webhooks import StandardScheme
 from landed.webhooks.deliveries.events import IdentityRule
 from landed.webhooks.receiving.problems import STATUSES
 from tests.both_databases.conftest import LedgerDb
@@ -107,7 +107,7 @@ def test_anything_at_all_gets_an_answer_of_the_rule(ledger_db: LedgerDb, identit
             ledger_db,
             identity=IdentityRule(identity),
             identity_field=("id",),
-            authentication=StandardWebhooks(keys=(KEY,)),
+            authentication=StandardScheme(keys=(KEY,)),
         )
         async with door(ledger_db, ledger=ledger) as at:
 

@@ -126,11 +126,11 @@ def shop(ledger_db: LedgerDb, tmp_path: Path):
         return document
 
     ledger = Ledger(LEDGER, ledger_db.url, digest_key=DIGEST_KEY)
-    from landed.webhooks import StandardWebhooks
+    from landed.webhooks import StandardScheme
 
     producer = ledger.producer(
         "shop",
-        authentication=StandardWebhooks(keys=(KEY,)),
+        authentication=StandardScheme(keys=(KEY,)),
         types={TYPE: check},
         identity=IdentityRule.WEBHOOK_ID,
         has_signed_event_time=True,

@@ -316,8 +316,7 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(ledger_db):
     arrival = worker_lives.arrival(f"evt-{secret}", f'{{"name":"{secret}"}}'.encode())
     arrival = replace(
         arrival,
-        event=replace(arrival.event, subject=secret),
-        headers=f'{{"x-user":"{secret}"}}',
+        event=replace(arrival.event, subject=secret, headers={"x-user": secret}),
         transport_ref=secret,
     )
     aside = replace(

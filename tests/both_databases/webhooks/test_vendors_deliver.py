@@ -42,7 +42,7 @@ async def test_slack_hears_its_challenge_and_a_stranger_does_not(ledger_db: Ledg
         assert "3eZbrw1aB" not in forged.text
 
 
-async def test_all_events_of_a_delivery_are_kept_once_or_none_is(ledger_db: LedgerDb) -> None:
+async def test_a_malformed_member_of_a_batch_costs_no_other(ledger_db: LedgerDb) -> None:
     """Guards against events that are lost, or handled twice, because they came with a bad or a known one."""
     program = Program(ledger_db)
     sendgrid = SendGrid(SendGrid().made_up()["SENDGRID_WEBHOOK_SECRET"])
@@ -60,7 +60,7 @@ async def test_all_events_of_a_delivery_are_kept_once_or_none_is(ledger_db: Ledg
     async with program:
         bad = await deliver(program, sendgrid, batch(("open", "a"), ("click", "")))
         await program.work()
-        assert (bad.status_code, program.notes()) == (400, [])
+        assert (bad.status_code, program.notes()) == (200, ["open a ann@example.org"])
         for _ in range(2):
             good = await deliver(program, sendgrid, batch(("open", "a"), ("click", "b")))
             assert (good.status_code, good.content) == (200, b"")

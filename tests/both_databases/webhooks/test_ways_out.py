@@ -132,6 +132,10 @@ def forged(conn: Connection, db: LedgerDb) -> None:
     rejections.count(db.on(conn), **refused, times=6)
 
 
+def oversized(conn: Connection, db: LedgerDb) -> None:
+    rejections.count(db.on(conn), namespace="shop", reason="too_large", sample="")
+
+
 def stopped(conn: Connection, db: LedgerDb) -> None:
     stopped_queues.stop(db.on(conn), "publish:bus", by="publish", why="410")
 
@@ -189,6 +193,7 @@ MADE: Final[dict[str, tuple[str, Make]]] = {
     "run paused": ("paused", run_in("paused")),
     "run running": ("stalled", run_in("running")),
     "rejection": ("forged", forged),
+    "rejection, too large": ("oversized", oversized),
     "queue stopped": ("stopped", stopped),
     "schedule due": ("no_worker", no_worker),
 }

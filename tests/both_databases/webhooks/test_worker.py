@@ -39,7 +39,7 @@ from landed.shared.errors import ConfigurationError, StorageError
 from landed.shared.instrumentation import forget
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.producers import Producer
-from landed.webhooks.deliveries.signatures import StandardWebhooks
+from landed.webhooks.deliveries.signatures import StandardScheme
 from landed.webhooks.operations import invariants, rebuild
 from landed.webhooks.operations.housekeeping import Housekeeper
 from landed.webhooks.records.retention import RetentionPolicy
@@ -477,7 +477,7 @@ def forgetful(
 ) -> Registry:
     made = Registry(limits=limits)
     made.add_producer(
-        Producer(namespace="shop", authentication=StandardWebhooks(keys=()), types={}, **producer)
+        Producer(namespace="shop", authentication=StandardScheme(keys=()), types={}, **producer)
     )
     made.add_recipient("acme", contract)
     return made
@@ -668,9 +668,9 @@ def _state(db, effect_id) -> EffectState:
 
 def test_landed_work_says_in_one_line_that_it_would_forget_too_early(ledger_db, tmp_path):
     app = APP + (
-        "\nfrom landed.webhooks import RetentionLimits, SigningKey, StandardWebhooks\n"
+        "\nfrom landed.webhooks import RetentionLimits, SigningKey, StandardScheme\n"
         "keys = (SigningKey(id='k', secret=b'a secret of the shop'),)\n"
-        "ledger.producer('shop', authentication=StandardWebhooks(keys=keys), types={}, retry_s=3e5)\n"
+        "ledger.producer('shop', authentication=StandardScheme(keys=keys), types={}, retry_s=3e5)\n"
         "ledger.retention(limits=RetentionLimits(receipts_s=86400.0))\n"
     )
     worker = landed("work", "shop_app:ledger", folder=tmp_path, url=ledger_db.url, app=app)

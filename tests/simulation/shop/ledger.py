@@ -19,7 +19,7 @@ from landed.shared.signing_key import SigningKey
 from landed.webhooks import Ledger, Ordering
 from landed.webhooks.deliveries.events import IdentityRule
 from landed.webhooks.deliveries.producers import Producer
-from landed.webhooks.deliveries.signatures import StandardWebhooks
+from landed.webhooks.deliveries.signatures import StandardScheme
 from landed.webhooks.worker import Worker, agents_of
 from tests.simulation.shop.checks import DIGEST_KEY, SOURCE
 from tests.simulation.shop.clock import SimulatedClock
@@ -71,7 +71,7 @@ class ShopLedger:
         self.producers: dict[str, Producer] = {
             name: self.ledger.producer(
                 name,
-                authentication=StandardWebhooks(keys=(SigningKey(id="k", secret=_SECRET),)),
+                authentication=StandardScheme(keys=(SigningKey(id="k", secret=_SECRET),)),
                 types={INVOICE: None, TERMS: None},
                 owner="the shop",
                 identity=IdentityRule.CLOUDEVENTS,

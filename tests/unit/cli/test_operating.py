@@ -13,12 +13,12 @@ from landed.shared.clock import SystemClock
 
 SECRET = b"what the shop and we have in common"
 APP = """
-from landed.webhooks import Ledger, SigningKey, StandardWebhooks
+from landed.webhooks import Ledger, SigningKey, StandardScheme
 
 ledger = Ledger("operated", "sqlite:///app.db")
 shop = ledger.producer(
     "shop",
-    authentication=StandardWebhooks(keys=(SigningKey(id="k", secret=%r),)),
+    authentication=StandardScheme(keys=(SigningKey(id="k", secret=%r),)),
     types={"paid": dict},
     retry_s=3600.0,
 )

@@ -156,15 +156,16 @@ def test_while_a_secret_is_replaced_both_are_good_and_no_other(kind):
     old, new = (kind().made_up()[variable] for _ in range(2))
     address = {f"{kind.name.upper()}_WEBHOOK_URL": url}
     both = loaded(kind(), **{variable: new, f"{variable}_OLD": old}, **address)
-    headers, body = loaded(kind(old, url=url)).sign("paid", {"cents": 5}, id="e1", now_s=NOW_S)
-    for receiver in (both, loaded(kind([new, old], url=url))):
+    options = {"url": url} if kind.signs_url else {}
+    headers, body = loaded(kind(old, **options)).sign("paid", {"cents": 5}, id="e1", now_s=NOW_S)
+    for receiver in (both, loaded(kind([new, old], **options))):
         assert isinstance(receiver.verify(lines(headers), body, NOW_S * 1_000_000), Verified)
         (found,) = receiver.read(lines(headers), body)
         assert found.type == "paid"
         assert found.id == "e1" or kind in (Paystack, Twilio)
         about = receiver.object_of(receiver.document(found.data or body))
         assert str(about["cents"]) == "5"
-    only_new = loaded(kind(new, url=url)).verify(lines(headers), body, NOW_S * 1_000_000)
+    only_new = loaded(kind(new, **options)).verify(lines(headers), body, NOW_S * 1_000_000)
     assert isinstance(only_new, RejectedDelivery)
 
 
@@ -224,7 +225,7 @@ def test_what_no_signature_covers_makes_no_new_event_of_twilios():
         (CloudEvents, b'[{"specversion":"1.0","source":"/","id":"a","type":"open","data":[1]}]', ["a"]),
     ],
 )  # fmt: skip
-def test_each_event_of_a_body_has_its_own_id_and_bytes_and_a_wrong_one_refuses_all(
+def test_each_event_of_a_body_has_its_own_id_and_bytes_and_a_malformed_one_costs_no_other(
     kind, batch, ids
 ):
     """Guards against events that are lost because they share a delivery."""
@@ -232,7 +233,8 @@ def test_each_event_of_a_body_has_its_own_id_and_bytes_and_a_wrong_one_refuses_a
     assert [event.id for event in events] == ids
     assert all(event.data in batch for event in events)
     assert [json.loads(event.data) for event in events] == json.loads(batch)
-    assert isinstance(kind(SENDGRID_KEY).read({}, b"[{}," + batch.lstrip()[1:]), RejectedDelivery)
+    malformed, *others = kind(SENDGRID_KEY).read({}, b"[{}," + batch.lstrip()[1:])
+    assert (malformed.data, malformed.type, tuple(others)) == (b"{}", "", events)
 
 
 def test_a_click_in_slack_and_a_command_are_events():
@@ -252,7 +254,7 @@ def test_a_click_in_slack_and_a_command_are_events():
 @pytest.mark.parametrize("given", [None, "", "short", ["", OLD]])
 def test_a_program_without_a_good_secret_is_imported_but_does_not_start(kind, given):
     """Guards against a variable that is not set: anybody could sign, or nobody can import."""
-    vendor = kind(given, url="https://shop.example")
+    vendor = kind(given, **({"url": "https://shop.example"} if kind.signs_url else {}))
     with pytest.raises(ConfigurationError, match=kind.name):
         vendor.load({})
 
@@ -292,9 +294,11 @@ def test_two_functions_make_a_vendor():
 @pytest.mark.parametrize(
     "body", [b"", b"[]", b"{}", b'{"id":null,"type":null}', b"\xff", b"[" * 99_999]
 )
-def test_a_delivery_that_is_no_event_is_refused_and_nothing_raises(kind, body):
+def test_a_delivery_that_is_no_event_is_returned_with_its_bytes_and_an_error(kind, body):
     """Guards against an authentic delivery that ends in an error of ours."""
-    assert isinstance(kind(OLD).read({}, body), RejectedDelivery)
+    (event,) = kind(OLD).read({}, body)
+    assert event.error
+    assert event.data == body
 
 
 @pytest.mark.parametrize(
@@ -324,13 +328,18 @@ def test_a_delivery_that_is_no_event_is_refused_and_nothing_raises(kind, body):
                 "x-shopify-event-id": "98880550-7158-44d4-b7cd-2c97c8a091b5",
             },
             b'{"id": 820982911946154508, "name": "#1001", "total_price": "409.94"}',
-            VendorEvent("98880550-7158-44d4-b7cd-2c97c8a091b5", "orders/create", about="#1001"),
+            VendorEvent(
+                "98880550-7158-44d4-b7cd-2c97c8a091b5",
+                "orders/create",
+                "shopify/orders/create",
+                about="#1001",
+            ),
         ),
         (
             Square(OLD),
             {"square-version": "2026-01-22"},
             b'{"merchant_id": "M1", "type": "payment.updated", "event_id": "6a8f5f28-54a1", "data": {"type": "payment", "id": "P1", "object": {"payment": {"id": "P1", "order_id": "O1"}}}}',
-            VendorEvent("6a8f5f28-54a1", "payment.updated", about="O1"),
+            VendorEvent("6a8f5f28-54a1", "payment.updated", about="O1", version="2026-01-22"),
         ),
         (
             Paystack(OLD),
@@ -352,7 +361,11 @@ def test_a_delivery_that_is_no_event_is_refused_and_nothing_raises(kind, body):
             SendGrid(SENDGRID_KEY),
             {},
             SENDGRID_BODY,
-            VendorEvent("ZHJvcC0xMDk5NDkxOS1MUnpYbF9OSFN0T0doUTRrb2ZTbV9BLTA", "dropped"),
+            VendorEvent(
+                "ZHJvcC0xMDk5NDkxOS1MUnpYbF9OSFN0T0doUTRrb2ZTbV9BLTA",
+                "dropped",
+                occurred_us=1600112492_000_000,
+            ),
         ),
     ],
     ids=["stripe", "github", "shopify", "square", "paystack", "zendesk", "sendgrid"],
@@ -386,5 +399,3 @@ def test_a_program_says_what_its_people_call_the_thing_that_an_event_is_about():
         assert about(unusable) is None
     with pytest.raises(ConfigurationError, match="write it in braces"):
         Stripe(OLD, about="metadata.order")
-    form = {"x-github-event": "push", "x-github-delivery": "1"}
-    assert GitHub(OLD).read(lines(form), b"payload=%7B%7D") == (VendorEvent("1", "push"),)

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Generic
 from uuid import UUID
 
@@ -29,22 +30,29 @@ class TransportRef(str):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReceivedEvent(Generic[T]):
-    """One event that was checked and stored; a handler gets it first. Times in microseconds since 1970.
+    """A verified and stored event, as its handler receives it. Times are microseconds since 1970.
+
+    Annotate a handler's parameter as ``ReceivedEvent[Model]`` to have ``object`` validated into ``data``.
 
     Attributes:
-        type: what it is, as its sender names it: ``checkout.session.completed``.
-        id: what its sender knows it by; a repeat has the same one.
-        data: its body, as the type's schema check returned it; at ``landed.webhooks`` the JSON as it was sent.
-        object: what the event is about, where its sender has a place for that: ``data.object`` at Stripe.
-        source: who sent it.
-        namespace: where its id is unique.
-        schema_version: of ``data``, where the sender says one.
-        subject: what it is about, where the sender says so apart from ``data``.
-        receipt_id: what Landed knows it by, as on the page and for ``landed explain``.
-        received_us: when it was stored.
-        occurred_us: when it happened, where the sender says so.
+        type: The sender's name for the event, such as ``checkout.session.completed``.
+        id: The sender's id of the event. A redelivery has the same id.
+        data: ``object`` as an instance of the handler's model. Without a model, the same as ``body``.
+        object: The part of the body that the event is about, such as ``data.object`` for Stripe. It is the
+            whole body if the provider has no such part.
+        body: The whole parsed body. Of a batch, only this event's member.
+        headers: The provider's own request headers by lower-case name, such as ``x-shopify-shop-domain``.
+            Signatures and credentials are never included. Most providers do not sign their headers.
+        query: The parameters of the request's query string. Only Twilio signs them.
+        source: The scope in which ``id`` is unique, such as a CloudEvent's ``source``.
+        namespace: The name of the source that received the event.
+        schema_version: The sender's version of the payload, such as Stripe's ``api_version``, or ``None``.
+        subject: The business key under which the event is shown and found, such as ``order/77``, or ``None``.
+        receipt_id: Landed's id of the event, as shown in the dashboard and by ``landed explain``.
+        received_us: The time at which the event was stored.
+        occurred_us: The sender's time of the event, or ``None``.
         origin: ``live``, ``backfill:<run>`` or ``reprocess:<run>``.
-        transport_ref: where it came from, if not over HTTP.
+        transport_ref: The event's position in a transport other than HTTP.
     """
 
     namespace: str
@@ -60,6 +68,9 @@ class ReceivedEvent(Generic[T]):
     origin: str
     transport_ref: TransportRef | None = None
     object: Any = None
+    body: Any = None
+    headers: Mapping[str, str] = field(default_factory=dict)
+    query: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -445,5 +445,14 @@ def group_of(message: OutboxMessage | OutboxRow) -> str | None:
 
 
 def group_key(destination: str, domain: str | None, key: str | None) -> str | None:
-    """The schedule's word for a group: one destination, one order key."""
-    return None if key is None else f"{destination}/{domain}/{key}"
+    """Return the queue's group for an order key. All handlers share one; other destinations have their own."""
+    if key is None:
+        return None
+    if destination.startswith("handler:"):
+        return handler_group(domain, key)
+    return f"{destination}/{domain}/{key}"
+
+
+def handler_group(domain: str | None, key: str) -> str:
+    """Return the group in which the events of one order key wait for each other."""
+    return f"{domain}/{key}"

@@ -21,6 +21,7 @@ from sqlalchemy import (
     case,
     delete,
     exists,
+    false,
     insert,
     or_,
     select,
@@ -68,10 +69,9 @@ class Claim(Struct, frozen=True, gc=False):
 
 
 class Destinations(NamedTuple):
-    """Restricts a claim to the outbox rows with these destinations, or to all others."""
+    """Restricts a claim to the outbox rows with these destinations."""
 
     names: tuple[str, ...]
-    is_excluded: bool
 
 
 def put(db: LedgerConnection, works: Sequence[ScheduledWork]) -> None:
@@ -158,7 +158,7 @@ def _claim_filtered(only: Destinations) -> Prepared:
         .where(outbox.c.outbox_id == schedule.c.subject_id)
         .scalar_subquery()
     )
-    wanted = destination.not_in(only.names) if only.is_excluded else destination.in_(only.names)
+    wanted = destination.in_(only.names) if only.names else false()
     return Prepared(lambda shape: _claiming(shape, wanted), **_CLAIM_VALUES)
 
 

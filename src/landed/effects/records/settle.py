@@ -15,6 +15,7 @@ from landed.effects.database.receiving_time import ingest_us
 from landed.effects.database.session import LedgerConnection
 from landed.effects.database.tables import attempts, effect_causes, effects
 from landed.effects.queue import outbox, reviews, schedule
+from landed.effects.queue.subscriptions import Subscribers, effect_topic
 from landed.effects.records.effect_view import EffectView, is_unsettled, moved, view_by_key, views
 from landed.effects.records.effects import EFFECT, effect_queue, reconcile_queue
 from landed.effects.rules.answers import (
@@ -88,7 +89,7 @@ def after_move(
 
 def after_moves(db: LedgerConnection, moves: Sequence[Moved]) -> None:
     """Write what several moves bring with them; those that settle share their statements."""
-    settled = [move for move in moves if move.to in TERMINAL]
+    settled = _with_subscribers(db.conn, [move for move in moves if move.to in TERMINAL])
     schedule.drop_all(db.conn, kind=EFFECT, subject_ids=[move.effect.effect_id for move in settled])
     over = [move.effect for move in settled if move.to is not EffectState.REFUSED]
     asked = [effect.effect_id for effect in over if _may_need_person(effect)]
@@ -105,6 +106,17 @@ def after_moves(db: LedgerConnection, moves: Sequence[Moved]) -> None:
     for move in moves:
         if move.to not in TERMINAL:
             _go_on(db, move)
+
+
+def _with_subscribers(conn: Connection, moves: Sequence[Moved]) -> list[Moved]:
+    """Add the ``done`` functions that only other releases have."""
+    subscribers = Subscribers(conn, {effect_topic(move.effect.effect_type) for move in moves})
+    found = []
+    for move in moves:
+        topic = effect_topic(move.effect.effect_type)
+        handlers = subscribers.including(move.delays.settled_handlers, topic)
+        found.append(replace(move, delays=replace(move.delays, settled_handlers=handlers)))
+    return found
 
 
 def _tell_refused(db: LedgerConnection, move: Moved) -> None:
@@ -264,6 +276,8 @@ def announce(
     db: LedgerConnection, effect: EffectView, to: EffectState, handlers: tuple[str, ...]
 ) -> None:
     """Tell the settlement handlers, through the outbox, in this very transaction."""
+    topic = effect_topic(effect.effect_type)
+    handlers = Subscribers(db.conn, [topic]).including(handlers, topic)
     outbox.add(db, _messages(effect, to, handlers))
 
 

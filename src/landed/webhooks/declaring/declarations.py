@@ -41,7 +41,7 @@ class Declarations:
 
         Args:
             namespace: the producer's name; its events are received under it.
-            authentication: ``StandardWebhooks`` or ``HmacScheme``.
+            authentication: ``StandardScheme`` or ``HmacScheme``.
             types: by event type: a payload class (dataclass, TypedDict, attrs, msgspec, pydantic),
                 a check of your own, an ``EventType``, or None for JSON as it is.
             ignore: types that are receipted and never handled.
@@ -72,7 +72,6 @@ class Declarations:
         aliases: Iterable[str] = (),
         when: When | None = None,
         why: str = "its business condition does not hold",
-        serial: Callable[[Any], str] | None = None,
     ) -> Callable[[F], F]:
         """Declare a handler ``(tx, event)`` for one event type of a producer.
 
@@ -84,7 +83,6 @@ class Declarations:
             aliases: names it had before; work that waits under them is handled.
             when: the type's business condition over the data; if false the event is ``ignored``.
             why: what ``explain`` says of an event whose condition does not hold.
-            serial: over the data: handled one at a time per key, in receipt order.
         """
         if event_type not in producer.types:
             raise ConfigurationError(f"{producer.namespace} declares no type {event_type}")
@@ -103,7 +101,6 @@ class Declarations:
                     function=function,
                     namespace=producer.namespace,
                     event_type=event_type,
-                    serial=serial,
                     aliases=tuple(aliases),
                 )
             )

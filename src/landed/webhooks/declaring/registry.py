@@ -7,13 +7,14 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from landed.effects.declaring.cron import CronSchedule
+from landed.effects.declaring.events import ReceivedEvent
 from landed.effects.declaring.limits import Limits
 from landed.effects.declaring.registry import EffectRegistry
 from landed.effects.rules.retention_periods import InstallationDelays, RetentionLimits
 from landed.shared.errors import ConfigurationError
 from landed.webhooks.deliveries.events import DeliveredEvent as Delivered
 from landed.webhooks.deliveries.producers import Producer, When
-from landed.webhooks.records.quarantine import Route, Routes
+from landed.webhooks.records.receipts import Routes
 
 _NO_LIMITS: Final = Limits()
 
@@ -26,12 +27,19 @@ class Handler:
     function: Callable[..., object]
     namespace: str | None = None
     event_type: str | None = None
-    serial: Callable[[Any], str] | None = None
-    """Over the handler's data, like ``when``: handled one at a time per key, in receipt order."""
+    schema_version: str | None = None
+    """The only version that it handles. ``None`` means all versions."""
+    decode: Callable[[ReceivedEvent[Any]], ReceivedEvent[Any]] | None = None
+    """Turns an event with raw bytes into the function's argument. Raises ``Invalid``."""
     mismatch: Callable[[bytes], str | None] | None = None
     """For a job: returns why this release cannot call it with stored arguments, or ``None``."""
     aliases: tuple[str, ...] = ()
     """Names it had before: work that was stored under them is still its own."""
+
+    @property
+    def destinations(self) -> list[str]:
+        """The destinations of the outbox rows that it handles."""
+        return [f"handler:{name}" for name in (self.name, *self.aliases)]
 
     @property
     def limits(self) -> Limits:
@@ -111,14 +119,17 @@ class Registry(EffectRegistry):
             return found
         return next((h for h in self.handlers.values() if name in h.aliases), None)
 
-    def routes(self, namespace: str) -> Routes:
-        """Who handles one producer's events, and in turn within which key."""
+    def handlers_for(self, namespace: str, event_type: str, version: str | None) -> list[Handler]:
+        """Return the handlers of an event type that accept a schema version."""
+        handlers = self.handlers_of(namespace, event_type)
+        return [handler for handler in handlers if handler.schema_version in (None, version)]
 
-        def _routes(event: Delivered, data: object) -> tuple[Route, ...]:
-            return tuple(
-                Route(handler.name, None if handler.serial is None else handler.serial(data))
-                for handler in self.handlers_of(namespace, event.type)
-            )
+    def routes(self, namespace: str) -> Routes:
+        """Return a function that names this process's handlers for an event of one source."""
+
+        def _routes(event: Delivered) -> tuple[str, ...]:
+            handlers = self.handlers_for(namespace, event.type, event.schema_version)
+            return tuple(handler.name for handler in handlers)
 
         return _routes
 

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Callable
 from enum import StrEnum
-from typing import NamedTuple
+from fnmatch import fnmatchcase
+from typing import Final, NamedTuple
 
 from landed.shared.fingerprint import (
     JCS,
@@ -16,12 +18,19 @@ from landed.shared.fingerprint import (
     parse_json,
 )
 from landed.webhooks.deliveries.events import DeliveredEvent
-from landed.webhooks.deliveries.producers import EventType, Paths, Producer
+from landed.webhooks.deliveries.producers import (
+    EventType,
+    Invalid,
+    Paths,
+    Producer,
+    UnsupportedVersionError,
+)
 
 
 class QuarantineReason(StrEnum):
     """Why an authentic event cannot be processed as it is. A closed list."""
 
+    UNPARSEABLE = "unparseable"
     UNSUPPORTED_TYPE = "unsupported_type"
     UNSUPPORTED_SCHEMA_VERSION = "unsupported_schema_version"
     SCHEMA_INVALID = "schema_invalid"
@@ -53,6 +62,8 @@ class QuarantinedEvent(NamedTuple):
 
 Disposition = AcceptedEvent | IgnoredEvent | QuarantinedEvent
 
+TYPE_IGNORED: Final = IgnoredEvent("its type is ignored")
+
 _REASONS = {
     "repeated_member": QuarantineReason.AMBIGUOUS_JSON,
     "number_out_of_domain": QuarantineReason.NUMBER_OUT_OF_DOMAIN,
@@ -64,12 +75,30 @@ _REASONS = {
 
 def classify(event: DeliveredEvent, producer: Producer) -> Disposition:
     """Say what becomes of an authentic event, live or stored (rules H17, H28)."""
-    is_other = producer.ignores_others and event.type not in producer.types
-    if is_other or event.type in producer.ignore:
-        return IgnoredEvent("its type is ignored")
+    if event.parse_error is not None:
+        return QuarantinedEvent(QuarantineReason.UNPARSEABLE, event.parse_error)
     declared = producer.types.get(event.type)
-    if declared is None:
+    if declared is None or event.type in producer.ignore:
+        if any(event.type == one or fnmatchcase(event.type, one) for one in producer.ignore):
+            return TYPE_IGNORED
         return QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, event.type[:200])
+    if declared.validate is not None:
+        return _validate(event, declared.validate)
+    return _check_declared(event, declared, producer)
+
+
+def _validate(event: DeliveredEvent, validate: Callable[[DeliveredEvent], None]) -> Disposition:
+    try:
+        validate(event)
+    except UnsupportedVersionError:
+        version = str(event.schema_version)[:200]
+        return QuarantinedEvent(QuarantineReason.UNSUPPORTED_SCHEMA_VERSION, version)
+    except Invalid as e:
+        return QuarantinedEvent(QuarantineReason.SCHEMA_INVALID, str(e)[:500])
+    return AcceptedEvent(event.data)
+
+
+def _check_declared(event: DeliveredEvent, declared: EventType, producer: Producer) -> Disposition:
     if event.schema_version not in declared.versions:
         return QuarantinedEvent(
             QuarantineReason.UNSUPPORTED_SCHEMA_VERSION, str(event.schema_version)[:200]

@@ -12,7 +12,7 @@ import json
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from datetime import datetime
+from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from landed.shared.fingerprint import DEPTH_MAX, Json, NotExactError, parse_json
@@ -30,6 +30,8 @@ _EXTENSION: Final = re.compile(r"[a-z0-9]{1,64}\Z")
 _QUOTED: Final = re.compile(r'"((?:[^"\\]|\\.)*)"?')
 _ESCAPED: Final = re.compile(r"\\(.)")
 _PERCENT: Final = re.compile(rb"%([0-9A-Fa-f]{2})")
+_LEAP_SECOND: Final = re.compile(r"(?<=^.{11}\d\d:\d\d:)60")
+_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _KNOWN: Final = frozenset(
     {"id", "source", "type", "specversion", "subject", "time", "datacontenttype", "dataschema"}
 )
@@ -75,7 +77,7 @@ def _binary(headers: Mapping[str, Sequence[str]], body: bytes) -> DeliveredEvent
             continue
         if len(lines) != 1:
             return _bad(f"{name} occurs more than once")
-        value = _header_value(lines[0])
+        value = header_value(lines[0])
         if value is None:
             return _bad(f"{name} is not ASCII with percent-encoded UTF-8")
         attributes[name[3:]] = value
@@ -200,14 +202,18 @@ def _event(
 
 
 def timestamp_us(text: str) -> int | None:
-    """Microseconds since 1970 of an RFC 3339 timestamp with an offset, or None."""
+    """Convert an RFC 3339 timestamp to microseconds since 1970. Return ``None`` if it is invalid.
+
+    A leap second counts as the first second of the next minute, as in POSIX time.
+    """
+    normal, leap_seconds = _LEAP_SECOND.subn("59", text.upper())
     try:
-        moment = datetime.fromisoformat(text)
+        moment = datetime.fromisoformat(normal)
     except ValueError:
         return None
     if moment.tzinfo is None or len(text) < len("2026-01-01T00:00:00Z"):
         return None
-    return int(moment.timestamp()) * 1_000_000 + moment.microsecond
+    return (moment - _EPOCH) // timedelta(microseconds=1) + leap_seconds * 1_000_000
 
 
 def _document(body: bytes, depth_max: int) -> Json | RejectedDelivery:
@@ -219,12 +225,12 @@ def _document(body: bytes, depth_max: int) -> Json | RejectedDelivery:
 
 
 def _data_bytes(data: Json, content_type: str | None) -> bytes:
-    if isinstance(data, str) and content_type is not None and not _is_json(content_type):
+    if isinstance(data, str) and content_type is not None and not is_json(content_type):
         return data.encode()
     return json.dumps(data, ensure_ascii=False, separators=(",", ":")).encode()
 
 
-def _is_json(content_type: str) -> bool:
+def is_json(content_type: str) -> bool:
     kind = content_type.partition(";")[0].strip().lower()
     return kind.endswith(("/json", "+json"))
 
@@ -238,7 +244,7 @@ def _from_base64(value: Json) -> bytes | None:
         return None
 
 
-def _header_value(text: str) -> str | None:
+def header_value(text: str) -> str | None:
     """An attribute's value by the HTTP binding: without its quotes, then percent-decoded.
 
     None where the result is no UTF-8, which the binding says to reject.

@@ -2,8 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
+from typing import Final
+from urllib.parse import parse_qsl
+
+QUERY: Final = ":query"
+"""The pseudo-header that carries a request's raw query string. No HTTP header can have this name."""
 
 
 class IdentityRule(StrEnum):
@@ -37,6 +43,10 @@ class DeliveredEvent:
     data: bytes = b""
     """The payload alone, exactly as received (structured mode: as it stands in the document)."""
     extensions: dict[str, str] = field(default_factory=dict)
+    headers: Mapping[str, str] = field(default_factory=dict)
+    """The request headers that are stored with the event, including ``QUERY``."""
+    parse_error: str | None = None
+    """Why the bytes are not an event. The type is then empty, and the id is a digest of the bytes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,3 +72,9 @@ class RejectedDelivery:
     """A fixed word, counted: unauthenticated, not_fresh, bad_syntax, too_large, ..."""
     detail: str = ""
     retry_after_s: int | None = None
+
+
+def split_query(stored: Mapping[str, str]) -> tuple[dict[str, str], dict[str, str]]:
+    """Split stored headers into the real headers and the parameters of the query string."""
+    headers = dict(stored)
+    return headers, dict(parse_qsl(headers.pop(QUERY, ""), keep_blank_values=True))

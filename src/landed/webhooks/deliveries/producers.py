@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Final
 
 from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import Json
-from landed.webhooks.deliveries.events import IdentityRule
+from landed.webhooks.deliveries.events import DeliveredEvent, IdentityRule
 from landed.webhooks.deliveries.signatures import Authentication, HmacScheme, Sender
 
 Paths = tuple[tuple[str, ...], ...]
@@ -41,6 +41,10 @@ class Invalid(Exception):  # noqa: N818  # a schema's verdict, raised by a user'
     """The payload does not fit the schema. The message becomes the quarantine's detail."""
 
 
+class UnsupportedVersionError(Exception):
+    """No handler accepts the event's schema version."""
+
+
 SchemaCheck = Callable[[Json], object]
 """Turn parsed JSON into the handler's data, or raise ``Invalid`` (any exception counts)."""
 When = Callable[[object], bool]
@@ -59,6 +63,9 @@ class EventType:
     when_reason: str = "its business condition does not hold"
     is_opaque: bool = False
     """The payload is not JSON; handlers get the bytes."""
+    validate: Callable[[DeliveredEvent], None] | None = None
+    """Replaces ``versions`` for handlers that decode the bytes themselves. Raises ``Invalid`` or
+    ``UnsupportedVersionError``."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -69,8 +76,13 @@ class Producer:
     authentication: Authentication | Sender
     types: Mapping[str, EventType]
     ignore: frozenset[str] = frozenset()
-    ignores_others: bool = False
-    """Types that are not declared are receipted and never handled; else they are set aside."""
+    """Types or shell-style patterns that are stored without an incident. A declared type overrides a pattern."""
+    order_by: Callable[[DeliveredEvent], str | None] | None = None
+    """Returns an event's order key. Events with the same key are handled one at a time, in order of receipt."""
+    stored_headers: frozenset[str] = frozenset()
+    """Lower-case names of further request headers to store with each event."""
+    reparse: Callable[[Mapping[str, Sequence[str]], bytes], Sequence[DeliveredEvent]] | None = None
+    """Parses a stored delivery again, from its stored headers and its body."""
     owner: str = "installation"
     """Who owns its quarantine."""
     identity: IdentityRule = IdentityRule.CLOUDEVENTS

@@ -33,7 +33,7 @@ library for it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class StandardWebhooks:
+class StandardScheme:
     """The Standard Webhooks scheme: ``id.timestamp.body`` under one or more keys."""
 
     keys: tuple[SigningKey, ...]
@@ -45,7 +45,7 @@ class StandardWebhooks:
     def __post_init__(self) -> None:
         for key in self.keys:
             if key.secret:
-                check_secret(key.standard_secret, f"StandardWebhooks, key {key.id}: secret=")
+                check_secret(key.standard_secret, f"StandardScheme, key {key.id}: secret=")
 
 
 class PublicKey(Protocol):
@@ -89,14 +89,19 @@ class HmacScheme:
             check_secret(key.secret, f"HmacScheme of {self.header}, key {key.id}: secret=")
 
 
-Authentication = StandardWebhooks | HmacScheme
+Authentication = StandardScheme | HmacScheme
 
 
 class Sender(Protocol):
     """Who checks deliveries by rules of its own: see ``landed.webhooks.vendors``."""
 
     def verify(
-        self, headers: Mapping[str, Sequence[str]], body: bytes, now_us: int
+        self,
+        headers: Mapping[str, Sequence[str]],
+        body: bytes,
+        now_us: int,
+        *,
+        is_stale_approved: bool = False,
     ) -> Verified | RejectedDelivery: ...
 
 
@@ -121,7 +126,7 @@ def verify(
         is_stale_approved: an approved run lets an old attempt time pass; a signature, never.
         check_ed25519: for ``v1a`` tokens; without it they are skipped.
     """
-    if isinstance(authentication, StandardWebhooks):
+    if isinstance(authentication, StandardScheme):
         found = _standard(authentication, headers, body, now_us, check_ed25519)
     else:
         found = _vendor(authentication, headers, body, now_us)
@@ -143,7 +148,7 @@ def verify(
 def sign(scheme: Authentication, body: bytes, *, id: str, now_s: int) -> dict[str, str]:
     """The headers with which a producer would sign a body by its first key, for tests."""
     key, time = scheme.keys[0], str(now_s)
-    if isinstance(scheme, StandardWebhooks):
+    if isinstance(scheme, StandardScheme):
         signed = f"{id}.{time}.".encode() + body
         value = base64.b64encode(hmac.digest(key.standard_secret, signed, hashlib.sha256)).decode()
         return dict(zip(scheme.headers, (id, time, f"v1,{value}"), strict=True))
@@ -166,7 +171,7 @@ _Found = tuple[SigningKey, int | None, str]
 
 
 def _standard(
-    scheme: StandardWebhooks,
+    scheme: StandardScheme,
     headers: Mapping[str, Sequence[str]],
     body: bytes,
     now_us: int,

@@ -15,9 +15,11 @@ from landed.effects.declaring.events import ReceivedEvent, Settlement, Transport
 from landed.effects.records.effect_view import EffectView
 from landed.shared.errors import ConfigurationError
 from landed.shared.payload_keys import readable
-from landed.webhooks.declaring.registry import Registry
+from landed.webhooks.declaring.registry import Handler, Registry
 from landed.webhooks.deliveries.classify import QuarantinedEvent, read_data
-from landed.webhooks.deliveries.producers import Producer
+from landed.webhooks.deliveries.events import split_query
+from landed.webhooks.deliveries.producers import Invalid, Producer
+from landed.webhooks.records.receipts import stored_headers
 
 
 class StoredEvent(Struct, frozen=True):
@@ -35,6 +37,7 @@ class StoredEvent(Struct, frozen=True):
     origin: str
     transport_ref: str | None
     body: Any
+    headers: str | None
 
 
 def stored_rows(conn: Connection, receipt_ids: Sequence[UUID]) -> Mapping[UUID, StoredEvent]:
@@ -47,14 +50,18 @@ def stored_rows(conn: Connection, receipt_ids: Sequence[UUID]) -> Mapping[UUID, 
 
 _STORED: Final = Prepared(
     lambda shape: (
-        select(*(receipts.c[name] for name in StoredEvent.__struct_fields__[:-1]), payloads.c.body)
+        select(
+            *(receipts.c[name] for name in StoredEvent.__struct_fields__[:-2]),
+            payloads.c.body,
+            payloads.c.headers,
+        )
         .outerjoin(payloads, payloads.c.receipt_id == receipts.c.receipt_id)
         .where(shape.among(receipts.c.receipt_id, "ids"))
     )
 )
 
 
-def event_of(row: StoredEvent, registry: Registry) -> ReceivedEvent[Any]:
+def event_of(row: StoredEvent, registry: Registry, handler: Handler) -> ReceivedEvent[Any]:
     """The event of a receipt, its data read by the check of today.
 
     ``data`` is None if its producer's payloads are not kept.
@@ -66,7 +73,8 @@ def event_of(row: StoredEvent, registry: Registry) -> ReceivedEvent[Any]:
     producer = registry.producers.get(row.namespace)
     if producer is None:
         raise ConfigurationError(f"producer {row.namespace} is no longer declared")
-    return ReceivedEvent(
+    headers, query = split_query(stored_headers(row.headers))
+    event: ReceivedEvent[Any] = ReceivedEvent(
         namespace=row.namespace,
         source=row.source,
         id=row.event_id,
@@ -79,7 +87,13 @@ def event_of(row: StoredEvent, registry: Registry) -> ReceivedEvent[Any]:
         occurred_us=row.occurred_at,
         origin=row.origin,
         transport_ref=None if row.transport_ref is None else TransportRef(row.transport_ref),
+        headers=headers,
+        query=query,
     )
+    try:
+        return event if handler.decode is None or row.body is None else handler.decode(event)
+    except Invalid as e:  # another release accepted it, or the model has changed since
+        raise ConfigurationError(f"the payload does not fit the handler's model: {e}") from None
 
 
 def settlement_of(effect: EffectView) -> Settlement:
@@ -101,6 +115,8 @@ def settlement_of(effect: EffectView) -> Settlement:
 
 def _data(row: StoredEvent, producer: Producer) -> object:
     declared = producer.types.get(row.type)
+    if declared is not None and declared.validate is not None:
+        return bytes(row.body)
     if declared is None or row.schema_version not in declared.versions:
         raise ConfigurationError(
             f"{row.namespace} no longer declares {row.type} (schema {row.schema_version})"

@@ -94,7 +94,7 @@ class HandlerAgent(QueueAgent[Job]):
             return self._release_excess(db, loaded)
 
         jobs = await self._database.transact(claim, is_durable=False)
-        if only is not None and not jobs:
+        if self._slots.is_throttling and not jobs:
             now_ms = self._database.monotonic_ms()
             self._paused_scan = only, now_ms + (now_ms - claimed_ms) * _SCAN_PAUSE_FACTOR
         for job in jobs:

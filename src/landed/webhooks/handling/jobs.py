@@ -11,7 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from landed.effects.database.session import LedgerConnection
-from landed.effects.queue import outbox, reviews, schedule
+from landed.effects.queue import outbox, schedule
 from landed.effects.queue.unreadable import wait_for_key
 from landed.effects.records import effect_view, effects
 from landed.shared.errors import ConfigurationError
@@ -20,12 +20,10 @@ from landed.shared.payload_keys import PayloadUnreadableError, readable
 from landed.shared.tracing import Tell, span
 from landed.webhooks.declaring.registry import Handler, Registry
 from landed.webhooks.handling.events import event_of, settlement_of, stored_rows
-from landed.webhooks.records import names
+from landed.webhooks.records.unclaimed import report_unrunnable
 
-UNREADABLE: Final = "unreadable"
-"""The review of work that the program of today has no function or no model for."""
 LATER_US: Final = 60_000_000
-"""How long work waits for a declaration that is missing."""
+"""How long work waits whose payload does not fit this release."""
 
 
 class Job(Struct, frozen=True):
@@ -108,27 +106,13 @@ def load(
             # Nothing was tried: it waits for the declaration. While a release is rolled out another
             # worker may have it; a minute later a person is asked.
             if row.last_error == str(e):
-                _ask_person(db, row)
+                report_unrunnable(db, row.outbox_id, row.destination, str(e))
             outbox.note_failure(db.conn, row.outbox_id, str(e), tries=0)
             schedule.rearm(db, claim, delay_us=LATER_US)
             note("handling.put_off", {"row": str(row.outbox_id)})
         else:
             jobs.append(replace(job, claimed_ms=claimed_ms))
     return jobs
-
-
-def _ask_person(db: LedgerConnection, row: outbox.OutboxRow) -> None:
-    reviews.open_review(
-        db,
-        reviews.Review(
-            kind=UNREADABLE,
-            subject_kind=outbox.OUTBOX,
-            subject_id=str(row.outbox_id),
-            severity="warning",
-            note=f"{names.release()}: {row.last_error}",
-            cause=reviews.cause_of(UNREADABLE, row.destination),
-        ),
-    )
 
 
 def _settlement(
@@ -139,18 +123,14 @@ def _settlement(
 ) -> Job:
     name = row.destination.removeprefix("handler:")
     assert row.cause_id is not None, "a settlement has a cause"
-    handler = settled.get(name)
-    if handler is None:
-        raise ConfigurationError(f"no settlement handler {name} is declared")
+    handler = settled[name]
     cause = effects.Cause(kind="settlement", id=str(row.cause_id), handler=name)
     argument = settlement_of(ended[row.cause_id])
     return Job(claim, row, handler, cause, None, argument, "installation", 0.0)
 
 
 def _own(claim: schedule.Claim, row: outbox.OutboxRow, registry: Registry) -> Job:
-    handler = registry.jobs.get(row.type)
-    if handler is None:
-        raise ConfigurationError(f"no job {row.type} is declared")
+    handler = registry.jobs[row.type]
     mismatch = handler.mismatch and handler.mismatch(readable(row.body) or b"{}")
     if mismatch:
         raise ConfigurationError(mismatch)
@@ -164,10 +144,9 @@ def _event(
     name = row.destination.removeprefix("handler:")
     assert row.cause_id is not None, "a handling has a cause"
     handler = registry.handler_named(name)
-    if handler is None:
-        raise ConfigurationError(f"no handler {name} is declared")
+    assert handler is not None, "only the work of known handlers is claimed"
     stored = events[row.cause_id]
-    event = event_of(stored, registry)
+    event = event_of(stored, registry, handler)
     cause = effects.Cause(kind="receipt", id=str(row.cause_id), handler=name, origin=row.origin)
     owner = registry.producers[stored.namespace].owner
     return Job(claim, row, handler, cause, event, event, owner, 0.0)

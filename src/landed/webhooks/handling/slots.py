@@ -44,12 +44,13 @@ class Slots:
         self._own: dict[int, SlotPool] = {}
         for handler in registry.all_handlers():
             concurrency = handler.limits.concurrency
+            pool = self._shared
             if concurrency is not None:
                 pool = self._own.setdefault(
                     id(handler.limits),
                     SlotPool(concurrency, writer or asyncio.Semaphore(concurrency)),
                 )
-                pool.destinations += [f"handler:{n}" for n in (handler.name, *handler.aliases)]
+            pool.destinations += handler.destinations
         self._pools = [self._shared, *self._own.values()]
         self.capacity = sum(pool.capacity for pool in self._pools)
 
@@ -61,10 +62,12 @@ class Slots:
         """Return the largest number of claims that one pool can take."""
         return max(pool.room for pool in self._pools)
 
-    def claimable(self) -> Destinations | None:
-        """Return a filter for the functions that have room, or ``None`` if all of them do."""
-        if all(pool.room for pool in self._pools):
-            return None
-        is_excluded = self._shared.room > 0
-        pools = [pool for pool in self._own.values() if (pool.room == 0) == is_excluded]
-        return Destinations(tuple(d for pool in pools for d in pool.destinations), is_excluded)
+    @property
+    def is_throttling(self) -> bool:
+        """Whether a claim skips due work because some function has no room."""
+        return not all(pool.room for pool in self._pools)
+
+    def claimable(self) -> Destinations:
+        """Return the functions that have room. Work that only another release can do is never claimed (rule H52)."""
+        names = tuple(name for pool in self._pools if pool.room for name in pool.destinations)
+        return Destinations(names)

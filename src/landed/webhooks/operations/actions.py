@@ -21,6 +21,7 @@ from landed.effects.queue import reviews, stopped_queues
 from landed.webhooks.deliveries.producers import Producer
 from landed.webhooks.operations import rebuild
 from landed.webhooks.records import quarantine, runs
+from landed.webhooks.records.receipts import Routes
 
 Facts = Mapping[str, object]
 
@@ -123,7 +124,7 @@ def release_quarantine(
     receipt_id: UUID,
     *,
     producer: Producer,
-    routes: quarantine.Routes,
+    routes: Routes,
 ) -> ActionResult:
     """``quarantine.release``: see ``quarantine.release``."""
 
@@ -146,7 +147,7 @@ def release_previewed(
     producer: Producer,
     reason: str | None,
     digest: bytes,
-    routes: quarantine.Routes,
+    routes: Routes,
 ) -> ActionResult:
     """``quarantine.release_all``: release exactly the set that was looked at, or nothing (rule H43).
 

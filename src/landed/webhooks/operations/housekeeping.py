@@ -20,7 +20,7 @@ from landed.effects.sending.context import WorkerContext
 from landed.effects.sending.rate_limit import RateLimiter
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.declaring.retention import policy_of
-from landed.webhooks.records import rejections, retention, runs
+from landed.webhooks.records import rejections, retention, runs, unclaimed
 
 BATCH: Final = 100
 _ALERT_RED_S: Final = 600.0
@@ -40,6 +40,8 @@ class Housekeeper:
         assert isinstance(worker_context.registry, Registry)
         self._policy = policy_of(worker_context.registry)
         self._has_sources = bool(worker_context.registry.producers)
+        handlers = worker_context.registry.all_handlers()
+        self._destinations = [name for handler in handlers for name in handler.destinations]
         self._erased_ms: float | None = None
         self._gauged_ms: float | None = None
         self._page: UUID | None = None
@@ -57,6 +59,10 @@ class Housekeeper:
         if self._is_due(self._gauged_ms, self._worker_context.worker_settings.gauge_every_s):
             self._gauged_ms = self._now_ms()
             changed += await self._look_at_doubt()
+            changed += await self._worker_context.transact(
+                lambda db: unclaimed.report_unclaimed(db, self._destinations, limit=10 * BATCH),
+                is_durable=False,
+            )
             await self._gauge()
         if self._is_due(self._erased_ms, self._worker_context.worker_settings.erase_every_s):
             changed += await self._erase()

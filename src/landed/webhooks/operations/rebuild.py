@@ -5,12 +5,13 @@ from __future__ import annotations
 from sqlalchemy import Connection, select
 
 from landed.effects.database.session import LedgerConnection
-from landed.effects.database.tables import effects
+from landed.effects.database.tables import effects, quarantine, receipts
 from landed.effects.database.tables import outbox as outbox_rows
 from landed.effects.queue import outbox, schedule
 from landed.effects.records.effects import EFFECT, effect_queue, reconcile_queue
 from landed.effects.rules.ordering import OrderPolicy
 from landed.effects.rules.states import EffectState
+from landed.webhooks.records.receipts import Position, order_domain, placeholder
 
 _QUEUES = {
     EffectState.PENDING.value: effect_queue,
@@ -58,6 +59,20 @@ def outbox_work(conn: Connection) -> list[schedule.ScheduledWork]:
                 delay_us=None if row.state == "parked" else 0,
             )
         )
+    held = conn.execute(
+        select(
+            quarantine.c.receipt_id,
+            receipts.c.namespace,
+            quarantine.c.order_key,
+            quarantine.c.order_seq,
+        )
+        .join(receipts, receipts.c.receipt_id == quarantine.c.receipt_id)
+        .where(quarantine.c.decision == "open", quarantine.c.order_key.is_not(None))
+    )
+    works += [
+        placeholder(id, Position(order_domain(namespace), key, seq))
+        for id, namespace, key, seq in held
+    ]
     return works
 
 

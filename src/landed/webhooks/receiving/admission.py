@@ -6,40 +6,31 @@ own check takes, so it never runs on the event loop.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
-from landed.effects.database.text import is_storable, storable
 from landed.effects.records.origins import LIVE
-from landed.shared.fingerprint import RAW, Fingerprint, fingerprint_raw
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.classify import (
-    AcceptedEvent,
-    Disposition,
-    IgnoredEvent,
+    TYPE_IGNORED,
     QuarantinedEvent,
     QuarantineReason,
-    classify,
-    fingerprint_event,
-    form_name,
     is_beyond_floor,
 )
-from landed.webhooks.deliveries.events import DeliveredEvent, RejectedDelivery, Verified
-from landed.webhooks.deliveries.producers import Paths, PayloadPolicy, Producer
+from landed.webhooks.deliveries.events import QUERY, DeliveredEvent, RejectedDelivery, Verified
+from landed.webhooks.deliveries.producers import Paths, Producer
 from landed.webhooks.deliveries.signatures import (
     Ed25519Check,
     HmacScheme,
-    StandardWebhooks,
+    StandardScheme,
     verify,
 )
 from landed.webhooks.receiving.parsing import Headers, read_events
-from landed.webhooks.records.receipts import NewReceipt
+from landed.webhooks.records.receipts import NewReceipt, new_receipt
 
 KEPT_HEADERS: Final = frozenset({"content-type", "webhook-id", "webhook-timestamp", "user-agent"})
 """And ``ce-*``. Everything else, signatures and tokens above all, is forgotten (rule H7)."""
-SERIAL_KEY_CHARS_MAX: Final = 512
 OTHERS_MAX: Final = 8
 """Producers of other endpoints that are tried, only to tell 403 from 401."""
 _HEADER_CHARS_MAX: Final = 1024
@@ -122,25 +113,22 @@ class DeliveryVerifier:
         """
         if is_beyond_floor(event, producer):
             return beyond_retention(producer.namespace)
-        disposition = _plain(classify(event, producer))
-        if isinstance(disposition, QuarantinedEvent) and disposition.detail.startswith("too_deep:"):
-            return RejectedDelivery(status=400, reason="bad_syntax", detail=disposition.detail)
-        names, serial_keys, disposition = self._routes(event, producer, disposition)
-        return NewReceipt(
-            event=event,
-            verified=verified,
+        event = replace(event, headers=kept_headers(delivery.headers, producer))
+        routes = self.registry.routes(producer.namespace)
+        arrival = new_receipt(event, producer, verified, routes, self.forms)
+        disposition = arrival.disposition
+        if isinstance(disposition, QuarantinedEvent):
+            if disposition.detail.startswith("too_deep:"):
+                return RejectedDelivery(status=400, reason="bad_syntax", detail=disposition.detail)
+            is_unhandled = disposition.reason is QuarantineReason.UNSUPPORTED_TYPE
+            if is_unhandled and self._is_evidence(event, producer):
+                disposition = TYPE_IGNORED  # reconciliation reads it, so it needs no handler
+        return replace(
+            arrival,
             disposition=disposition,
-            fingerprint=fingerprint_event(event, producer.excluded_paths),
-            fingerprint_under=self._fingerprint_under(event, producer),
-            handlers=names,
-            owner=producer.owner,
-            keeps_payload=producer.payload is PayloadPolicy.KEEP,
-            is_evidence=self._is_evidence(event, producer),
-            headers=kept_headers(delivery.headers),
             transport=delivery.transport,
             transport_ref=delivery.transport_ref,
             origin=delivery.origin,
-            serial_keys=serial_keys,
         )
 
     def _authenticate(
@@ -172,8 +160,13 @@ class DeliveryVerifier:
 
     def _verify(self, delivery: Delivery, namespace: str) -> Verified | RejectedDelivery:
         authentication = self.registry.producers[namespace].authentication
-        if not isinstance(authentication, StandardWebhooks | HmacScheme):
-            return authentication.verify(delivery.headers, delivery.body, self.now_us())
+        if not isinstance(authentication, StandardScheme | HmacScheme):
+            return authentication.verify(
+                delivery.headers,
+                delivery.body,
+                self.now_us(),
+                is_stale_approved=delivery.is_stale_approved,
+            )
         return verify(
             authentication,
             namespace=namespace,
@@ -190,39 +183,6 @@ class DeliveryVerifier:
         proving = () if recipient is None else recipient.contract.evidence_events
         return any(event.type == one.type for one in proving)
 
-    def _routes(
-        self, event: DeliveredEvent, producer: Producer, disposition: Disposition
-    ) -> tuple[tuple[str, ...], dict[str, str], Disposition]:
-        if not isinstance(disposition, AcceptedEvent):
-            return (), {}, disposition
-        try:
-            routes = self.registry.routes(producer.namespace)(event, disposition.data)
-        except Exception as e:  # noqa: BLE001  # a user's own function over a payload it did not expect
-            reason = f"its serial key failed: {type(e).__name__}"
-            return (), {}, QuarantinedEvent(QuarantineReason.POLICY_HOLD, reason)
-        keys = {route.handler: route.serial_key for route in routes if route.serial_key is not None}
-        given: list[object] = list(keys.values())
-        for key in given:
-            if not isinstance(key, str) or len(key) > SERIAL_KEY_CHARS_MAX or not is_storable(key):
-                reason = f"its serial key is no text of up to {SERIAL_KEY_CHARS_MAX} characters"
-                return (), {}, QuarantinedEvent(QuarantineReason.POLICY_HOLD, reason)
-        return tuple(route.handler for route in routes), keys, disposition
-
-    def _fingerprint_under(
-        self, event: DeliveredEvent, producer: Producer
-    ) -> Callable[[str], Fingerprint | None]:
-        def _under(form: str) -> Fingerprint | None:
-            if form == RAW:
-                return fingerprint_raw(event.data)
-            declared = producer.excluded_paths
-            known = {**self.forms, form_name(()): (), form_name(declared): declared}
-            if form not in known:
-                return None
-            found = fingerprint_event(event, known[form])
-            return found if found.form == form else None
-
-        return _under
-
 
 def beyond_retention(namespace: str) -> RejectedDelivery:
     """The refusal of an event that is older than its producer's replay floor."""
@@ -233,26 +193,14 @@ def beyond_retention(namespace: str) -> RejectedDelivery:
     )
 
 
-def kept_headers(headers: Headers) -> str:
-    """The headers that are kept, as JSON."""
-    return json.dumps(
-        {
-            name: lines[0][:_HEADER_CHARS_MAX]
-            for name, lines in sorted(headers.items())
-            if lines and (name in KEPT_HEADERS or name.startswith("ce-"))
-        }
-    )
-
-
-def _plain(disposition: Disposition) -> Disposition:
-    """Keep what a user's check said, in characters that a database can hold."""
-    match disposition:
-        case QuarantinedEvent(reason=reason, detail=detail):
-            return QuarantinedEvent(reason, storable(detail))
-        case IgnoredEvent(reason=reason):
-            return IgnoredEvent(storable(reason))
-        case _:
-            return disposition
+def kept_headers(headers: Headers, producer: Producer) -> dict[str, str]:
+    """Return the headers that are stored with an event, and its query string."""
+    allowed = KEPT_HEADERS | producer.stored_headers
+    return {
+        name: lines[0] if name == QUERY else lines[0][:_HEADER_CHARS_MAX]
+        for name, lines in sorted(headers.items())
+        if lines and (name in allowed or name == QUERY or name.startswith("ce-"))
+    }
 
 
 def _limit(producer: Producer) -> str:

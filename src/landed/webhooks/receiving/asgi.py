@@ -15,9 +15,10 @@ from urllib.parse import parse_qs
 
 from landed.effects.database.session import ping
 from landed.shared.errors import LandedError
-from landed.webhooks.deliveries.events import RejectedDelivery
+from landed.webhooks.deliveries.events import QUERY, RejectedDelivery
+from landed.webhooks.receiving.parsing import Headers
 from landed.webhooks.receiving.problems import problem
-from landed.webhooks.receiving.receive import Acknowledged, Receiver, word_of
+from landed.webhooks.receiving.receive import Acknowledged, DeliveryAnswer, Receiver, word_of
 from landed.webhooks.receiving.well_known import describe
 from landed.webhooks.vendors import Vendor
 
@@ -120,19 +121,14 @@ class WebhookApp:
             )
         body = await self._body(endpoint, headers, receive)
         if isinstance(body, RejectedDelivery):
-            return problem(self.intake.refuse(body))
-        sender = self.intake.registry.producers[self.intake.endpoints[endpoint][0]].authentication
-        vendor = sender if isinstance(sender, Vendor) else None
-        if vendor is not None and vendor.may_ask(body):
-            proof = vendor.verify(headers, body, self.intake.now_us())
-            if isinstance(proof, RejectedDelivery):
-                return problem(self.intake.refuse(proof, vendor.name))
-            if (challenge := vendor.challenge(body)) is not None:
-                return 200, [(b"content-type", b"text/plain")], challenge.encode()
-        answer = await self.intake.receive(endpoint, headers, body)
-        if isinstance(answer, RejectedDelivery):
-            return problem(answer)
-        return acknowledged(answer, vendor)
+            namespaces = self.intake.endpoints[endpoint]
+            return problem(
+                self.intake.refuse(body, namespaces[0] if len(namespaces) == 1 else None)
+            )
+        lines = with_query(headers, scope.get("query_string", b""))
+        return answer_challenge(self.intake, endpoint, lines, body) or respond(
+            self.intake, endpoint, await self.intake.receive(endpoint, lines, body)
+        )
 
     def _path(self, scope: AsgiMessage) -> str:
         path: str = scope["path"]
@@ -231,6 +227,46 @@ class WebhookApp:
         except LandedError:
             return problem(RejectedDelivery(status=503, reason="unavailable", retry_after_s=1))
         return _json(200, {"status": "ok"})
+
+
+HttpResponse = tuple[int, list[tuple[bytes, bytes]], bytes]
+"""Status, headers and body."""
+
+
+def with_query(headers: Headers, query: str | bytes) -> Headers:
+    """Return the headers with the raw query string as a pseudo-header."""
+    found = {name: lines for name, lines in headers.items() if name != QUERY}
+    if query:
+        found[QUERY] = [query.decode("latin-1") if isinstance(query, bytes) else query]
+    return found
+
+
+def answer_challenge(
+    intake: Receiver, endpoint: str, headers: Headers, body: bytes
+) -> HttpResponse | None:
+    """Respond to a URL verification challenge. Return ``None`` for any other delivery."""
+    vendor = _vendor_at(intake, endpoint)
+    if vendor is None or not vendor.may_ask(body):
+        return None
+    proof = vendor.verify(headers, body, intake.now_us())
+    if isinstance(proof, RejectedDelivery):
+        return problem(intake.refuse(proof, vendor.name))
+    challenge = vendor.challenge(body)
+    return (
+        None if challenge is None else (200, [(b"content-type", b"text/plain")], challenge.encode())
+    )
+
+
+def respond(intake: Receiver, endpoint: str, answer: DeliveryAnswer) -> HttpResponse:
+    """Return the response that the endpoint's sender expects."""
+    if isinstance(answer, RejectedDelivery):
+        return problem(answer)
+    return acknowledged(answer, _vendor_at(intake, endpoint))
+
+
+def _vendor_at(intake: Receiver, endpoint: str) -> Vendor | None:
+    sender = intake.registry.producers[intake.endpoints[endpoint][0]].authentication
+    return sender if isinstance(sender, Vendor) else None
 
 
 def acknowledged(

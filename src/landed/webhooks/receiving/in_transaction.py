@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import NamedTuple
 
 from sqlalchemy import Connection
 from sqlalchemy.exc import DBAPIError
@@ -17,11 +18,25 @@ from landed.effects.database.session import (
 from landed.shared.instrumentation import Note
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.events import RejectedDelivery
-from landed.webhooks.receiving.admission import Delivery, DeliveryVerifier, RefusedDelivery
+from landed.webhooks.receiving.admission import (
+    AdmittedDelivery,
+    Delivery,
+    DeliveryVerifier,
+    RefusedDelivery,
+)
 from landed.webhooks.receiving.ed25519 import find_check
 from landed.webhooks.receiving.group_commit import GROUP_WAIT_MS, held, keep_all
 from landed.webhooks.receiving.parsing import Headers
-from landed.webhooks.receiving.receive import Acknowledged, DeliveryAnswer
+from landed.webhooks.records.receipts import ReceiptResult
+
+
+class Acknowledged(NamedTuple):
+    """Durably held, event by event. A member of a batch may be refused for good."""
+
+    items: tuple[ReceiptResult | RejectedDelivery, ...]
+
+
+DeliveryAnswer = Acknowledged | RejectedDelivery
 
 
 def receive_within(
@@ -38,13 +53,18 @@ def receive_within(
     The commit is made as durable as an acknowledgement needs it, which is the one setting that is
     touched in a user's transaction.
     """
-    raise_durability(db.conn)
     verifier = DeliveryVerifier(
         registry=registry, now_us=db.context.wall_us, check_ed25519=find_check()
     )
     admitted = verifier.admit(Delivery(headers=headers, body=body), (namespace,))
     if isinstance(admitted, RefusedDelivery):
         return admitted.rejected
+    return keep_within(db, admitted, note=note)
+
+
+def keep_within(db: LedgerConnection, admitted: AdmittedDelivery, *, note: Note) -> DeliveryAnswer:
+    """Store an authentic delivery in the caller's transaction, and make that transaction's commit durable."""
+    raise_durability(db.conn)
     try:
         with bounded_waits(db.conn, GROUP_WAIT_MS):
             (outcome,) = keep_all(db, [admitted], note=note)

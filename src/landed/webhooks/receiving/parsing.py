@@ -9,14 +9,15 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Final
 
-from landed.effects.database.text import is_storable
+from landed.effects.database.text import is_storable, storable
 from landed.shared.fingerprint import NotExactError, parse_json
 from landed.webhooks.deliveries import cloudevents
 from landed.webhooks.deliveries.classify import fingerprint_data
 from landed.webhooks.deliveries.events import DeliveredEvent, IdentityRule, RejectedDelivery
 from landed.webhooks.deliveries.producers import Producer
-from landed.webhooks.deliveries.signatures import StandardWebhooks
+from landed.webhooks.deliveries.signatures import StandardScheme
 from landed.webhooks.vendors import Vendor
+from landed.webhooks.vendors.vendor import VendorEvent, unparseable
 
 Headers = Mapping[str, Sequence[str]]
 """By lower-case name, every line of each."""
@@ -32,15 +33,15 @@ def read_events(
 
     An identity is a claim within the producer's own namespace and nowhere else (rule H3).
     """
+    if isinstance(producer.authentication, Vendor):
+        return read_vendor_events(producer.authentication, headers, body)
     encoding = headers.get("content-encoding", ())
     if any(line.strip().lower() not in ("", "identity") for line in encoding):
         return RejectedDelivery(
             status=415, reason="media_type", detail="a compressed body is not read"
         )
     try:
-        if isinstance(producer.authentication, Vendor):
-            events = _vendors(producer.authentication, headers, body)
-        elif producer.identity is IdentityRule.CLOUDEVENTS:
+        if producer.identity is IdentityRule.CLOUDEVENTS:
             events = _cloudevents(producer, headers, body)
         else:
             event = _webhook(producer, headers, body)
@@ -89,26 +90,37 @@ def _cloudevents(
     return cloudevents.read(headers, body, depth_max=producer.depth_max)
 
 
-def _vendors(
-    vendor: Vendor, headers: Headers, body: bytes
-) -> tuple[DeliveredEvent, ...] | RejectedDelivery:
-    found = vendor.read(headers, body)
-    if isinstance(found, RejectedDelivery):
-        return found
-    if any(len(event.id) > cloudevents.TEXT_CHARS_MAX for event in found):
-        return _bad(f"an id is longer than {cloudevents.TEXT_CHARS_MAX} characters")
-    return tuple(
-        DeliveredEvent(
+def read_vendor_events(vendor: Vendor, headers: Headers, body: bytes) -> tuple[DeliveredEvent, ...]:
+    """Parse an authentic delivery. Bytes that are not an event are returned with a ``parse_error`` (rule H45)."""
+    content_type = next(map(storable, headers.get("content-type", ())), None)
+
+    def delivered(event: VendorEvent) -> DeliveredEvent:
+        data = body if event.data is None else event.data
+        found = DeliveredEvent(
             source=event.source or vendor.name,
             id=event.id,
-            identity_rule=IdentityRule.FIELD,
+            identity_rule=IdentityRule.FIELD if event.error is None else IdentityRule.DERIVED,
             type=event.type[:200],
+            schema_version=event.version,
             subject=event.about,
-            content_type=headers.get("content-type", (None,))[0],
-            data=body if event.data is None else event.data,
+            occurred_us=event.occurred_us,
+            sequence=event.sequence,
+            content_type=content_type,
+            data=data,
+            parse_error=event.error,
         )
-        for event in found
-    )
+        limit = cloudevents.TEXT_CHARS_MAX
+        if max(len(found.id), len(found.schema_version or "")) > limit:
+            return delivered(
+                unparseable(data, f"The id or version has more than {limit} characters.")
+            )
+        if not all(map(is_storable, _texts(found))):
+            return delivered(
+                unparseable(data, "An attribute contains a NUL or an unpaired surrogate.")
+            )
+        return found
+
+    return tuple(map(delivered, vendor.read(headers, body)))
 
 
 def _webhook(
@@ -150,9 +162,7 @@ def _identity(
     match producer.identity:
         case IdentityRule.WEBHOOK_ID:
             scheme = producer.authentication
-            name = (
-                scheme.headers[0].lower() if isinstance(scheme, StandardWebhooks) else "webhook-id"
-            )
+            name = scheme.headers[0].lower() if isinstance(scheme, StandardScheme) else "webhook-id"
             lines = headers.get(name, ())
             id: object = lines[0] if len(lines) == 1 else None
         case IdentityRule.FIELD:

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field
 from functools import cached_property, partial
-from typing import Final, NamedTuple
+from typing import Final
 
-from sqlalchemy import Engine
+from sqlalchemy import Connection, Engine
 
 from landed.effects.database import receiving_time
 from landed.effects.database.session import LedgerContext, transact
@@ -22,21 +22,30 @@ from landed.shared.instrumentation import Note, forget
 from landed.shared.tracing import Tell, span
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.events import RejectedDelivery
-from landed.webhooks.deliveries.producers import HEADERS_MAX
+from landed.webhooks.deliveries.producers import HEADERS_MAX, Paths
 from landed.webhooks.receiving import fingerprint_forms
-from landed.webhooks.receiving.admission import Delivery, DeliveryVerifier, RefusedDelivery
+from landed.webhooks.receiving.admission import (
+    AdmittedDelivery,
+    Delivery,
+    DeliveryVerifier,
+    RefusedDelivery,
+)
 from landed.webhooks.receiving.ed25519 import find_check
 from landed.webhooks.receiving.group_commit import (
     ALONE_WAIT_MS,
     GroupLimits,
     ReceiptGroups,
     TooManyWaiting,
+    refusal_of,
     unavailable,
 )
+from landed.webhooks.receiving.in_transaction import Acknowledged, DeliveryAnswer, keep_within
 from landed.webhooks.receiving.parsing import Headers
 from landed.webhooks.receiving.rate_limit import TokenBuckets
 from landed.webhooks.receiving.refusals import Refusals
 from landed.webhooks.records.receipts import Conflicting, KeptReceipt, NewReceipt, ReceiptResult
+
+__all__ = ["Acknowledged", "DeliveryAnswer", "Receiver", "ReceiverLimits", "word_of"]
 
 BEAT_S: Final = 20.0
 """How often the ingest clock is told that we can receive; well under ``receiving_time.BEAT_US``."""
@@ -54,15 +63,6 @@ class ReceiverLimits:
     judging: int = 2
     """Threads that authenticate and check; a user's slow check holds up one of them."""
     sizes: GroupLimits = field(default_factory=GroupLimits)
-
-
-class Acknowledged(NamedTuple):
-    """Durably held, event by event. A member of a batch may be refused for good."""
-
-    items: tuple[ReceiptResult | RejectedDelivery, ...]
-
-
-DeliveryAnswer = Acknowledged | RejectedDelivery
 
 
 class Receiver:
@@ -110,6 +110,8 @@ class Receiver:
         self._refusals = Refusals(engine, ledger_context, note=note)
         self._rates = TokenBuckets(ledger_context.clock)
         self._chores: asyncio.Task[None] | None = None
+        self._writing: Future[None] | None = None
+        self._notify = notify
         self._is_closed = False
 
     @cached_property
@@ -145,10 +147,7 @@ class Receiver:
         """
         with span("landed.receive", endpoint=endpoint) as tell:
             answer = await self._receive(endpoint, headers, body, tell)
-            if isinstance(answer, RejectedDelivery):
-                tell(outcome=answer.reason, error=answer.detail)
-            else:
-                tell(outcome=[word_of(item) for item in answer.items])
+            _trace(tell, answer)
             return answer
 
     async def _receive(
@@ -164,29 +163,23 @@ class Receiver:
             )
         loop = asyncio.get_running_loop()
         try:
-            verifier = await self._door()
+            if self._verifier is None:
+                await loop.run_in_executor(self._judges, self.verifier)
+            verifier = self.verifier()
             admitted = await loop.run_in_executor(
                 self._judges,
                 partial(verifier.admit, Delivery(headers=headers, body=body), namespaces),
             )
-        except LandedError:
+        except LandedError as e:
+            self.note("intake.failed", {"error": str(e), "members": 1})
             return unavailable()
         except Exception as e:  # noqa: BLE001  # a bug of ours is no verdict on the event
             self.note("intake.failed", {"error": type(e).__name__, "members": 1})
             return unavailable()
         if isinstance(admitted, RefusedDelivery):
             return self.refuse(admitted.rejected, admitted.namespace)
-        wait_s = self._rates.take(admitted.producer)
-        if wait_s is not None:
-            return self.refuse(
-                RejectedDelivery(
-                    status=429,
-                    reason="too_fast",
-                    detail="more than this producer may send",
-                    retry_after_s=wait_s,
-                ),
-                admitted.producer.namespace,
-            )
+        if (too_fast := self._throttle(admitted)) is not None:
+            return self.refuse(too_fast, admitted.producer.namespace)
         events = [one.event for one in admitted.arrivals if isinstance(one, NewReceipt)]
         tell(event=[event.id for event in events], key=[event.subject or "" for event in events])
         try:
@@ -205,6 +198,54 @@ class Receiver:
                     {"namespace": admitted.producer.namespace, "disposition": word_of(item)},
                 )
         return Acknowledged(outcome)
+
+    def receive_sync(
+        self, endpoint: str, headers: Headers, body: bytes, conn: Connection | None = None
+    ) -> DeliveryAnswer:
+        """Take one delivery on this thread, in the caller's transaction or in one of its own."""
+        context = self._ledger_context
+        # Creating the full verifier writes, which would wait for the caller's own transaction on SQLite.
+        verifier = self.verifier() if conn is None else self._verifier or self._new_verifier({})
+        with span("landed.receive", endpoint=endpoint) as tell:
+            admitted = verifier.admit(
+                Delivery(headers=headers, body=body), self.endpoints[endpoint]
+            )
+            answer: DeliveryAnswer
+            if isinstance(admitted, RefusedDelivery):
+                answer = admitted.rejected
+            elif (too_fast := self._throttle(admitted)) is not None:
+                answer = too_fast
+            elif conn is not None:
+                answer = keep_within(context.on(conn), admitted, note=self.note)
+            else:
+                answer = self._commit_alone(admitted)
+            _trace(tell, answer)
+        if isinstance(answer, RejectedDelivery):
+            self.refuse(answer, endpoint)
+            # On another thread: on SQLite, the caller's open transaction may block the write.
+            if self._writing is None or self._writing.done():
+                self._writing = self._judges.submit(self._refusals.write)
+        return answer
+
+    def _commit_alone(self, admitted: AdmittedDelivery) -> DeliveryAnswer:
+        try:
+            answer = transact(
+                self.engine,
+                lambda conn: keep_within(self._ledger_context.on(conn), admitted, note=self.note),
+            )
+        except LandedError as e:
+            self.note("intake.failed", {"error": str(e), "members": 1})
+            return refusal_of(e)
+        self._notify()
+        return answer
+
+    def _throttle(self, admitted: AdmittedDelivery) -> RejectedDelivery | None:
+        """Count an authentic delivery against its source's rate limit. Return a 429 if it exceeds the limit."""
+        wait_s = self._rates.take(admitted.producer)
+        if wait_s is None:
+            return None
+        detail = "more than this producer may send"
+        return RejectedDelivery(status=429, reason="too_fast", detail=detail, retry_after_s=wait_s)
 
     def now_us(self) -> int:
         """By the host's clock, which signed times are compared with."""
@@ -226,23 +267,28 @@ class Receiver:
         if self._chores is not None:
             self._chores.cancel()
             await asyncio.gather(self._chores, return_exceptions=True)
+        if self._writing is not None:
+            await asyncio.wrap_future(self._writing)
         if not self._refusals.is_empty:
             await self.write_refusals()
         await self._groups.close()
         self._judges.shutdown(wait=False)
 
-    async def _door(self) -> DeliveryVerifier:
+    def verifier(self) -> DeliveryVerifier:
+        """Return the verifier. The first call writes to the database."""
         if self._verifier is None:
-            known = await asyncio.get_running_loop().run_in_executor(
-                self._judges, fingerprint_forms.remember, self.engine, self.registry
-            )
-            self._verifier = DeliveryVerifier(
-                registry=self.registry,
-                now_us=self._ledger_context.wall_us,
-                check_ed25519=find_check(),
-                forms=known,
+            self._verifier = self._new_verifier(
+                fingerprint_forms.remember(self.engine, self.registry)
             )
         return self._verifier
+
+    def _new_verifier(self, forms: Mapping[str, Paths]) -> DeliveryVerifier:
+        return DeliveryVerifier(
+            registry=self.registry,
+            now_us=self._ledger_context.wall_us,
+            check_ed25519=find_check(),
+            forms=forms,
+        )
 
     def _do_chores(self) -> None:
         if self._is_closed:
@@ -276,6 +322,13 @@ class Receiver:
             )
         except LandedError as e:
             self.note("intake.failed", {"error": str(e), "members": 0})
+
+
+def _trace(tell: Tell, answer: DeliveryAnswer) -> None:
+    if isinstance(answer, RejectedDelivery):
+        tell(outcome=answer.reason, error=answer.detail)
+    else:
+        tell(outcome=[word_of(item) for item in answer.items])
 
 
 def word_of(item: ReceiptResult | RejectedDelivery) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any, Final
 from uuid import UUID
 
@@ -10,14 +11,19 @@ from sqlalchemy import insert, select
 from landed.effects.database.session import LedgerConnection
 from landed.effects.database.tables import payloads, receipt_conflicts, receipts
 from landed.effects.errors import ActionRefusedError
-from landed.effects.queue import outbox
-from landed.webhooks.deliveries.classify import AcceptedEvent, classify
-from landed.webhooks.deliveries.events import DeliveredEvent, IdentityRule
+from landed.webhooks.deliveries.classify import AcceptedEvent
 from landed.webhooks.deliveries.producers import Producer
-from landed.webhooks.records.quarantine import Routes
-from landed.webhooks.records.receipts import HandlerJob, handlings
+from landed.webhooks.records.quarantine import reclassify, stored_event
+from landed.webhooks.records.receipts import Routes, enqueue, restore_payload, route, take_positions
 
-_OWN: Final = ("receipt_id", "identity_digest", "settled_at", "settled_ingest_us", "erased_level")
+_OWN: Final = (
+    "receipt_id",
+    "identity_digest",
+    "settled_at",
+    "settled_ingest_us",
+    "erased_level",
+    "headers",
+)
 """What a receipt does not share with the second one of its event."""
 
 
@@ -30,7 +36,11 @@ def accept(db: LedgerConnection, receipt_id: UUID, *, producer: Producer, routes
         ActionRefusedError: its content was not kept, or the declarations of today refuse it.
     """
     first = (
-        db.conn.execute(select(receipts).where(receipts.c.receipt_id == receipt_id))
+        db.conn.execute(
+            select(receipts, payloads.c.headers)
+            .outerjoin(payloads, payloads.c.receipt_id == receipts.c.receipt_id)
+            .where(receipts.c.receipt_id == receipt_id)
+        )
         .mappings()
         .one()
     )
@@ -51,30 +61,17 @@ def accept(db: LedgerConnection, receipt_id: UUID, *, producer: Producer, routes
         "identity_digest": digest,
         "fingerprint_form": second.fingerprint_form,
         "fingerprint": second.fingerprint,
+        "schema_version": second.schema_version,
+        "disposition_reason": None,
         "size_bytes": len(body),
         "received_at": second.received_at,
         "disposition": "accepted",
     }
-    event = DeliveredEvent(
-        source=first["source"],
-        id=first["event_id"],
-        identity_rule=IdentityRule(first["identity_rule"]),
-        type=first["type"],
-        schema_version=first["schema_version"],
-        subject=first["subject"],
-        occurred_us=first["occurred_at"],
-        sequence=first["sequence"],
-        content_type=first["content_type"],
-        data=body,
-    )
-    disposition = classify(event, producer)
-    if not isinstance(disposition, AcceptedEvent):
-        raise ActionRefusedError(f"the second content cannot be handled: {disposition}")
+    event = replace(stored_event(first, body), schema_version=second.schema_version)
+    (arrival,) = route(db.conn, [reclassify(first, event, producer, routes)])
+    if not isinstance(arrival.disposition, AcceptedEvent):
+        raise ActionRefusedError(f"the second content cannot be handled: {arrival.disposition}")
     db.conn.execute(insert(receipts).values(values))
-    db.conn.execute(insert(payloads).values(receipt_id=own_id, body=body))
-    jobs = [
-        HandlerJob(own_id, route.handler, event.type, first["origin"], route.serial_key)
-        for route in routes(event, disposition.data)
-    ]
-    outbox.add(db, handlings(db.conn, jobs))
+    restore_payload(db.conn, own_id, arrival)
+    enqueue(db, [(own_id, arrival)], take_positions(db, [(own_id, arrival)]))
     return own_id

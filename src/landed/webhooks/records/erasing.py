@@ -39,7 +39,7 @@ def receipt_payloads(db: LedgerConnection, ids: Sequence[UUID]) -> None:
     db.conn.execute(
         update(payloads)
         .where(payloads.c.receipt_id.in_(ids))
-        .values(body=None, headers="{}", erased_at=db.now)
+        .values(body=None, headers=None, erased_at=db.now)
     )
     db.conn.execute(
         update(receipt_conflicts).where(receipt_conflicts.c.receipt_id.in_(ids)).values(body=None)

@@ -14,6 +14,7 @@ from sqlalchemy import Connection, select, update
 
 from landed.effects.database import metadata
 from landed.effects.database.tables import meta
+from landed.effects.queue import subscriptions
 
 _PREFIX: Final = "function/"
 _ABOUT: Final = "about/"
@@ -62,8 +63,15 @@ def abouts(conn: Connection) -> Mapping[str, str]:
 
 
 def retire(conn: Connection, name: str) -> list[str]:
-    """A function is gone for good; returns what was retired: every kind of this name."""
+    """Remove every function of this name, or one event type of a handler. Return the removed names."""
     rows = conn.execute(select(meta.c.name).where(meta.c.name.startswith(_PREFIX))).scalars()
     found = [row for row in rows if name in (row.removeprefix(_PREFIX), row.rpartition(" ")[2])]
     conn.execute(update(meta).where(meta.c.name.in_(found)).values(value=_RETIRED))
-    return [row.removeprefix(_PREFIX) for row in found]
+    removed = subscriptions.remove(conn, name.removeprefix("handler "))
+    return [row.removeprefix(_PREFIX) for row in found] or removed
+
+
+def retire_aliases(conn: Connection, aliases: Collection[str]) -> None:
+    """Mark the former names of renamed functions as no longer in use. Their subscriptions stay."""
+    for name in sorted(aliases):
+        conn.execute(update(meta).where(meta.c.name == _PREFIX + name).values(value=_RETIRED))

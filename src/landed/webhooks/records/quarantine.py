@@ -2,43 +2,41 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from dataclasses import replace
 from typing import Final, NamedTuple
 from uuid import UUID
 
-from sqlalchemy import Connection, RowMapping, insert, select, update
+from sqlalchemy import Connection, RowMapping, select, update
 
 from landed.effects.database.receiving_time import ingest_us
 from landed.effects.database.session import LedgerConnection
 from landed.effects.database.tables import payloads, quarantine, receipts
 from landed.effects.errors import ActionRefusedError, TooOldError
-from landed.effects.queue import outbox, reviews
 from landed.shared.fingerprint import digest_parts
 from landed.webhooks.deliveries.classify import (
-    AcceptedEvent,
     IgnoredEvent,
     QuarantinedEvent,
-    classify,
+    QuarantineReason,
     is_beyond_floor,
 )
-from landed.webhooks.deliveries.events import DeliveredEvent, IdentityRule
-from landed.webhooks.deliveries.producers import PayloadPolicy, Producer
-from landed.webhooks.records.receipts import HandlerJob, handlings
+from landed.webhooks.deliveries.events import DeliveredEvent, IdentityRule, Verified
+from landed.webhooks.deliveries.producers import Producer
+from landed.webhooks.records.receipts import (
+    NewReceipt,
+    Routes,
+    close_quarantine,
+    enqueue_released,
+    keep,
+    new_receipt,
+    restore_payload,
+    route,
+    stored_headers,
+)
 from landed.webhooks.records.retention import replay_floor
 
+PARSED: Final = "parsed later, and stored as new events"
 BULK_MAX: Final = 1000
 """Events that one act releases at most: it is one transaction."""
-
-
-class Route(NamedTuple):
-    """One handler of an event, and the key within which it is handled in turn."""
-
-    handler: str
-    serial_key: str | None = None
-
-
-Routes = Callable[[DeliveredEvent, object], tuple[Route, ...]]
-"""(event, the handlers' data) -> who handles it, by the declarations of today."""
 
 
 class Released(NamedTuple):
@@ -126,45 +124,51 @@ def release(
         ActionRefusedError: it is decided, unknown, erased, or still not acceptable.
         TooOldError: it is older than its producer's replay floor.
     """
-    event = stored_event(db.conn, receipt_id)
-    if event is None:
+    row = (
+        db.conn.execute(
+            select(receipts, payloads.c.headers, quarantine.c.payload, quarantine.c.reason)
+            .join(quarantine, quarantine.c.receipt_id == receipts.c.receipt_id)
+            .outerjoin(payloads, payloads.c.receipt_id == receipts.c.receipt_id)
+            .where(receipts.c.receipt_id == receipt_id, quarantine.c.decision == "open")
+        )
+        .mappings()
+        .first()
+    )
+    if row is None or row["payload"] is None or row["event_id"] is None:
         raise _not_open(db.conn, receipt_id, "release")
-    if is_beyond_floor(event, producer, floor_us=replay_floor(db.conn, producer.namespace)):
+    events = [stored_event(row, bytes(row["payload"]))]
+    was_unparseable = row["reason"] == QuarantineReason.UNPARSEABLE
+    if was_unparseable and producer.reparse is not None:
+        headers, body = events[0].headers, events[0].data
+        parsed = producer.reparse({name: [value] for name, value in headers.items()}, body)
+        events = [replace(event, headers=headers) for event in parsed]
+    floor_us = replay_floor(db.conn, producer.namespace)
+    if any(is_beyond_floor(event, producer, floor_us=floor_us) for event in events):
         raise TooOldError(
             f"the event is older than the replay floor of {producer.namespace}: a repeat could not "
             "be told from a first"
         )
-    disposition = classify(event, producer)
-    if isinstance(disposition, QuarantinedEvent):
-        raise ActionRefusedError(
-            f"it is still not acceptable: {disposition.reason.value}: {disposition.detail}"
-        )
-    if not _decide(db, receipt_id, to="released", by=by, why=why, run_id=run_id):
+    arrivals = route(db.conn, [reclassify(row, event, producer, routes) for event in events])
+    for arrival in arrivals:
+        found = arrival.disposition
+        # A delivery that parses now is stored as new events, which may be quarantined on their own.
+        is_new_event = was_unparseable and arrival.event.parse_error is None
+        if isinstance(found, QuarantinedEvent) and not is_new_event:
+            raise ActionRefusedError(
+                f"it is still not acceptable: {found.reason.value}: {found.detail}"
+            )
+    if not close_quarantine(db, receipt_id, to="released", by=by, why=why, run_id=run_id):
         raise _not_open(db.conn, receipt_id, "release")
-    reviews.close_subject(db, subject_id=receipt_id, by=by, note=f"released: {why}")
-    if isinstance(disposition, IgnoredEvent):
-        _settle(db, receipt_id, disposition="released", reason=disposition.reason)
+    if was_unparseable:
+        keep(db, arrivals)
+        _settle(db, receipt_id, disposition="released", reason=PARSED)
         return Released(receipt_id, ())
-    assert isinstance(disposition, AcceptedEvent), "classify has three answers"
-    origin = db.conn.execute(
-        update(receipts)
-        .where(receipts.c.receipt_id == receipt_id)
-        .values(disposition="released")
-        .returning(receipts.c.origin)
-    ).scalar_one()
-    if producer.payload is PayloadPolicy.KEEP:
-        _keep_payload(db.conn, receipt_id, event.data)
-    queued = outbox.add(
-        db,
-        handlings(
-            db.conn,
-            [
-                HandlerJob(receipt_id, route.handler, event.type, origin, route.serial_key)
-                for route in routes(event, disposition.data)
-            ],
-        ),
-    )
-    return Released(receipt_id, tuple(queued))
+    (arrival,) = arrivals
+    if isinstance(arrival.disposition, IgnoredEvent):
+        restore_payload(db.conn, receipt_id, arrival)
+        _settle(db, receipt_id, disposition="released", reason=arrival.disposition.reason)
+        return Released(receipt_id, ())
+    return Released(receipt_id, tuple(enqueue_released(db, receipt_id, arrival)))
 
 
 def reject(db: LedgerConnection, receipt_id: UUID, *, by: str, why: str) -> None:
@@ -173,51 +177,41 @@ def reject(db: LedgerConnection, receipt_id: UUID, *, by: str, why: str) -> None
     Raises:
         ActionRefusedError: it is decided already, or was never set aside.
     """
-    if not _decide(db, receipt_id, to="rejected", by=by, why=why, run_id=None):
+    if not close_quarantine(db, receipt_id, to="rejected", by=by, why=why):
         raise _not_open(db.conn, receipt_id, "reject")
-    reviews.close_subject(db, subject_id=receipt_id, by=by, note=f"rejected: {why}")
     _settle(db, receipt_id, disposition="rejected", reason=why[:200])
 
 
-def stored_event(conn: Connection, receipt_id: UUID) -> DeliveredEvent | None:
-    """The event of an open quarantine, as it arrived; None if there is none or it was erased."""
-    row = conn.execute(
-        select(receipts, quarantine.c.payload)
-        .join(quarantine, quarantine.c.receipt_id == receipts.c.receipt_id)
-        .where(receipts.c.receipt_id == receipt_id, quarantine.c.decision == "open")
-    ).first()
-    if row is None or row.payload is None or row.source is None or row.event_id is None:
-        return None
+def stored_event(row: RowMapping, body: bytes) -> DeliveredEvent:
+    """Rebuild an event from its body and a row that has the receipt's columns and ``headers``."""
     return DeliveredEvent(
-        source=row.source,
-        id=row.event_id,
-        identity_rule=IdentityRule(row.identity_rule),
-        type=row.type,
-        schema_version=row.schema_version,
-        subject=row.subject,
-        occurred_us=row.occurred_at,
-        sequence=row.sequence,
-        content_type=row.content_type,
-        data=bytes(row.payload),
+        source=row["source"],
+        id=row["event_id"],
+        identity_rule=IdentityRule(row["identity_rule"]),
+        type=row["type"],
+        schema_version=row["schema_version"],
+        subject=row["subject"],
+        occurred_us=row["occurred_at"],
+        sequence=row["sequence"],
+        content_type=row["content_type"],
+        data=body,
+        headers=stored_headers(row["headers"]),
     )
 
 
-def _decide(
-    db: LedgerConnection, receipt_id: UUID, *, to: str, by: str, why: str, run_id: UUID | None
-) -> bool:
-    """One decision ever: compare-and-set on ``open`` (rule H19)."""
-    decided = db.conn.execute(
-        update(quarantine)
-        .where(quarantine.c.receipt_id == receipt_id, quarantine.c.decision == "open")
-        .values(
-            decision=to,
-            decided_by=by,
-            decided_at=db.now,
-            decision_reason=why,
-            run_id=run_id,
-        )
+def reclassify(
+    row: RowMapping, event: DeliveredEvent, producer: Producer, routes: Routes
+) -> NewReceipt:
+    """Classify a stored event with the current declarations. ``row`` is its receipt."""
+    verified = Verified(
+        namespace=row["namespace"],
+        key_id=row["auth_key_id"],
+        method=row["auth_method"],
+        signed_us=row["signed_at"],
+        result=row["auth_result"],
     )
-    return decided.rowcount == 1
+    arrival = new_receipt(event, producer, verified, routes)
+    return replace(arrival, origin=row["origin"], transport=row["transport"])
 
 
 def _settle(db: LedgerConnection, receipt_id: UUID, *, disposition: str, reason: str) -> None:
@@ -231,14 +225,6 @@ def _settle(db: LedgerConnection, receipt_id: UUID, *, disposition: str, reason:
             settled_ingest_us=ingest_us(),
         )
     )
-
-
-def _keep_payload(conn: Connection, receipt_id: UUID, body: bytes) -> None:
-    kept = conn.execute(
-        update(payloads).where(payloads.c.receipt_id == receipt_id).values(body=body)
-    )
-    if kept.rowcount == 0:
-        conn.execute(insert(payloads).values(receipt_id=receipt_id, body=body))
 
 
 def _not_open(conn: Connection, receipt_id: UUID, verb: str) -> ActionRefusedError:

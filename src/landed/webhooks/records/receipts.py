@@ -6,41 +6,50 @@ statements do not grow with the group.
 
 from __future__ import annotations
 
+import json
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
-from sqlalchemy import Connection, case, insert, null, select
+from sqlalchemy import Connection, case, insert, null, select, update
 from sqlalchemy.sql.dml import ReturningInsert
 
-from landed.effects.database.payload_type import PAYLOAD
+from landed.effects.database.payload_type import PAYLOAD, PAYLOAD_TEXT
 from landed.effects.database.receiving_time import ingest_us
 from landed.effects.database.session import LedgerConnection, insert_into
-from landed.effects.database.statements import (
-    BYTES,
-    FLAG,
-    ID,
-    NUMBER,
-    TEXT,
-    Each,
-    StatementParts,
-    Values,
-)
+from landed.effects.database.statements import BYTES, FLAG, ID, NUMBER, TEXT, Each, StatementParts
 from landed.effects.database.tables import payloads, quarantine, receipt_conflicts, receipts
-from landed.effects.queue import outbox, reviews
-from landed.shared.fingerprint import Fingerprint
+from landed.effects.database.text import storable
+from landed.effects.queue import outbox, reviews, schedule
+from landed.effects.queue.subscriptions import Subscribers, event_topic
+from landed.shared.fingerprint import RAW, Fingerprint, fingerprint_raw
 from landed.webhooks.deliveries.classify import (
+    TYPE_IGNORED,
     AcceptedEvent,
     Disposition,
     IgnoredEvent,
     QuarantinedEvent,
+    QuarantineReason,
+    classify,
+    fingerprint_event,
+    form_name,
 )
 from landed.webhooks.deliveries.events import DeliveredEvent, Verified
+from landed.webhooks.deliveries.producers import Invalid, Paths, PayloadPolicy, Producer
 
 RECEIPT = "receipt"
 HANDLE_QUEUE = "handle"
+
+Routes = Callable[[DeliveredEvent], tuple[str, ...]]
+"""Returns the names of this process's handlers for an event."""
+
+_CONFLICT: Final = "receipt_conflict"
+_NO_HANDLER: Final = (
+    QuarantineReason.UNSUPPORTED_TYPE,
+    QuarantineReason.UNSUPPORTED_SCHEMA_VERSION,
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,20 +66,95 @@ class NewReceipt:
     """Names of the handlers of its type; one outbox row each."""
     owner: str
     keeps_payload: bool = True
-    is_evidence: bool = False
-    """It may prove what became of an effect, so its payload is kept although nothing handles it."""
-    headers: str = "{}"
-    """Allow-listed headers as JSON; never signatures or tokens."""
     transport: str = "http"
     transport_ref: str | None = None
     origin: str = "live"
-    serial_key: str | None = None
-    """Handled one at a time per key and handler, in receipt order."""
-    serial_keys: Mapping[str, str] = field(default_factory=dict)
-    """By handler, where handlers have keys of their own."""
+    order_key: str | None = None
+    """Events of one source with the same key are handled one at a time, in order of receipt."""
+    order_error: str | None = None
+    """Why the order key could not be computed. It matters only if the event has a handler."""
 
-    def serial_of(self, handler: str) -> str | None:
-        return self.serial_keys.get(handler, self.serial_key)
+
+def new_receipt(
+    event: DeliveredEvent,
+    producer: Producer,
+    verified: Verified,
+    routes: Routes,
+    forms: Mapping[str, Paths] | None = None,
+) -> NewReceipt:
+    """Classify and fingerprint an authentic event. Runs the application's validators, and does no I/O.
+
+    Args:
+        event: The parsed event.
+        producer: Its source, as this process declares it.
+        verified: The result of authentication.
+        routes: Names this process's handlers.
+        forms: The excluded paths of earlier fingerprint schemes, by name.
+    """
+    disposition = classify(event, producer)
+    match disposition:  # a validator's message may contain characters that no database stores
+        case QuarantinedEvent(reason, detail):
+            disposition = QuarantinedEvent(reason, storable(detail))
+        case IgnoredEvent(why):
+            disposition = IgnoredEvent(storable(why))
+        case AcceptedEvent():
+            pass
+    order_key = order_error = None
+    if producer.order_by is not None and event.parse_error is None:
+        try:
+            order_key = producer.order_by(event)
+        except Exception as e:  # noqa: BLE001  # the application's function, on a payload it did not expect
+            problem = str(e) if isinstance(e, Invalid) else f"{type(e).__name__}: {e}"
+            order_error = storable(f"order_by failed: {problem}"[:500])
+
+    def fingerprint_under(form: str) -> Fingerprint | None:
+        if form == RAW:
+            return fingerprint_raw(event.data)
+        declared = producer.excluded_paths
+        known = {**(forms or {}), form_name(()): (), form_name(declared): declared}
+        found = fingerprint_event(event, known[form]) if form in known else None
+        return found if found is not None and found.form == form else None
+
+    return NewReceipt(
+        event=event,
+        verified=verified,
+        disposition=disposition,
+        fingerprint=fingerprint_event(event, producer.excluded_paths),
+        fingerprint_under=fingerprint_under,
+        handlers=routes(event) if isinstance(disposition, AcceptedEvent) else (),
+        owner=producer.owner,
+        keeps_payload=producer.payload is PayloadPolicy.KEEP,
+        order_key=order_key,
+        order_error=order_error,
+    )
+
+
+def route(conn: Connection, arrivals: Sequence[NewReceipt]) -> list[NewReceipt]:
+    """Add the handlers that only other releases have, and accept the events that those handle (rule H50)."""
+
+    def topics(a: NewReceipt) -> set[str]:
+        versions = (None, a.event.schema_version)
+        return {event_topic(a.verified.namespace, a.event.type, one) for one in versions}
+
+    subscribers = Subscribers(conn, {topic for a in arrivals for topic in topics(a)})
+    routed = []
+    for a in arrivals:
+        disposition = a.disposition
+        handlers = a.handlers if isinstance(disposition, AcceptedEvent) else ()
+        if isinstance(disposition, AcceptedEvent) or _lacks_handler(disposition):
+            handlers = subscribers.including(handlers, *topics(a))
+            if handlers and a.order_error is not None:
+                disposition = QuarantinedEvent(QuarantineReason.POLICY_HOLD, a.order_error)
+            elif handlers and not isinstance(disposition, AcceptedEvent):
+                disposition = AcceptedEvent(a.event.data)
+        routed.append(replace(a, disposition=disposition, handlers=handlers))
+    return routed
+
+
+def _lacks_handler(disposition: Disposition) -> bool:
+    return disposition == TYPE_IGNORED or (
+        isinstance(disposition, QuarantinedEvent) and disposition.reason in _NO_HANDLER
+    )
 
 
 class KeptReceipt(NamedTuple):
@@ -108,17 +192,19 @@ def keep(db: LedgerConnection, arrivals: Sequence[NewReceipt]) -> list[ReceiptRe
     """
     if not arrivals:
         return []
+    arrivals = route(db.conn, arrivals)
     digests = [
         db.context.identity_digest(a.verified.namespace, a.event.source, a.event.id)
         for a in arrivals
     ]
     ids = [db.new_id() for _ in arrivals]
     inserted = _insert_receipts(db, arrivals, digests, ids)
-    fresh = [i for i, receipt_id in enumerate(ids) if receipt_id in inserted]
+    fresh = [(id, a) for id, a in zip(ids, arrivals, strict=True) if id in inserted]
     known = _known(db.conn, [digests[i] for i in range(len(ids)) if ids[i] not in inserted])
-    _keep_payloads(db, [(ids[i], arrivals[i]) for i in fresh])
-    _quarantine(db, [(ids[i], arrivals[i]) for i in fresh])
-    _hand_on(db, [(ids[i], arrivals[i]) for i in fresh])
+    _keep_payloads(db, fresh)
+    positions = take_positions(db, fresh)
+    _quarantine(db, fresh, positions)
+    enqueue(db, fresh, positions)
     taken: list[ReceiptResult] = []
     for index, arrival in enumerate(arrivals):
         if ids[index] in inserted:
@@ -133,6 +219,8 @@ class _Known(NamedTuple):
     disposition: str
     form: str
     digest: bytes
+    schema_version: str | None
+    reason: str | None
 
 
 def _insert_receipts(
@@ -219,7 +307,7 @@ _RECEIVE: Final = Each(
     is_over=FLAG,
 )
 _KEEP_PAYLOAD: Final = Each(
-    lambda each: each.insert(payloads), receipt_id=ID, body=PAYLOAD, headers=TEXT
+    lambda each: each.insert(payloads), receipt_id=ID, body=PAYLOAD, headers=PAYLOAD_TEXT
 )
 
 
@@ -233,124 +321,236 @@ def _known(conn: Connection, digests: Sequence[bytes]) -> dict[bytes, _Known]:
             receipts.c.disposition,
             receipts.c.fingerprint_form,
             receipts.c.fingerprint,
+            receipts.c.schema_version,
+            receipts.c.disposition_reason,
         ).where(receipts.c.identity_digest.in_(set(digests)))
     )
-    return {
-        row.identity_digest: _Known(
-            row.receipt_id, row.disposition, row.fingerprint_form, row.fingerprint
-        )
-        for row in rows
-    }
+    return {row.identity_digest: _Known(*row[1:]) for row in rows}
 
 
-def _keep_payloads(db: LedgerConnection, fresh: Sequence[tuple[UUID, NewReceipt]]) -> None:
-    rows: list[Values] = []
+_Stored = Sequence[tuple[UUID, NewReceipt]]
+"""Events with the ids of their receipts."""
+
+
+def _keep_payloads(db: LedgerConnection, fresh: _Stored) -> None:
+    rows = []
     for receipt_id, a in fresh:
-        match a.disposition:
-            case AcceptedEvent() if a.keeps_payload:
-                rows.append({"receipt_id": receipt_id, "body": a.event.data, "headers": a.headers})
-            case IgnoredEvent() if a.keeps_payload and a.is_evidence:
-                rows.append({"receipt_id": receipt_id, "body": a.event.data, "headers": a.headers})
-            case QuarantinedEvent():
-                # The body is with the quarantine until the decision.
-                rows.append({"receipt_id": receipt_id, "body": None, "headers": a.headers})
-            case _:
-                pass
+        # A quarantined event's body is in the quarantine table until it is resolved.
+        is_quarantined = isinstance(a.disposition, QuarantinedEvent)
+        if is_quarantined or a.keeps_payload:
+            body = None if is_quarantined else a.event.data
+            rows.append({"receipt_id": receipt_id, "body": body, "headers": _headers(a)})
     _KEEP_PAYLOAD.run(db, rows)
 
 
-def _quarantine(db: LedgerConnection, fresh: Sequence[tuple[UUID, NewReceipt]]) -> None:
-    at = db.now
-    set_aside = [
-        (receipt_id, a, a.disposition)
+def _headers(arrival: NewReceipt) -> str:
+    return json.dumps(dict(arrival.event.headers))
+
+
+def stored_headers(column: str | None) -> dict[str, str]:
+    """Parse the headers column of a payload. Return no headers if they are erased or cannot be decrypted."""
+    return json.loads(column) if column and column.startswith("{") else {}
+
+
+class Position(NamedTuple):
+    """An event's place among the events of its order key. All handlers of the event share it."""
+
+    domain: str
+    key: str
+    """A keyed digest, because an order key may be personal data and is never erased."""
+    seq: int
+
+
+def order_domain(namespace: str) -> str:
+    """Return the scope of one source's order keys."""
+    return f"source:{namespace}"
+
+
+def take_positions(db: LedgerConnection, stored: _Stored) -> dict[UUID, Position]:
+    """Number the events that have an order key, in the order given (rule H27).
+
+    A quarantined event takes a position too, so later events wait for it. An event of a type without a handler does not.
+    Otherwise any new type from the provider would block its key.
+    """
+    keys = {
+        receipt_id: (
+            order_domain(a.verified.namespace),
+            db.context.identity_digest("order key", storable(a.order_key)).hex(),
+        )
+        for receipt_id, a in stored
+        if a.order_key is not None
+        and not isinstance(a.disposition, IgnoredEvent)
+        and _reason(a.disposition) != QuarantineReason.UNSUPPORTED_TYPE
+    }
+    numbers = outbox.next_seqs(db.conn, Counter(keys.values()))
+    positions = {}
+    for receipt_id, key in keys.items():
+        positions[receipt_id] = Position(*key, numbers[key])
+        numbers[key] += 1
+    return positions
+
+
+def placeholder(receipt_id: UUID, position: Position) -> schedule.ScheduledWork:
+    """Return a queue row that is never due. It blocks later events until a quarantined one is resolved."""
+    group = outbox.handler_group(position.domain, position.key)
+    return schedule.ScheduledWork(HANDLE_QUEUE, RECEIPT, receipt_id, group, position.seq, None)
+
+
+def _quarantine(db: LedgerConnection, fresh: _Stored, positions: Mapping[UUID, Position]) -> None:
+    quarantined = [
+        (receipt_id, a, a.disposition, positions.get(receipt_id))
         for receipt_id, a in fresh
         if isinstance(a.disposition, QuarantinedEvent)
     ]
-    if not set_aside:
+    if not quarantined:
         return
-    db.conn.execute(
-        insert(quarantine).values(
-            [
-                {
-                    "receipt_id": receipt_id,
-                    "reason": disposition.reason.value,
-                    "detail": disposition.detail,
-                    "owner": a.owner,
-                    "opened_at": at,
-                    "payload": a.event.data,
-                }
-                for receipt_id, a, disposition in set_aside
-            ]
-        )
-    )
-    for receipt_id, a, disposition in set_aside:
+    rows = [
+        {
+            "receipt_id": receipt_id,
+            "reason": disposition.reason.value,
+            "detail": disposition.detail,
+            "owner": a.owner,
+            "payload": a.event.data,
+            "order_key": position and position.key,
+            "order_seq": position and position.seq,
+        }
+        for receipt_id, a, disposition, position in quarantined
+    ]
+    db.conn.execute(insert(quarantine).values(opened_at=db.now), rows)
+    schedule.put(db, [placeholder(id, held) for id, _, _, held in quarantined if held is not None])
+    for receipt_id, a, disposition, _ in quarantined:
+        kind, namespace = disposition.reason.value, a.verified.namespace
         reviews.open_review(
             db,
             reviews.Review(
-                kind=disposition.reason.value,
+                kind=kind,
                 subject_kind=RECEIPT,
                 subject_id=str(receipt_id),
                 severity="warning",
                 owner=a.owner,
-                note=f"{a.verified.namespace} sent {a.event.type[:200]}: {disposition.detail}",
+                note=f"{namespace} sent {a.event.type[:200]}: {disposition.detail}",
+                cause=reviews.cause_of(kind, namespace, a.event.type),
             ),
         )
 
 
-def _hand_on(db: LedgerConnection, fresh: Sequence[tuple[UUID, NewReceipt]]) -> None:
-    due = [
-        (receipt_id, a, handler)
-        for receipt_id, a in fresh
-        if isinstance(a.disposition, AcceptedEvent)
-        for handler in a.handlers
-    ]
-    outbox.add(
+def enqueue(
+    db: LedgerConnection, stored: _Stored, positions: Mapping[UUID, Position]
+) -> list[UUID]:
+    """Enqueue each accepted event for each of its handlers. Return the ids of the outbox rows."""
+    return outbox.add(
         db,
-        handlings(
-            db.conn,
-            [
-                HandlerJob(receipt_id, handler, a.event.type, a.origin, a.serial_of(handler))
-                for receipt_id, a, handler in due
-            ],
-        ),
-    )
-
-
-class HandlerJob(NamedTuple):
-    """One receipt to be handed to one handler."""
-
-    receipt_id: UUID
-    handler: str
-    event_type: str
-    origin: str
-    serial_key: str | None = None
-
-
-def handlings(conn: Connection, due: Sequence[HandlerJob]) -> list[outbox.OutboxMessage]:
-    """Outbox rows for handlings, in receipt order; those with a serial key take numbers."""
-    wanted = Counter(
-        (f"serial:{item.handler}", item.serial_key) for item in due if item.serial_key is not None
-    )
-    numbers = outbox.next_seqs(conn, wanted)
-    messages = []
-    for item in due:
-        message = handling(
-            item.receipt_id, item.handler, event_type=item.event_type, origin=item.origin
-        )
-        if item.serial_key is not None:
-            order = (f"serial:{item.handler}", item.serial_key)
-            message = replace(
-                message, order_domain=order[0], order_key=order[1], order_seq=numbers[order]
+        [
+            handling(
+                id, handler, event_type=a.event.type, origin=a.origin, position=positions.get(id)
             )
-            numbers[order] += 1
-        messages.append(message)
-    return messages
+            for id, a in stored
+            if isinstance(a.disposition, AcceptedEvent)
+            for handler in a.handlers
+        ],
+    )
+
+
+def close_quarantine(
+    db: LedgerConnection,
+    receipt_id: UUID,
+    *,
+    to: str,
+    by: str,
+    why: str,
+    run_id: UUID | None = None,
+) -> bool:
+    """Record the one resolution of a quarantined event, and unblock its order key (rule H19).
+
+    Returns ``False`` if it was already resolved.
+    """
+    decided = db.conn.execute(
+        update(quarantine)
+        .where(quarantine.c.receipt_id == receipt_id, quarantine.c.decision == "open")
+        .values(decision=to, decided_by=by, decided_at=db.now, decision_reason=why, run_id=run_id)
+    )
+    if decided.rowcount != 1:
+        return False
+    schedule.drop(db.conn, kind=RECEIPT, subject_id=receipt_id)
+    reviews.close_subjects(db, [receipt_id], by=by, note=f"{to}: {why}", but=_CONFLICT)
+    return True
+
+
+def enqueue_released(db: LedgerConnection, receipt_id: UUID, arrival: NewReceipt) -> list[UUID]:
+    """Enqueue an event that has left the quarantine, at the position that it held."""
+    db.conn.execute(
+        update(receipts).where(receipts.c.receipt_id == receipt_id).values(disposition="released")
+    )
+    restore_payload(db.conn, receipt_id, arrival)
+    held = db.conn.execute(
+        select(quarantine.c.order_key, quarantine.c.order_seq).where(
+            quarantine.c.receipt_id == receipt_id, quarantine.c.order_key.is_not(None)
+        )
+    ).first()
+    stored = [(receipt_id, arrival)]
+    if held is None:
+        return enqueue(db, stored, take_positions(db, stored))
+    position = Position(order_domain(arrival.verified.namespace), held.order_key, held.order_seq)
+    return enqueue(db, stored, {receipt_id: position})
+
+
+def restore_payload(conn: Connection, receipt_id: UUID, arrival: NewReceipt) -> None:
+    """Store the body and headers of an existing receipt, unless its source stores no payloads."""
+    if arrival.keeps_payload:
+        values = {"body": arrival.event.data, "headers": _headers(arrival), "erased_at": None}
+        conn.execute(
+            insert_into(conn, payloads)
+            .values(receipt_id=receipt_id, **values)
+            .on_conflict_do_update(index_elements=["receipt_id"], set_=values)
+        )
+
+
+def accept_ignored(conn: Connection, receipt_id: UUID) -> bool:
+    """Mark an event as accepted whose type was ignored when it arrived.
+
+    Returns ``False`` if it is no such event, or if its identity was erased.
+    """
+    changed = conn.execute(
+        update(receipts)
+        .where(
+            receipts.c.receipt_id == receipt_id,
+            receipts.c.disposition.in_(["ignored", "released"]),
+            receipts.c.disposition_reason == TYPE_IGNORED.reason,
+            receipts.c.erased_level < 2,
+        )
+        .values(
+            disposition="accepted",
+            disposition_reason=None,
+            settled_at=None,
+            settled_ingest_us=None,
+            erased_level=0,
+        )
+    )
+    return changed.rowcount == 1
+
+
+def _handle_resent(db: LedgerConnection, arrival: NewReceipt, known: _Known) -> bool:
+    """Enqueue a resent event that could not be handled before and can be now (rule H51)."""
+    id = known.receipt_id
+    if not isinstance(arrival.disposition, AcceptedEvent):
+        return False
+    if known.disposition == "quarantined":
+        sender = arrival.verified.namespace
+        if close_quarantine(db, id, to="released", by=sender, why="resent, and now accepted"):
+            enqueue_released(db, id, arrival)
+            return True
+    elif known.reason == TYPE_IGNORED.reason and accept_ignored(db.conn, id):
+        restore_payload(db.conn, id, arrival)
+        enqueue(db, [(id, arrival)], take_positions(db, [(id, arrival)]))
+        return True
+    return False
 
 
 def handling(
-    receipt_id: UUID, handler: str, *, event_type: str, origin: str
+    receipt_id: UUID, handler: str, *, event_type: str, origin: str, position: Position | None
 ) -> outbox.OutboxMessage:
     """The outbox row that hands one receipt to one handler."""
+    domain, key, seq = position or (None, None, None)
     return outbox.OutboxMessage(
         kind="handle",
         destination=f"handler:{handler}",
@@ -360,6 +560,9 @@ def handling(
         type=event_type,
         body=None,
         queue=HANDLE_QUEUE,
+        order_domain=domain,
+        order_key=key,
+        order_seq=seq,
         origin=origin,
     )
 
@@ -372,6 +575,8 @@ def _repeat(db: LedgerConnection, arrival: NewReceipt, known: _Known) -> Receipt
         else arrival.fingerprint_under(known.form)
     )
     if again is not None and db.context.content_digest(again.digest) == known.digest:
+        if _handle_resent(db, arrival, known):
+            return KeptReceipt(known.receipt_id, "accepted")
         return SeenBefore(known.receipt_id, known.disposition)
     differing = arrival.fingerprint if again is None else again
     recorded = db.conn.execute(
@@ -382,6 +587,7 @@ def _repeat(db: LedgerConnection, arrival: NewReceipt, known: _Known) -> Receipt
             fingerprint_form=differing.form,
             fingerprint=db.context.content_digest(differing.digest),
             body=arrival.event.data if arrival.keeps_payload else None,
+            schema_version=arrival.event.schema_version,
             auth_key_id=arrival.verified.key_id,
             received_at=db.now,
         )
@@ -389,18 +595,30 @@ def _repeat(db: LedgerConnection, arrival: NewReceipt, known: _Known) -> Receipt
         .returning(receipt_conflicts.c.conflict_id)
     ).first()
     if recorded is not None:
-        reviews.open_review(
-            db,
-            reviews.Review(
-                kind="receipt_conflict",
-                subject_kind=RECEIPT,
-                subject_id=str(known.receipt_id),
-                severity="critical",
-                owner=arrival.owner,
-                note="the same event arrived with another payload; the first one stands",
-            ),
-        )
+        reviews.open_review(db, _conflict_incident(arrival, known))
     return Conflicting(known.receipt_id, is_new=recorded is not None)
+
+
+def _conflict_incident(arrival: NewReceipt, known: _Known) -> reviews.Review:
+    incident = reviews.Review(
+        kind=_CONFLICT,
+        subject_kind=RECEIPT,
+        subject_id=str(known.receipt_id),
+        severity="critical",
+        owner=arrival.owner,
+        note="the same event arrived with another payload; the first one stands",
+    )
+    if arrival.event.schema_version == known.schema_version:
+        return incident
+    # During an API upgrade the provider sends every event in two versions. That is one cause.
+    namespace = arrival.verified.namespace
+    versions = sorted(map(str, (arrival.event.schema_version, known.schema_version)))
+    return replace(
+        incident,
+        severity="warning",
+        note=f"{namespace} sends events in versions {' and '.join(versions)}; the first to arrive is used",
+        cause=reviews.cause_of(_CONFLICT, namespace, *versions),
+    )
 
 
 def _word(disposition: Disposition) -> str:

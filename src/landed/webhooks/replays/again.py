@@ -19,13 +19,21 @@ from landed.effects.database.tables import payloads, receipts
 from landed.effects.queue import outbox
 from landed.effects.records.origins import origin_of
 from landed.webhooks.declaring.registry import Handler, Registry
-from landed.webhooks.records.receipts import KeptReceipt, SeenBefore, handling
+from landed.webhooks.deliveries.classify import TYPE_IGNORED
+from landed.webhooks.records.quarantine import reclassify, stored_event
+from landed.webhooks.records.receipts import (
+    KeptReceipt,
+    SeenBefore,
+    accept_ignored,
+    handling,
+    take_positions,
+)
 
-_HELD: Final = ("accepted", "released")
+_HELD: Final = ("accepted", "released", "ignored")
 
 
 class HandledEvents:
-    """The events of a producer that were handled, in the order of their ids.
+    """The events of a producer that were handled or whose type was ignored, in the order of their ids.
 
     Args:
         engine: of the records.
@@ -48,6 +56,8 @@ class HandledEvents:
                 receipts.c.receipt_id < min(last, not_after),
                 receipts.c.namespace == namespace,
                 receipts.c.disposition.in_(_HELD),
+                (receipts.c.disposition != "ignored")
+                | (receipts.c.disposition_reason == TYPE_IGNORED.reason),
                 payloads.c.body.is_not(None),
             )
             .order_by(receipts.c.receipt_id)
@@ -69,12 +79,12 @@ class HandledEvents:
 
 
 def chosen_handlers(
-    registry: Registry, namespace: str, type: str, name: object
+    registry: Registry, namespace: str, type: str, version: str | None, name: object
 ) -> Sequence[Handler]:
     """The functions that get an event again: all, or the one of a name (``paid`` of ``stripe.paid/…``)."""
     return [
         handler
-        for handler in registry.handlers_of(namespace, type)
+        for handler in registry.handlers_for(namespace, type, version)
         if name in (None, handler.name, handler.name.partition("/")[0].rpartition(".")[2])
     ]
 
@@ -84,12 +94,27 @@ def queue_again(
 ) -> KeptReceipt | SeenBefore:
     """Hand one event on once more, as part of a run; in the transaction that counts it."""
     name = json.loads(run["plan"])["selection"].get("handler")
-    query = select(receipts.c.type).where(receipts.c.receipt_id == receipt_id)
-    type = db.conn.execute(query).scalar_one()
+    query = (
+        select(receipts, payloads.c.headers, payloads.c.body)
+        .join(payloads, payloads.c.receipt_id == receipts.c.receipt_id)
+        .where(receipts.c.receipt_id == receipt_id)
+    )
+    row = db.conn.execute(query).mappings().one()
+    namespace, type = run["namespace"], row["type"]
+    handlers = chosen_handlers(registry, namespace, type, row["schema_version"], name)
+    if not handlers:
+        return SeenBefore(receipt_id, "unheard")
+    accept_ignored(db.conn, receipt_id)  # otherwise a resend would handle it a second time
+    producer, position = registry.producers[namespace], None
+    if producer.order_by is not None and isinstance(row["body"], bytes):
+        arrival = reclassify(
+            row, stored_event(row, row["body"]), producer, registry.routes(namespace)
+        )
+        position = take_positions(db, [(receipt_id, arrival)]).get(receipt_id)
     origin = origin_of(run["kind"], run["run_id"])
-    messages = []
-    for handler in chosen_handlers(registry, run["namespace"], type, name):
-        first = handling(receipt_id, handler.name, event_type=type, origin=origin)
-        messages.append(replace(first, message_id=f"{first.message_id}:{run['run_id']}"))
-    outbox.add(db, messages)
-    return KeptReceipt(receipt_id, "accepted") if messages else SeenBefore(receipt_id, "unheard")
+    messages = [
+        handling(receipt_id, handler.name, event_type=type, origin=origin, position=position)
+        for handler in handlers
+    ]
+    outbox.add(db, [replace(m, message_id=f"{m.message_id}:{run['run_id']}") for m in messages])
+    return KeptReceipt(receipt_id, "accepted")

@@ -116,11 +116,11 @@ def _handle(
     arrival: NewReceipt,
 ) -> None:
     row = stored_rows(db.conn, [receipt_id])[receipt_id]
-    event = event_of(row, run_context.registry)
     for name in arrival.handlers:
         cause = effects.Cause(kind="receipt", id=str(receipt_id), handler=name)
         nested = db.conn.begin_nested()
         try:
+            event = event_of(row, run_context.registry, run_context.registry.handlers[name])
             tx = Tx(db, run_context.registry, cause=cause, event=event)
             with KeptOpen(db.conn):
                 run_context.registry.handlers[name].function(tx, event)

@@ -59,9 +59,11 @@ class DryRun:
         name = self._plan.selection.get("handler")
         for receipt_id in source.read(0, source.total):
             row = (await asyncio.to_thread(read, engine, partial(_stored, receipt_id)))[receipt_id]
-            for handler in chosen_handlers(registry, self._plan.namespace, row.type, name):
+            for handler in chosen_handlers(
+                registry, self._plan.namespace, row.type, row.schema_version, name
+            ):
                 try:
-                    await self._try(handler, event_of(row, registry))
+                    await self._try(handler, event_of(row, registry, handler))
                 except _TakenBackError:
                     continue
                 except Exception as e:  # noqa: BLE001  # of the program: what it raises is the finding

@@ -36,7 +36,7 @@ from landed.webhooks.operations.actions import (
 )
 from landed.webhooks.operations.effect_actions import EffectToChange
 from landed.webhooks.records import conflicts, runs
-from landed.webhooks.records.quarantine import Routes
+from landed.webhooks.records.receipts import Routes
 from landed.webhooks.todo.other_entries import Elsewhere
 from landed.webhooks.todo.reading import VERB, Json, Todo
 from landed.webhooks.todo.sentences import DID, moment
@@ -246,18 +246,31 @@ class _Acting:
         return EffectToChange(effect.effect_id, contract, Delays(settled_handlers=listening))
 
     def _events(self, ids: Sequence[UUID], do: str) -> None:
+        if do == "release":
+            self._release(ids)
+            return
         for id in ids:
-            part = self._part(str(id))
             if do == "reject":
-                reject_quarantine(self._db, part, id)
-            elif do == "release":
-                producer, routes = self._producer(id)
-                release_quarantine(self._db, part, id, producer=producer, routes=routes)
+                reject_quarantine(self._db, self._part(str(id)), id)
             else:
                 if do == "both":
                     producer, routes = self._producer(id)
                     conflicts.accept(self._db, id, producer=producer, routes=routes)
                 self._close([id])
+
+    def _release(self, ids: Sequence[UUID]) -> None:
+        """Release the events that are acceptable now. The others stay in the incident."""
+        errors = []
+        for id in ids:
+            producer, routes = self._producer(id)
+            try:
+                release_quarantine(
+                    self._db, self._part(str(id)), id, producer=producer, routes=routes
+                )
+            except ActionRefusedError as e:
+                errors.append(e)
+        if errors and len(errors) == len(ids):
+            raise errors[0]
 
     def _producer(self, receipt_id: UUID) -> tuple[Producer, Routes]:
         namespace = self._db.conn.execute(

@@ -26,6 +26,7 @@ from landed.webhooks.vendors import written
 IDLE_US: Final = 60_000_000
 """How long work may be due without a sign of a worker."""
 _DAY_US: Final = 86_400_000_000
+_OVERSIZED_SHOWN_US: Final = 7 * _DAY_US
 _COUNTED_MAX: Final = 10_000
 _FORGED: Final = ("unauthenticated", "not_fresh")
 _STALLED_US: Final = 600_000_000
@@ -54,7 +55,13 @@ class Elsewhere(Protocol):
 
 def other_entries(conn: Connection, now_us: int) -> list[OtherEntry]:
     """All of them, in no particular order. There are few."""
-    return [*_runs(conn, now_us), *_queues(conn), *_forged(conn, now_us), *_idle(conn, now_us)]
+    return [
+        *_runs(conn, now_us),
+        *_queues(conn),
+        *_forged(conn, now_us),
+        *_oversized(conn, now_us),
+        *_idle(conn, now_us),
+    ]
 
 
 def _runs(conn: Connection, now_us: int) -> Iterator[OtherEntry]:
@@ -103,6 +110,26 @@ def _forged(conn: Connection, now_us: int) -> Iterator[OtherEntry]:
             }
             told = Told("forged", "1 delivery", words)
             yield OtherEntry(id, row.first_at, int(row.size), told)
+
+
+def _oversized(conn: Connection, now_us: int) -> Iterator[OtherEntry]:
+    """Deliveries over a source's size limit. They are not stored, because their signature was never checked."""
+    for namespace in conn.execute(
+        select(rejections.c.namespace).where(rejections.c.reason == "too_large").distinct()
+    ).scalars():
+        id = f"oversized.{namespace}"
+        seen = select(func.max(actions.c.at)).where(actions.c.subject == f"todo.{id}")
+        since_us = max(conn.execute(seen).scalar() or 0, now_us - _OVERSIZED_SHOWN_US)
+        count, first_us = conn.execute(
+            select(func.sum(rejections.c.count), func.min(rejections.c.first_at)).where(
+                rejections.c.namespace == namespace,
+                rejections.c.reason == "too_large",
+                rejections.c.last_at > since_us,
+            )
+        ).one()
+        if count:
+            words = {"source": written(namespace), "many": "deliveries"}
+            yield OtherEntry(id, first_us, int(count), Told("oversized", "1 delivery", words))
 
 
 def _newest(conn: Connection, namespace: str) -> int:

@@ -241,6 +241,8 @@ KINDS: Final[Mapping[str, Kind]] = {
         "came twice, with two contents",
         "The first stands. The second is set aside and has changed nothing.",
         (Way("keep", "Keep the first", ask=_WHY), Way("both", "Handle the second too", ask=_WHY)),
+        what_many="arrived in two schema versions",
+        says_many="The version that arrived first is used. The other one is stored and has changed nothing.",
     ),
     "forged": Kind(
         "was refused: not signed by {source}",
@@ -248,6 +250,11 @@ KINDS: Final[Mapping[str, Kind]] = {
         "{source} will send them again.",
         (_SEEN,),
         what_many="were refused: not signed by {source}",
+    ),
+    "oversized": Kind(
+        "to {source} exceeded the size limit",
+        "The body was not stored. If the sender is genuine, raise max_body_bytes= and have it resent.",
+        (_SEEN,),
     ),
     # Queues, runs, workers, devices
     "stopped": Kind(
@@ -295,7 +302,8 @@ KINDS: Final[Mapping[str, Kind]] = {
 }
 
 SET_ASIDE: Final[Mapping[str, str]] = {
-    "unsupported_type": "Your program has no function for this type: add one, or list the type in ignore=.",
+    "unparseable": "The signature is valid, but the body could not be parsed as an event. The body is stored.",
+    "unsupported_type": "No handler is registered for this type. Add one, or list the type in ignore=.",
     "unsupported_schema_version": "It comes in a version that your program does not know yet.",
     "schema_invalid": "Its content does not fit your model. Correct the model, then handle it.",
     "ambiguous_json": "A name stands in it twice, so that two readers may read two things.",

@@ -164,7 +164,8 @@ class Subjects:
         detail = row.detail if row.detail != row.type else ""
         why = SET_ASIDE.get(review["kind"], review["note"])
         facts = [("Type", row.type), *_known_as(row)]
-        return Told(kind, about, {"detail": why}, _error(detail or None), facts)
+        many = f"{row.type or 'deliveries'}{' events' if row.type else ''} from {written(row.namespace)}"
+        return Told(kind, about, {"detail": why, "many": many}, _error(detail or None), facts)
 
     def _queue(self, kind: str, review: Review) -> Told:
         name = review["subject_id"]

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from landed.effects.sending.api import Api
 from landed.effects.sending.stripe_api import StripeApi
 from landed.shared.signing_key import SigningKey
 from landed.webhooks.deliveries.producers import CHANGING_MEMBERS
 from landed.webhooks.deliveries.signatures import Authentication, HmacScheme
-from landed.webhooks.vendors.vendor import Vendor
+from landed.webhooks.vendors.vendor import Headers, Vendor, VendorEvent
 
 
 class Stripe(Vendor):
@@ -15,6 +17,8 @@ class Stripe(Vendor):
 
     name = "stripe"
     object_path = ("data", "object")
+    version_member = "api_version"
+    time_member = "created"
     abouts = ("{client_reference_id}", "{metadata.order_id}")
     changing = CHANGING_MEMBERS["stripe-signature"]
 
@@ -36,6 +40,9 @@ class Square(Vendor):
 
     name = "square"
     id_member = "event_id"
+    time_member = "created_at"
+    version_header = "square-version"
+    stored_headers = ("square-version", "square-environment", "square-subscription-id")
     object_path = ("data", "object")
     abouts = ("{payment.reference_id}", "{payment.order_id}")
     signs_url = True
@@ -80,7 +87,22 @@ class Shopify(Vendor):
     name = "shopify"
     id_headers = ("x-shopify-event-id", "x-shopify-webhook-id")
     type_header = "x-shopify-topic"
+    version_header = "x-shopify-api-version"
+    time_header = "x-shopify-triggered-at"
+    stored_headers = (
+        *id_headers,
+        type_header,
+        version_header,
+        time_header,
+        "x-shopify-shop-domain",
+        "x-shopify-test",
+    )
     abouts = ("{name}",)
+
+    def _identify(self, headers: Headers, data: bytes, document: Any) -> VendorEvent:
+        # One action of a merchant triggers several topics with the same event id.
+        event = super()._identify(headers, data, document)
+        return event._replace(source=f"{self.name}/{event.type[:200]}")
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import base64
 import json
+from dataclasses import replace
 from typing import Any, Final
-from urllib.parse import parse_qsl, urlencode
+from urllib.parse import parse_qs, parse_qsl, urlencode, urlsplit
 
 from landed.shared.errors import ConfigurationError
 from landed.shared.signing_key import SigningKey
+from landed.webhooks.deliveries import signatures
+from landed.webhooks.deliveries.events import QUERY, RejectedDelivery, Verified
 from landed.webhooks.deliveries.signatures import Authentication, HmacScheme
-from landed.webhooks.vendors.vendor import Vendor, VendorEvent, digest, form, text
+from landed.webhooks.vendors.vendor import Headers, Vendor, VendorEvent, digest, form, text
 
 
 class GitHub(Vendor):
@@ -19,11 +22,25 @@ class GitHub(Vendor):
     name = "github"
     id_headers = ("x-github-delivery",)
     type_header = "x-github-event"
+    stored_headers = (
+        *id_headers,
+        type_header,
+        "x-github-hook-id",
+        "x-github-hook-installation-target-id",
+        "x-github-hook-installation-target-type",
+        "x-github-enterprise-host",
+    )
+    ignored = ("ping",)
+    max_body_bytes = 25 * 1024 * 1024
     abouts = (
         "{repository.full_name}#{issue.number}",
         "{repository.full_name}#{pull_request.number}",
         "{repository.full_name}",
     )
+
+    def document(self, data: bytes) -> Any:
+        """Parse the body, which is JSON or a form with JSON in the field ``payload``."""
+        return json.loads(form(data)["payload"] if data.startswith(b"payload=") else data)
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(
@@ -40,6 +57,7 @@ class Slack(Vendor):
 
     name = "slack"
     object_path = ("event",)
+    time_member = "event_time"
     question = "url_verification"
 
     def document(self, data: bytes) -> Any:
@@ -95,6 +113,34 @@ class Twilio(Vendor):
         """The fields; of Event Streams, which are JSON, the event."""
         return json.loads(data) if _is_json(data) else form(data)
 
+    def verify(
+        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+    ) -> Verified | RejectedDelivery:
+        """Check the signature over the configured URL with the request's query string, as Twilio's SDK does."""
+        scheme = self.authentication
+        assert isinstance(scheme, HmacScheme), "made by _scheme"
+        url, signed = urlsplit(self.url), self._signed(body)
+        for query in headers.get(QUERY, ())[:1]:
+            url = url._replace(query=query)
+            if parse_qs(query).get("bodySHA256") == [digest(body)]:
+                signed = b""  # the signed URL covers the body
+        # Twilio signs the URL with its port for some products, and without it for others.
+        host = url.netloc if url.port is None else url.netloc.rpartition(":")[0]
+        port = url.port or (443 if url.scheme == "https" else 80)
+
+        def check(netloc: str) -> Verified | RejectedDelivery:
+            return signatures.verify(
+                replace(scheme, intro=url._replace(netloc=netloc).geturl().encode()),
+                namespace=self.name,
+                headers=headers,
+                body=signed,
+                now_us=now_us,
+                is_stale_approved=is_stale_approved,
+            )
+
+        found = check(host)
+        return found if isinstance(found, Verified) else check(f"{host}:{port}")
+
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(
             keys=keys,
@@ -115,13 +161,13 @@ class Twilio(Vendor):
             return body  # no form, so no signature fits
         return "".join(name + value for name, value in sorted(set(fields))).encode()
 
-    def _event(self, data: bytes, document: Any) -> VendorEvent:
+    def _identify(self, headers: Headers, data: bytes, document: Any) -> VendorEvent:
         if _is_json(data):
             return VendorEvent(text(document["id"]), text(document["type"]))
         if not document:
             raise ValueError("a form has fields")
         # What the signature covers, not the bytes: those can be put in another order by anybody.
-        id = digest(self._signed(data))
+        id = digest("".join(headers.get(QUERY, ())[:1]).encode() + self._signed(data))
         for field, about in _TWILIO_STATUS.items():
             if field in document:
                 return VendorEvent(id, f"{about}.{document[field]}")
@@ -152,6 +198,8 @@ class Zendesk(Vendor):
     """
 
     name = "zendesk"
+    time_member = "time"
+    version_member = "zendesk_event_version"
     object_path = ("detail",)
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
@@ -166,7 +214,7 @@ class Zendesk(Vendor):
 
 
 class SendGrid(Vendor):
-    """Many events in one delivery, each known by its ``sg_event_id``: all are kept, or none.
+    """Many events in one delivery, each known by its ``sg_event_id``: each is handled on its own.
 
     The secret is the verification key of the signed event webhook. It is a public one, so a test that
     signs deliveries takes the key of ``made_up``.
@@ -175,6 +223,7 @@ class SendGrid(Vendor):
     name = "sendgrid"
     id_member = "sg_event_id"
     type_member = "event"
+    time_member = "timestamp"
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         for key in keys:

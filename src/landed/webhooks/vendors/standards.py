@@ -2,52 +2,159 @@
 
 from __future__ import annotations
 
+import base64
 import json
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final
 
 from landed.shared.signing_key import SigningKey
 from landed.webhooks.deliveries import cloudevents, signatures
 from landed.webhooks.deliveries.events import RejectedDelivery, Verified
 from landed.webhooks.deliveries.signatures import Authentication
-from landed.webhooks.vendors.vendor import Headers, Vendor, VendorEvent, line, members, text
+from landed.webhooks.vendors.vendor import (
+    Headers,
+    Vendor,
+    VendorEvent,
+    line,
+    members,
+    text,
+    unparseable,
+)
+
+_TYPE_FIELDS: Final = ("type", "event_type", "eventType")
 
 
 class StandardWebhooks(Vendor):
-    """All who sign as standardwebhooks.com says, Svix among them; the secret is ``whsec_…``."""
+    """A sender that follows standardwebhooks.com, such as Svix. The secret has the form ``whsec_…``.
+
+    Args:
+        secret: See ``Vendor``.
+        type_field: The top-level field that holds the event type. By default, the first of ``type``,
+            ``event_type`` and ``eventType`` that the body has.
+        about: See ``Vendor``.
+        name: See ``Vendor``.
+        headers: See ``Vendor``.
+    """
 
     name = "webhooks"
     object_path = ("data",)
+    time_member = "timestamp"
+    stored_headers = ("svix-id",)
 
-    def verify(self, headers: Headers, body: bytes, now_us: int) -> Verified | RejectedDelivery:
-        return super().verify(_standard(headers), body, now_us)
+    def __init__(
+        self,
+        secret: str | Sequence[str] | None = None,
+        *,
+        type_field: str | None = None,
+        about: str | Sequence[str] = (),
+        name: str | None = None,
+        headers: Sequence[str] = (),
+    ) -> None:
+        super().__init__(secret, about=about, name=name, headers=headers)
+        self._type_fields = _TYPE_FIELDS if type_field is None else (type_field,)
+
+    def verify(
+        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+    ) -> Verified | RejectedDelivery:
+        return super().verify(_standard(headers), body, now_us, is_stale_approved=is_stale_approved)
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
-        return signatures.StandardWebhooks(keys=keys)
+        return signatures.StandardScheme(keys=keys)
 
-    def _events(self, headers: Headers, body: bytes) -> tuple[VendorEvent, ...] | RejectedDelivery:
-        id = line(_standard(headers), "webhook-id")
-        document = json.loads(body)
-        return (VendorEvent(id, text(document["type"]), about=self.about_of(document)),)
+    def _split(self, body: bytes) -> tuple[bytes, ...]:
+        return (body,)
+
+    def _identify(self, headers: Headers, data: bytes, document: Any) -> VendorEvent:  # noqa: ARG002
+        field = next((name for name in self._type_fields if name in document), None)
+        if field is None:
+            raise ValueError(f"the body has no field {self._type_fields[0]!r}; set type_field=")
+        return VendorEvent(line(_standard(headers), "webhook-id"), text(document[field]))
+
+    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
+        return {}, json.dumps({**document, "id": id, self._type_fields[0]: type}).encode()
 
 
 Svix = StandardWebhooks
 
 
 class CloudEvents(StandardWebhooks):
-    """CloudEvents in structured mode or in batches, signed as Standard Webhooks: there the attributes are signed."""
+    """A sender of CloudEvents 1.0, singly or in batches, signed as Standard Webhooks.
+
+    Args:
+        secret: See ``Vendor``.
+        binary: Also accept binary mode. Its ``ce-`` headers are not signed, so a captured delivery can be sent
+            again with another id or type for five minutes. Without this option such a delivery is quarantined.
+        origins: The values of ``WebHook-Request-Origin`` for which the validation handshake succeeds.
+        about: See ``Vendor``. By default, the event's ``subject``.
+        name: See ``Vendor``.
+        headers: See ``Vendor``.
+    """
 
     name = "cloudevents"
+    time_member = "time"
 
-    def _events(self, headers: Headers, body: bytes) -> tuple[VendorEvent, ...] | RejectedDelivery:  # noqa: ARG002
-        events = []
-        for part in members(body):
-            found = cloudevents.read({"content-type": [cloudevents.STRUCTURED]}, part)
-            if isinstance(found, RejectedDelivery):
-                return found
-            (event,) = found
-            events.append(VendorEvent(event.id, event.type, event.source, part, event.subject))
-        return tuple(events)
+    def __init__(
+        self,
+        secret: str | Sequence[str] | None = None,
+        *,
+        binary: bool = False,
+        origins: Sequence[str] = (),
+        about: str | Sequence[str] = (),
+        name: str | None = None,
+        headers: Sequence[str] = (),
+    ) -> None:
+        super().__init__(secret, about=about, name=name, headers=headers)
+        self._accepts_binary = binary
+        self.origins = frozenset([origins] if isinstance(origins, str) else origins)
+
+    def read(self, headers: Headers, body: bytes) -> tuple[VendorEvent, ...]:
+        if not cloudevents.is_binary(headers):
+            return super().read(headers, body)
+        try:
+            return super().read(headers, self._structured(headers, body))
+        except (ValueError, RecursionError) as e:
+            return (unparseable(body, e),)
+
+    def _structured(self, headers: Headers, body: bytes) -> bytes:
+        """Convert binary mode to structured mode, so that handlers see one shape."""
+        if not self._accepts_binary:
+            raise ValueError("binary mode is not signed; accept it with CloudEvents(binary=True)")
+        found = cloudevents.read(headers, body)
+        if isinstance(found, RejectedDelivery):
+            raise ValueError(found.detail)  # noqa: TRY004
+        document: dict[str, Any] = {
+            name.removeprefix("ce-"): cloudevents.header_value(lines[0])
+            for name, lines in headers.items()
+            if name.startswith("ce-")
+        }
+        content_type = document["datacontenttype"] = found[0].content_type
+        if body and cloudevents.is_json(content_type or "application/json"):
+            document["data"] = json.loads(body)
+        elif body:
+            document["data_base64"] = base64.b64encode(body).decode()
+        return json.dumps(document, sort_keys=True).encode()
+
+    def _split(self, body: bytes) -> tuple[bytes, ...]:
+        return members(body)
+
+    def _events(self, headers: Headers, data: bytes) -> Sequence[VendorEvent]:  # noqa: ARG002
+        found = cloudevents.read({"content-type": [cloudevents.STRUCTURED]}, data)
+        if isinstance(found, RejectedDelivery):
+            raise ValueError(found.detail)  # noqa: TRY004
+        (event,) = found
+        about = self.about_of(self.document(data)) if self._abouts else None
+        return [
+            VendorEvent(
+                event.id,
+                event.type,
+                source=event.source,
+                data=data,
+                about=about or event.subject,
+                version=event.schema_version,
+                occurred_us=event.occurred_us,
+                sequence=event.sequence,
+            )
+        ]
 
     def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
         event = {"specversion": "1.0", "source": "/", **document, "id": id, "type": type}
@@ -55,13 +162,15 @@ class CloudEvents(StandardWebhooks):
 
 
 class Webhook(Vendor):
-    """Any other sender, by two functions of yours over the headers (lower-case names) and the body.
+    """Any other sender, defined by two functions of the headers (by lower-case name) and the raw body.
 
     Args:
-        name: for ever: its events are received under it.
-        verify: returns True if the sender proved itself; anything else refuses the delivery.
-        read: returns the event's id and type, both from what ``verify`` has proved; or a list of
-            ``VendorEvent``, each with its own ``data``, where one delivery brings several.
+        name: The source's name. It must not change after deployment.
+        verify: Returns ``True`` if the delivery is authentic. Any other value rejects it with status 401.
+        read: Returns the event's id and type, both taken from data that ``verify`` covers. For a batch it returns
+            a list of ``VendorEvent``, each with its own ``data``. If it raises, the delivery is quarantined.
+        headers: Names of the request headers to store and to pass to handlers. Include those that ``read`` uses,
+            so that a quarantined delivery can be parsed again.
     """
 
     def __init__(
@@ -70,19 +179,21 @@ class Webhook(Vendor):
         *,
         verify: Callable[[Mapping[str, str], bytes], bool],
         read: Callable[[Mapping[str, str], bytes], tuple[str, str] | list[VendorEvent]],
+        headers: Sequence[str] = (),
     ) -> None:
-        super().__init__()
-        self.name = name  # type: ignore[misc]  # others have one for their class
+        super().__init__(name=name, headers=headers)
         self._verify, self._read = verify, read
 
     def load(self, environ: Mapping[str, str]) -> None:
-        """Nothing to find: the functions know their secrets."""
+        """Do nothing: the functions have their own secrets."""
 
     def verify(
         self,
         headers: Headers,
         body: bytes,
         now_us: int,  # noqa: ARG002
+        *,
+        is_stale_approved: bool = False,  # noqa: ARG002
     ) -> Verified | RejectedDelivery:
         if self._verify(_joined(headers), body) is True:
             return Verified(namespace=self.name, key_id="own", method="own")
@@ -90,10 +201,27 @@ class Webhook(Vendor):
             status=401, reason="unauthenticated", detail="its verify function did not return True"
         )
 
-    def _events(self, headers: Headers, body: bytes) -> tuple[VendorEvent, ...]:
-        found = self._read(_joined(headers), body)
+    def document(self, data: bytes) -> Any:
+        """Parse the body as JSON. Return the bytes if it is not JSON."""
+        try:
+            return json.loads(data)
+        except (ValueError, RecursionError):
+            return data
+
+    def _split(self, body: bytes) -> tuple[bytes, ...]:
+        return (body,)
+
+    def _events(self, headers: Headers, data: bytes) -> Sequence[VendorEvent]:
+        found = self._read(_joined(headers), data)
         events = found if isinstance(found, list) else [VendorEvent(*found)]
-        return tuple(event._replace(id=text(event.id), type=text(event.type)) for event in events)
+        return [self._checked(event, data) for event in events]
+
+    @staticmethod
+    def _checked(event: VendorEvent, body: bytes) -> VendorEvent:
+        try:
+            return event._replace(id=text(event.id), type=text(event.type))
+        except ValueError as e:
+            return unparseable(event.data or body, e)
 
 
 def _standard(headers: Headers) -> Headers:

@@ -6,12 +6,14 @@ program starts, by ``load``.
 
 from __future__ import annotations
 
+import copy
 import hashlib
 import json
+import os
 import re
 import secrets
 from collections.abc import Mapping, Sequence
-from typing import Any, ClassVar, Final, NamedTuple
+from typing import Any, ClassVar, Final, NamedTuple, Self
 from urllib.parse import parse_qsl
 
 from landed.effects.database.text import is_storable
@@ -19,8 +21,9 @@ from landed.shared.clock import SystemClock
 from landed.shared.errors import ConfigurationError
 from landed.shared.signing_key import SigningKey
 from landed.webhooks.deliveries import signatures
+from landed.webhooks.deliveries.cloudevents import timestamp_us
 from landed.webhooks.deliveries.events import RejectedDelivery, Verified
-from landed.webhooks.deliveries.producers import Paths
+from landed.webhooks.deliveries.producers import BODY_BYTES_MAX, Paths
 from landed.webhooks.deliveries.signatures import Authentication
 
 Headers = Mapping[str, Sequence[str]]
@@ -38,6 +41,14 @@ class VendorEvent(NamedTuple):
     """Its own part of the body; None: all of it."""
     about: str | None = None
     """What the program's people call the thing that it is about, such as ``order/77``."""
+    version: str | None = None
+    """The schema version of the payload."""
+    occurred_us: int | None = None
+    """The sender's time of the event, in microseconds since 1970."""
+    sequence: str | None = None
+    """The sender's sequence number, for gap reports."""
+    error: str | None = None
+    """Why ``data`` could not be parsed as an event."""
 
 
 class Vendor:
@@ -51,15 +62,28 @@ class Vendor:
         about: how people call what an event is about, made of what the vendor sends of it:
             ``order/{metadata.order_id}``. Several: the first one whose places are all there. An event is
             shown and found under it.
+        name: The source's name, for a second endpoint of one provider. See ``Landed.webhooks``.
+        headers: Names of further request headers to store and to pass to handlers in ``event.headers``.
     """
 
-    name: ClassVar[str]
+    name: str
     id_headers: ClassVar[tuple[str, ...]] = ()
     """Where the id is a header: its name, and older ones."""
     type_header: ClassVar[str] = ""
     id_member: ClassVar[str] = "id"
     """Where the id is in the body; empty: there is none, and what is signed identifies an event."""
     type_member: ClassVar[str] = "type"
+    version_member: ClassVar[str] = ""
+    version_header: ClassVar[str] = ""
+    time_member: ClassVar[str] = ""
+    """The body's member with the event's time, in seconds since 1970 or as RFC 3339."""
+    time_header: ClassVar[str] = ""
+    stored_headers: tuple[str, ...] = ()
+    """Request headers that handlers may need. Never a signature or a credential."""
+    ignored: ClassVar[tuple[str, ...]] = ()
+    """Event types that need no handler, such as a test of the endpoint."""
+    max_body_bytes: ClassVar[int] = BODY_BYTES_MAX
+    origins: frozenset[str] = frozenset()
     object_path: ClassVar[tuple[str, ...]] = ()
     """Where the body has what the event is about."""
     abouts: ClassVar[tuple[str, ...]] = ()
@@ -78,7 +102,13 @@ class Vendor:
         *,
         url: str | None = None,
         about: str | Sequence[str] = (),
+        name: str | None = None,
+        headers: Sequence[str] = (),
     ) -> None:
+        if name is not None:
+            self.name = _checked_name(name)
+        extra = [headers] if isinstance(headers, str) else headers
+        self.stored_headers = (*self.stored_headers, *map(str.lower, extra))
         self._given = (secret,) if isinstance(secret, str) else secret
         self.url = url or ""
         self._abouts = ((about,) if isinstance(about, str) else tuple(about)) or self.abouts
@@ -89,13 +119,23 @@ class Vendor:
             )
         self._authentication: Authentication | None = None
 
+    def renamed(self, name: str) -> Self:
+        """Return a copy with another name, which reads the environment variables of that name."""
+        other = copy.copy(self)
+        other.name, other._authentication = _checked_name(name), None
+        return other
+
+    @property
+    def _variable(self) -> str:
+        return f"{self.name.upper().replace('-', '_')}_WEBHOOK"
+
     def load(self, environ: Mapping[str, str]) -> None:
         """Find and check the secrets, when the program starts.
 
         Raises:
             ConfigurationError: there is none, or anybody could sign with it.
         """
-        variable = f"{self.name.upper()}_WEBHOOK"
+        variable = self._variable
         given = self._given
         if given is None:
             names = (f"{variable}_SECRET", f"{variable}_SECRET_OLD")
@@ -120,37 +160,44 @@ class Vendor:
 
     def made_up(self) -> dict[str, str]:
         """An environment for ``load`` where there is no account: tests and development."""
-        variable = f"{self.name.upper()}_WEBHOOK"
+        variable = self._variable
         url = f"http://127.0.0.1/landed/{self.name}"
         return {f"{variable}_SECRET": self._made_up_secret(), f"{variable}_URL": url}
 
     @property
     def authentication(self) -> Authentication:
-        """The scheme with its keys, as a ``Producer`` takes it; after ``load``."""
-        if self._authentication is None and self._given:
-            self.load({})
+        """The signature scheme with its keys. Reads the environment unless ``load`` was called."""
         if self._authentication is None:
-            raise ConfigurationError(f"{self.name}: call load(os.environ) when the program starts")
+            self.load(os.environ)
+        assert self._authentication is not None, "load sets it or raises"
         return self._authentication
 
-    def verify(self, headers: Headers, body: bytes, now_us: int) -> Verified | RejectedDelivery:
-        """Say whether this vendor sent a delivery, by its raw bytes; before anything of it is read."""
+    def verify(
+        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+    ) -> Verified | RejectedDelivery:
+        """Check a delivery's signature over its raw bytes. An approved backfill may accept an old timestamp."""
         return signatures.verify(
             self.authentication,
             namespace=self.name,
             headers=headers,
             body=self._signed(body),
             now_us=now_us,
+            is_stale_approved=is_stale_approved,
         )
 
-    def read(self, headers: Headers, body: bytes) -> tuple[VendorEvent, ...] | RejectedDelivery:
-        """Say which events an authentic delivery brings. If one of them is none, all are refused (rule H45)."""
+    def read(self, headers: Headers, body: bytes) -> tuple[VendorEvent, ...]:
+        """Parse an authentic delivery into events. Parts that cannot be parsed have an ``error``."""
         try:
-            return self._events(headers, body)
-        except (ValueError, KeyError, TypeError, RecursionError):
-            return RejectedDelivery(
-                status=400, reason="bad_syntax", detail=f"this is no event as {self.name} sends it"
-            )
+            parts = self._split(body)
+        except (ValueError, RecursionError) as e:
+            return (unparseable(body, e),)
+        events: list[VendorEvent] = []
+        for part in parts:
+            try:
+                events += self._events(headers, part)
+            except Exception as e:  # noqa: BLE001  # includes the application's own read function
+                events.append(unparseable(part, e))
+        return tuple(events)
 
     def may_ask(self, body: bytes) -> bool:
         """Whether a delivery may be a question, by its bytes alone."""
@@ -240,20 +287,33 @@ class Vendor:
     def _made_up_secret(self) -> str:
         return secrets.token_hex(32)
 
-    def _events(self, headers: Headers, body: bytes) -> tuple[VendorEvent, ...] | RejectedDelivery:
-        if self.id_headers:
-            found = [name for name in self.id_headers if name in headers] or self.id_headers
-            id, type = line(headers, found[0]), line(headers, self.type_header)
-            try:
-                about = self.about_of(self.document(body)) if self._abouts else None
-            except (ValueError, RecursionError):  # it may come as a form
-                about = None
-            return (VendorEvent(id, type, about=about),)
-        parts = [(part, self.document(part)) for part in members(body)]
-        return tuple(
-            self._event(part, document)._replace(data=part, about=self.about_of(document))
-            for part, document in parts
-        )
+    def _split(self, body: bytes) -> tuple[bytes, ...]:
+        """Split a batch into its members."""
+        return (body,) if self.id_headers else members(body)
+
+    def _events(self, headers: Headers, data: bytes) -> Sequence[VendorEvent]:
+        """Parse one member of a delivery."""
+        document = self.document(data)
+        event = self._identify(headers, data, document)
+        version = _plain(document, self.version_member) or _first(headers, self.version_header)
+        time = _plain(document, self.time_member) or _first(headers, self.time_header)
+        return [
+            event._replace(
+                data=data,
+                about=self.about_of(document),
+                version=version or None,
+                occurred_us=int(time) * 1_000_000
+                if _SECONDS.fullmatch(time)
+                else timestamp_us(time),
+            )
+        ]
+
+    def _identify(self, headers: Headers, data: bytes, document: Any) -> VendorEvent:
+        """Return an event's id and type."""
+        if not self.id_headers:
+            return self._event(data, document)
+        found = [name for name in self.id_headers if name in headers] or self.id_headers
+        return VendorEvent(line(headers, found[0]), line(headers, self.type_header))
 
     def _event(self, data: bytes, document: Any) -> VendorEvent:
         """Read one event by its own part of the body."""
@@ -267,6 +327,27 @@ class Vendor:
         # Where events have no id, two that a test makes differ all the same.
         named = {self.id_member or "test_id": id, self.type_member: type}
         return {}, json.dumps({**document, **named}).encode()
+
+
+def unparseable(data: bytes, error: Exception | str) -> VendorEvent:
+    """Wrap authentic bytes that are not an event. Their digest identifies a redelivery."""
+    if isinstance(error, KeyError):
+        error = f"The field or header {error} is missing."
+    why = error if isinstance(error, str) else f"{type(error).__name__}: {error}"
+    return VendorEvent(digest(data), "", source="unparseable", data=data, error=why[:500])
+
+
+def _checked_name(name: str) -> str:
+    if not _NAME.fullmatch(name) or name in ("dev", "metrics", "healthz"):
+        raise ConfigurationError(
+            f"{name!r} cannot be the name of a source, because the name is part of a URL. Use up to 64 letters, "
+            'digits, "-" or "_", other than "dev", "metrics" and "healthz".'
+        )
+    return name
+
+
+def _first(headers: Headers, name: str) -> str:
+    return next(iter(headers.get(name, ())), "")
 
 
 def members(body: bytes) -> tuple[bytes, ...]:
@@ -286,7 +367,7 @@ def members(body: bytes) -> tuple[bytes, ...]:
         found.append(sent[at:end].encode())
         at = end
     if not found:
-        raise ValueError("a delivery brings an event")
+        raise ValueError("the batch is empty")
     return tuple(found)
 
 
@@ -300,6 +381,8 @@ def _plain(document: Any, path: str) -> str:
 
 ABOUT_CHARS_MAX: Final = 200
 _PLACE: Final = re.compile(r"\{([^{}]+)\}")
+_NAME: Final = re.compile(r"[A-Za-z0-9_-]{1,64}")
+_SECONDS: Final = re.compile(r"[0-9]{1,11}")
 _GAP: Final = re.compile(r"[\s,]*")
 _DECODER: Final = json.JSONDecoder()
 
@@ -327,5 +410,7 @@ def line(headers: Headers, name: str) -> str:
 def text(value: object) -> str:
     """An id or a type."""
     if isinstance(value, bool) or not isinstance(value, str | int) or value == "":
-        raise ValueError("an id and a type are texts")
+        raise ValueError(
+            f"an id or a type must be a non-empty string or an integer, not {value!r:.50}"
+        )
     return str(value)

@@ -20,7 +20,7 @@ from landed.webhooks.deliveries.signatures import (
     PUBLIC_CHECKS_MAX,
     TOKENS_MAX,
     HmacScheme,
-    StandardWebhooks,
+    StandardScheme,
     verify,
 )
 
@@ -36,7 +36,7 @@ HEX_2 = "adab36981d1a0c2935319ac3e3b41c1700afe3c145fe5659586c8fbd80ca23ce"
 B64_1 = "Eiw9x/+y0pymNF1ENLl6qKlbJkXQCnKf97/ma2jhqZA="
 B64_2 = "Bdji3tuO+Dj/8jjhl+l3inkavgysbpC02BphrJ3VRoQ="
 VENDOR = HmacScheme(keys=(ONE,), header="X-Signature")
-STANDARD = StandardWebhooks(keys=(ONE,))
+STANDARD = StandardScheme(keys=(ONE,))
 
 
 def vendor(signature, body=BODY, scheme=VENDOR, **more):
@@ -76,7 +76,7 @@ def test_during_rotation_any_signature_by_a_known_key_counts(keys, order):
     assert isinstance(found, Verified)
     assert found.key_id in {key.id for key in keys}
     tokens = " ".join(f"v1,{texts[n]}" for n in order)
-    found = standard("v9,junk nocomma " + tokens, scheme=StandardWebhooks(keys=keys))
+    found = standard("v9,junk nocomma " + tokens, scheme=StandardScheme(keys=keys))
     assert isinstance(found, Verified)
     assert found.key_id in {key.id for key in keys}
 
@@ -86,7 +86,7 @@ def test_a_key_outside_its_time_signs_nothing():
         replace(ONE, not_after_us=NOW),
         replace(ONE, not_before_us=NOW + 1),
     ):
-        assert key_of(standard(f"v1,{B64_1}", scheme=StandardWebhooks(keys=(late,)))) == (
+        assert key_of(standard(f"v1,{B64_1}", scheme=StandardScheme(keys=(late,)))) == (
             "unauthenticated"
         )
 
@@ -116,7 +116,7 @@ def test_a_body_is_read_once_for_a_key_however_many_signatures_are_sent(monkeypa
     digest = hmac.digest
     monkeypatch.setattr(hmac, "digest", lambda *given: read.append(1) or digest(*given))
     forged = " ".join(["v1," + base64.b64encode(b"x" * 32).decode()] * TOKENS_MAX)
-    assert key_of(standard(forged, scheme=StandardWebhooks(keys=(ONE, TWO)))) == "unauthenticated"
+    assert key_of(standard(forged, scheme=StandardScheme(keys=(ONE, TWO)))) == "unauthenticated"
     assert len(read) == 2
 
 
@@ -145,7 +145,7 @@ def hmac_scheme(**key):
 
 
 def standard_scheme(**key):
-    return StandardWebhooks(keys=(ONE, SigningKey(id="k2", **key)))
+    return StandardScheme(keys=(ONE, SigningKey(id="k2", **key)))
 
 
 def http_sink(**key):
@@ -195,7 +195,7 @@ def test_secrets_work_as_their_producers_issue_them():
     found = standard(
         "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=",
         b'{"test": 2432232314}',
-        StandardWebhooks(keys=(issued,)),
+        StandardScheme(keys=(issued,)),
         id="msg_p5jXN8AQM9LWM0D4loKWxJek",
         time="1614265330",
         is_stale_approved=True,
@@ -219,7 +219,7 @@ def test_a_body_is_digested_once_for_each_key_whatever_is_sent(monkeypatch):
     monkeypatch.setattr(hmac, "digest", lambda *given: digests.append(1) or real(*given))
     keys = tuple(replace(ONE, id=str(n), secret=b"secret number %04d" % n) for n in range(8))
     junk = base64.b64encode(bytes(32)).decode()
-    assert key_of(standard(f"v1,{junk} " * 20, scheme=StandardWebhooks(keys=keys))) == (
+    assert key_of(standard(f"v1,{junk} " * 20, scheme=StandardScheme(keys=keys))) == (
         "unauthenticated"
     )
     bogus = ",".join(["t=1767225600", *["v1=" + "00" * 32] * 20])
@@ -230,7 +230,7 @@ def test_a_body_is_digested_once_for_each_key_whatever_is_sent(monkeypatch):
     tokens = ("v1a," + base64.b64encode(bytes(64)).decode() + " ") * 20
     standard(
         tokens,
-        scheme=StandardWebhooks(keys=public),
+        scheme=StandardScheme(keys=public),
         check_ed25519=lambda *given: checked.append(1) and False,
     )
     assert len(checked) == PUBLIC_CHECKS_MAX

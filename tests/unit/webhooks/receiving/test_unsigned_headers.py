@@ -14,12 +14,12 @@ from landed.shared.signing_key import SigningKey
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.events import IdentityRule, RejectedDelivery
 from landed.webhooks.deliveries.producers import EventType, Producer
-from landed.webhooks.deliveries.signatures import HmacScheme, StandardWebhooks
+from landed.webhooks.deliveries.signatures import HmacScheme, StandardScheme
 from landed.webhooks.receiving.admission import Delivery, DeliveryVerifier, RefusedDelivery
 
 KEY = SigningKey(id="k", secret=b"a secret of the shop")
 NOW_S = 1_767_225_600
-STANDARD = StandardWebhooks(keys=(KEY,))
+STANDARD = StandardScheme(keys=(KEY,))
 VENDOR = HmacScheme(keys=(KEY,), header="x-signature")
 EVENT = {"specversion": "1.0", "id": "e1", "source": "/shop", "type": "paid", "data": {"cents": 5}}
 PLAIN = "application/json"

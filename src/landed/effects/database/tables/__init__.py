@@ -34,6 +34,7 @@ from landed.effects.database.tables.sending import (
     reviews,
     schedule,
     stopped_queues,
+    subscriptions,
 )
 
 __all__ = [
@@ -63,4 +64,5 @@ __all__ = [
     "runs",
     "schedule",
     "stopped_queues",
+    "subscriptions",
 ]

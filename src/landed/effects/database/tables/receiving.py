@@ -97,7 +97,7 @@ payloads: Final = Table(
     metadata,
     uuid("receipt_id", primary_key=True),
     payload("body"),
-    string("headers", default="{}"),
+    quoting("headers", nullable=True),
     time("erased_at", nullable=True),
 )
 
@@ -109,6 +109,7 @@ receipt_conflicts: Final = Table(
     string("fingerprint_form"),
     blob("fingerprint"),
     payload("body"),
+    string("schema_version", nullable=True),
     string("auth_key_id"),
     time("received_at"),
     UniqueConstraint("receipt_id", "fingerprint", name=PREFIX + "conflicts_once"),
@@ -143,6 +144,9 @@ quarantine: Final = Table(
     string("owner"),
     time("opened_at"),
     payload("payload"),
+    # The position that the event holds among the events of its order key, until it is resolved.
+    string("order_key", nullable=True),
+    number("order_seq", nullable=True),
     string("decision", default="open"),
     string("decided_by", nullable=True),
     time("decided_at", nullable=True),

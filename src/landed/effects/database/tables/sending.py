@@ -341,6 +341,17 @@ store(
     " autovacuum_vacuum_cost_delay = 0",
 )
 
+subscriptions: Final = Table(
+    PREFIX + "subscriptions",
+    metadata,
+    string("topic"),
+    string("handler"),
+    string("function"),
+    string("lineage"),
+    PrimaryKeyConstraint("topic", "handler"),
+)
+"""The handlers and ``done`` functions of every release that has started on this database."""
+
 reviews: Final = Table(
     PREFIX + "reviews",
     metadata,

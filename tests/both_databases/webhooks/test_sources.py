@@ -1,0 +1,523 @@
+"""The options of ``landed.webhooks`` and ``source.on``, and the rule that no authentic event is dropped."""
+
+import json
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import Any
+from urllib.parse import urlencode
+
+import httpx
+import pytest
+from pydantic import BaseModel
+from sqlalchemy import create_engine, delete, update
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session, sessionmaker
+from twilio.request_validator import RequestValidator
+
+from landed import ConfigurationError, Landed, ReceivedEvent
+from landed.cli.app import run
+from landed.effects.database.tables import schedule
+from landed.webhooks import CloudEvents, GitHub, Shopify, Slack, Source, Stripe, Svix, Twilio
+from landed.webhooks.operations.rebuild import rebuild_schedule
+from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
+from tests.both_databases.programs import SECRET, Program, note
+
+KEY = "whsec_" + "QUJD" * 8
+on_sqlite = pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+sync_and_async = pytest.mark.parametrize(
+    ("ledger_db", "driver"),
+    [
+        ("sqlite", None),
+        ("sqlite", "sqlite+aiosqlite"),
+        ("postgres", None),
+        ("postgres", "postgresql+asyncpg"),
+    ],
+    indirect=["ledger_db"],
+)
+
+
+@pytest.fixture(autouse=True)
+def _key(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+
+
+class Charge(BaseModel):
+    cents: int
+
+
+@dataclass
+class LenientCharge:
+    cents: int | str
+
+
+class Shop(Program):
+    """One release of an application, with a source named ``in`` and an operator."""
+
+    def __init__(
+        self, db: LedgerDb, provider: Any = None, driver: str | None = None, **options: Any
+    ) -> None:
+        super().__init__(db, driver)
+        self.is_async = driver is not None
+        self.source = self.landed.webhooks(provider or Stripe(SECRET), name="in", **options)
+        self.seen: list[ReceivedEvent] = []
+
+    def on(
+        self,
+        *types: str,
+        name: str = "handle",
+        model: Any = Any,
+        text: Callable[[ReceivedEvent], str] = lambda event: event.id,
+        **options: Any,
+    ) -> None:
+        """Register a handler that writes one note per event."""
+
+        def handle(event: ReceivedEvent[model], db: Session) -> None:
+            self.seen.append(event)
+            db.execute(note(text(event)))
+
+        async def handle_async(event: ReceivedEvent[model], db: AsyncSession) -> None:
+            await db.run_sync(lambda sync: handle(event, sync))
+
+        self.source.on(*types, name=name, **options)(handle_async if self.is_async else handle)
+
+    async def http(self, method: str, path: str, **request: Any) -> httpx.Response:
+        transport = httpx.ASGITransport(self.landed.app(login=lambda _: "ann"))  # type: ignore[arg-type]
+        async with httpx.AsyncClient(
+            transport=transport, base_url="https://shop.example"
+        ) as client:
+            return await client.request(method, path, **request)
+
+    async def post(self, headers: dict[str, str], body: bytes, path: str = "/in") -> int:
+        return (await self.http("POST", path, headers=headers, content=body)).status_code
+
+    async def send(self, id: str, type: str, data: Any, **envelope: Any) -> None:
+        """Deliver one event, and do the work that is due."""
+        vendor = self.source.vendor
+        for name in reversed(vendor.object_path):
+            data = {name: data}
+        assert await self.post(*vendor.sign_document(type, {**data, **envelope}, id)) == 200
+        await self.work()
+
+    async def an_hour_passes(self) -> None:
+        due = update(schedule).where(schedule.c.ready_at.is_not(None)).values(ready_at=1)
+        self.db.transact(lambda conn: conn.execute(due))
+        await self.work()
+
+    async def incidents(self) -> list[dict[str, Any]]:
+        found: list[dict[str, Any]] = (await self.http("GET", "/api/todo")).json()["matters"]
+        return found
+
+    async def resolve(self, incident: dict[str, Any], action: str) -> int:
+        decision = {"do": action, "why": "checked", "version": incident["version"]}
+        response = await self.http(
+            "POST",
+            f"/api/todo/{incident['id']}",
+            json=decision,
+            headers={"sec-fetch-site": "same-origin"},
+        )
+        await self.work()
+        return response.status_code
+
+
+# --- Ordering ---
+
+
+@sync_and_async
+async def test_a_later_event_waits_for_an_earlier_one_in_another_handler(ledger_db, driver):
+    failures = [RuntimeError("once")]
+
+    def status(event: ReceivedEvent) -> str:
+        if failures:
+            raise failures.pop()
+        return f"{event.object['customer']} {event.object['status']}"
+
+    shop = Shop(ledger_db, driver=driver, order_by="{customer}")
+    shop.on("created", name="created", text=status, backoff=600)
+    shop.on("deleted", name="deleted", text=status)
+    async with shop:
+        await shop.send("1", "created", {"customer": "ann", "status": "active"})
+        await shop.send("2", "deleted", {"customer": "ann", "status": "canceled"})
+        await shop.send("3", "deleted", {"customer": "bob", "status": "canceled"})
+        await shop.send("4", "deleted", {"customer": None, "status": "canceled"})
+        assert shop.notes() == ["bob canceled", "None canceled"]
+        await shop.an_hour_passes()
+        assert shop.notes()[2:] == ["ann active", "ann canceled"]
+
+
+@pytest.mark.parametrize(("action", "handled"), [("release", ["2", "3"]), ("reject", ["3"])])
+async def test_a_quarantined_event_blocks_its_order_key_until_it_is_resolved(
+    ledger_db, action, handled
+):
+    strict, fixed = (
+        Shop(ledger_db, order_by=lambda event: event.object["customer"]) for _ in range(2)
+    )
+    strict.on("charged", model=Charge)
+    fixed.on("charged", model=LenientCharge)
+    async with strict, fixed:
+        await strict.send("0", "has.no.handler", {"customer": 7})
+        await strict.send("1", "charged", {"customer": 7, "cents": 1})
+        await strict.send("2", "charged", {"customer": 7, "cents": "many"})
+        await strict.send("3", "charged", {"customer": 7, "cents": 3})
+        assert strict.notes() == ["1"]
+        ledger_db.transact(lambda conn: conn.execute(delete(schedule)))
+        ledger_db.transact(lambda conn: rebuild_schedule(ledger_db.on(conn)))
+        await strict.work()
+        assert strict.notes() == ["1"]
+        _, invalid = await fixed.incidents()
+        assert await fixed.resolve(invalid, action) == 200
+        assert fixed.notes() == ["1", *handled]
+
+
+@on_sqlite
+async def test_a_misspelled_order_key_is_an_incident_and_never_disables_ordering(ledger_db):
+    shop = Shop(ledger_db, order_by="{custmer}", ignore="other")
+    shop.on("charged")
+    async with shop:
+        await shop.send("1", "charged", {"customer": 7})
+        await shop.send("2", "other", {})
+        (incident,) = await shop.incidents()
+        assert "no field 'custmer'" in incident["error"]["text"]
+        assert shop.notes() == []
+
+
+# --- Types without a handler ---
+
+
+@pytest.mark.parametrize("how", ["resend", "release"])
+async def test_an_event_without_a_handler_is_handled_later_and_once(ledger_db, how):
+    async with Shop(ledger_db, ignore=["invoice.*"], owner="billing") as old:
+        for id, type in enumerate(["refunded", "refunded", "disputed", "invoice.sent"]):
+            await old.send(str(id), type, {"cents": id})
+        assert [incident["count"] for incident in await old.incidents()] == [2, 1]
+    new = Shop(ledger_db, ignore=["invoice.*"])
+    new.on("refunded", "invoice.sent", text=lambda event: str(event.object["cents"]))
+    async with new:
+        await new.work()
+        assert new.notes() == [], "old events wait for a resend or an operator"
+        if how == "release":
+            assert await new.resolve((await new.incidents())[0], "release") == 200
+            assert sorted(new.notes()) == ["0", "1"]
+        for id, type in [(0, "refunded"), (1, "refunded"), (3, "invoice.sent")] * 2:
+            await new.send(str(id), type, {"cents": id})
+        assert sorted(new.notes()) == ["0", "1", "3"]
+        assert [incident["about"] for incident in await new.incidents()] == ["2"]
+
+
+async def test_the_old_release_enqueues_work_for_handlers_of_the_new_one(ledger_db):
+    old, new = Shop(ledger_db, ignore="*"), Shop(ledger_db)
+    new.on("refunded")
+    async with new, old:
+        await old.send("1", "refunded", {})
+        assert (old.notes(), await old.incidents()) == ([], [])
+        await new.work()
+        assert new.notes() == ["1"]
+
+
+async def test_work_of_a_deleted_handler_is_an_incident_until_the_handler_is_retired(ledger_db):
+    old, new = Shop(ledger_db), Shop(ledger_db, ignore="refunded")
+    old.on("refunded")
+    async with old, new:
+        await new.send("1", "refunded", {})
+        await new.an_hour_passes()
+        (incident,) = await new.incidents()
+        assert 'landed retire "in.handle/refunded"' in incident["error"]["text"]
+        assert run(["retire", "in.handle/refunded", "--database", ledger_db.url]) == 0
+        assert await new.resolve(incident, "drop") == 200
+        await new.send("2", "refunded", {})
+        await new.an_hour_passes()
+        assert await new.incidents() == []
+
+
+async def test_a_renamed_handler_runs_once_while_both_releases_run(ledger_db):
+    old, new = Shop(ledger_db), Shop(ledger_db)
+    old.on("paid", name="before")
+    new.on("paid", name="after", aliases=["before"])
+    async with old, new:
+        assert await old.post(*old.source.vendor.sign("paid", {}, "1")) == 200
+        await new.send("2", "paid", {})
+        await old.send("3", "paid", {})
+        await new.work()
+        assert sorted(new.notes()) == ["1", "2", "3"]
+        assert [event.id for event in old.seen] == ["3"]
+
+
+# --- Models, versions and conditions ---
+
+
+@sync_and_async
+async def test_a_handler_gets_its_model_in_its_versions_when_its_condition_holds(ledger_db, driver):
+    shop = Shop(ledger_db, CloudEvents(KEY), driver)
+    shop.on("charged", model=Charge, versions=["v1", "v2"], when=lambda event: event.data.cents > 0)
+    async with shop:
+        await shop.send("ok", "charged", {"cents": 5}, dataschema="v2", time="2020-01-01T00:00:00Z")
+        await shop.send("free", "charged", {"cents": 0}, dataschema="v1")
+        await shop.send("invalid", "charged", {"cents": "many"}, dataschema="v1")
+        await shop.send("future", "charged", {"cents": 5}, dataschema="v3")
+        (event,) = shop.seen
+        assert (event.data, event.object, event.body["id"]) == (Charge(cents=5), {"cents": 5}, "ok")
+        assert (event.schema_version, event.occurred_us) == ("v2", 1_577_836_800_000_000)
+        assert [incident["about"] for incident in await shop.incidents()] == ["invalid", "future"]
+
+
+@on_sqlite
+async def test_events_in_two_api_versions_are_handled_once_and_open_one_incident(ledger_db):
+    shop = Shop(ledger_db)
+    shop.on("paid")
+    async with shop:
+        for id, versions in (("1", "ab"), ("2", "ba"), ("3", "ab")):
+            for version in versions:
+                await shop.send(
+                    id, "paid", {version: True}, api_version=version, created=1_700_000_000
+                )
+        assert [(event.id, event.schema_version) for event in shop.seen] == [
+            ("1", "a"),
+            ("2", "b"),
+            ("3", "a"),
+        ]
+        assert shop.seen[0].occurred_us == 1_700_000_000_000_000
+        (incident,) = await shop.incidents()
+        assert await shop.resolve(incident, "keep") == 200
+        assert await shop.incidents() == []
+
+
+@on_sqlite
+async def test_every_form_of_a_cloudevents_time_is_accepted(ledger_db):
+    times = {
+        "2020-01-01t00:00:00z": datetime(2020, 1, 1, tzinfo=UTC),
+        "2016-12-31T23:59:60Z": datetime(2017, 1, 1, tzinfo=UTC),
+        "1969-12-31T23:59:58.5Z": datetime(1969, 12, 31, 23, 59, 58, 500_000, tzinfo=UTC),
+    }
+    shop = Shop(ledger_db, CloudEvents(KEY))
+    shop.on("at")
+    async with shop:
+        for time in times:
+            await shop.send(time, "at", {}, time=time)
+    assert [event.occurred_us for event in shop.seen] == [
+        one.timestamp() * 1e6 for one in times.values()
+    ]
+
+
+@on_sqlite
+async def test_binary_cloudevents_are_quarantined_until_they_are_allowed(ledger_db):
+    default, binary = (
+        Shop(ledger_db, CloudEvents(KEY)),
+        Shop(ledger_db, CloudEvents(KEY, binary=True, origins="a.example")),
+    )
+    binary.on("charged", model=Charge)
+    body = b'{"cents": 5}'
+    attributes = {
+        "ce-specversion": "1.0",
+        "ce-id": "1",
+        "ce-source": "/till",
+        "ce-type": "charged",
+        "content-type": "application/json",
+    }
+    async with default, binary:
+        assert (
+            await default.post(attributes | default.source.vendor.signature(body, "m1"), body)
+            == 200
+        )
+        (incident,) = await default.incidents()
+        assert "binary=True" in incident["error"]["text"]
+        assert await binary.resolve(incident, "release") == 200
+        assert [(event.source, event.data) for event in binary.seen] == [("/till", Charge(cents=5))]
+        for origin, status in (("a.example", 200), ("b.example", 403)):
+            asked = await binary.http("OPTIONS", "/in", headers={"webhook-request-origin": origin})
+            assert asked.status_code == status
+
+
+# --- Providers ---
+
+
+async def test_an_unparseable_delivery_is_stored_and_can_be_parsed_later(ledger_db):
+    old, new = Shop(ledger_db, Svix(KEY)), Shop(ledger_db, Svix(KEY, type_field="kind"))
+    new.on("created")
+    bodies = [b'{"kind": "created"}', b"\xff\x00", b'{"type": "a\\u0000", "kind": "\\ud800"}']
+    async with old, new:
+        for id, body in [*enumerate(bodies)] * 2:
+            assert await old.post(old.source.vendor.signature(body, f"m{id}"), body) == 200
+        (incident,) = await old.incidents()
+        assert incident["count"] == 3
+        assert await old.resolve(incident, "release") == 409
+        assert await new.resolve(incident, "release") == 200
+        assert await new.post(new.source.vendor.signature(bodies[0], "m0"), bodies[0]) == 200
+        await new.work()
+        assert new.notes() == ["m0"]
+        assert [incident["count"] for incident in await new.incidents()] == [2]
+
+
+@on_sqlite
+async def test_two_endpoints_of_one_provider_have_their_own_secrets_and_events(
+    ledger_db, monkeypatch
+):
+    monkeypatch.setenv("IN_WEBHOOK_SECRET", KEY)
+    shop = Shop(ledger_db, Svix())
+    other = shop.landed.webhooks(Svix("whsec_" + "WFla" * 8, name="mail"))
+    shop.on("created")
+    async with shop:
+        for field in ("type", "event_type", "eventType"):
+            body = json.dumps({field: "created"}).encode()
+            assert await shop.post(Svix(KEY).signature(body, field), body) == 200
+        assert await shop.post(other.vendor.signature(body, "type"), body) in (401, 403)
+        assert await shop.post(other.vendor.signature(body, "type"), body, "/mail") == 200
+        await shop.work()
+        assert sorted(shop.notes()) == ["eventType", "event_type", "type"]
+
+
+async def test_shopify_topics_with_one_event_id_are_all_handled_with_their_shop(ledger_db):
+    shop = Shop(ledger_db, Shopify(SECRET, headers=["X-Tenant"]))
+    shop.on("orders/create", "orders/paid", text=lambda event: event.type)
+    async with shop:
+        for topic in ("orders/create", "orders/paid") * 2:
+            headers, body = shop.source.vendor.sign(topic, {"id": 1}, "one-action")
+            headers |= {
+                "x-shopify-shop-domain": "north.example",
+                "x-tenant": "7",
+                "authorization": "secret",
+            }
+            assert await shop.post(headers, body, "/in?store=a+b") == 200
+        await shop.work()
+        assert sorted(shop.notes()) == ["orders/create", "orders/paid"]
+    event = shop.seen[0]
+    assert (event.headers["x-shopify-shop-domain"], event.headers["x-tenant"]) == (
+        "north.example",
+        "7",
+    )
+    assert not {"authorization", "x-shopify-hmac-sha256"} & set(event.headers)
+    assert event.query == {"store": "a b"}
+
+
+@on_sqlite
+async def test_twilio_signatures_are_judged_as_by_its_sdk(ledger_db):
+    url, sdk = "https://shop.example/in", RequestValidator(SECRET)
+    shop = Shop(ledger_db, Twilio(SECRET, url=url))
+    shop.on("message.delivered", "stream", text=lambda event: event.query.get("order", "-"))
+    fields = {"MessageSid": "SM1", "MessageStatus": "delivered", "Body": "1+1 & ü\n", "ToCity": ""}
+    stream = '{"id": "EZ1", "type": "stream"}'
+    hashed = f"?order=9&bodySHA256={sdk.compute_hash(stream)}"
+    queries = ["", "?order=7", "?order=8&note=a%20b+c", hashed]
+    outcomes = set()
+    async with shop:
+        for signed_url in (
+            base + q for q in queries for base in (url, url.replace("/in", ":443/in"), url + "2")
+        ):
+            for query in queries:
+                for sent in (fields, stream, stream + " "):
+                    if isinstance(sent, str) != (query == hashed):
+                        continue
+                    signature = sdk.compute_signature(
+                        signed_url, {} if isinstance(sent, str) else sent
+                    )
+                    body = sent if isinstance(sent, str) else urlencode(sent)
+                    status = await shop.post(
+                        {"x-twilio-signature": signature}, body.encode(), "/in" + query
+                    )
+                    assert status == (200 if sdk.validate(url + query, sent, signature) else 401)
+                    outcomes.add(status)
+        await shop.work()
+        assert outcomes == {200, 401}
+        assert sorted(shop.notes()) == ["-", "7", "8", "9"]
+
+
+@on_sqlite
+async def test_github_forms_and_large_pushes_are_parsed(ledger_db):
+    shop = Shop(ledger_db, GitHub(SECRET))
+    shop.on("push", text=lambda event: event.data["ref"][:4])
+    bodies = [urlencode({"payload": '{"ref": "form"}'}), json.dumps({"ref": "huge" * 500_000})]
+    async with shop:
+        for id, body in enumerate(bodies):
+            signed = shop.source.vendor.sign_document("push", {}, str(id), body=body.encode())
+            assert await shop.post(*signed) == 200
+        await shop.send("2", "ping", {})
+        assert (sorted(shop.notes()), await shop.incidents()) == (["form", "huge"], [])
+
+
+@on_sqlite
+async def test_size_and_rate_limits_apply_and_an_oversized_delivery_is_an_incident(ledger_db):
+    async with Shop(ledger_db, max_body_bytes=200, rate_limit=0.001, ignore="*") as shop:
+        sign = shop.source.vendor.sign
+        statuses = [await shop.post(*sign("paid", "x" * size, str(size))) for size in (200, 1, 2)]
+        assert statuses == [413, 200, 429]
+        assert shop.source.receive_sync(*sign("paid", "x" * 200, "4")).status_code == 413
+        assert shop.source.receive_sync(*sign("paid", "x", "5")).status_code == 429
+    async with Shop(ledger_db) as later:
+        assert [(one["kind"], one["count"]) for one in await later.incidents()] == [
+            ("oversized", 2)
+        ]
+
+
+# --- Routes of the application ---
+
+
+async def receive(shop: Shop, source: Source, delivery: Any, *, then: str | None = None) -> Any:
+    """Receive as a route would: on its own, or in a session that then commits or rolls back."""
+    if then is None:
+        return await source.receive(*delivery) if shop.is_async else source.receive_sync(*delivery)
+    if not shop.is_async:
+        with shop.sessions() as db:
+            db.execute(note(then))
+            response = source.receive_sync(*delivery, db)
+            getattr(db, then)()
+            return response
+    async with shop.sessions() as db:
+        await db.execute(note(then))
+        response = await source.receive(*delivery, db)
+        await getattr(db, then)()
+        return response
+
+
+@sync_and_async
+async def test_a_route_of_the_application_receives_alone_or_in_its_transaction(ledger_db, driver):
+    shop = Shop(ledger_db, driver=driver)
+    slack = shop.landed.webhooks(Slack(SECRET))
+    shop.on("paid")
+    sign = shop.source.vendor.sign
+    async with shop:
+        for id, then in (("1", "rollback"), ("2", "commit"), ("3", None), ("2", None)):
+            assert (
+                await receive(shop, shop.source, sign("paid", {}, id), then=then)
+            ).status_code == 200
+        headers, body = sign("paid", {}, "4")
+        for then in (None, "rollback"):
+            assert (
+                await receive(shop, shop.source, (headers, body + b" "), then=then)
+            ).status_code == 401
+        challenge = b'{"type": "url_verification", "challenge": "abc"}'
+        assert (
+            await receive(shop, slack, (slack.vendor.signature(challenge), challenge))
+        ).body == b"abc"
+        await shop.work()
+        assert sorted(shop.notes()) == ["2", "3", "commit"]
+
+
+# --- Invalid options ---
+
+
+async def always(_event: object) -> bool:
+    return True
+
+
+@pytest.mark.parametrize(
+    ("source", "handler", "message"),
+    [
+        ({"name": "a/b"}, {}, "part of a URL"),
+        ({"order_by": "customer"}, {}, 'order_by="{customer}"'),
+        ({"order_by": always}, {}, "synchronous function"),
+        ({"ignore": [""]}, {}, "non-empty strings"),
+        ({"ignore": ["paid"]}, {}, "has a handler and is listed"),
+        ({"rate_limit": 0}, {}, "positive number"),
+        ({"max_body_bytes": "1MB"}, {}, "positive number"),
+        ({}, {"when": always}, "synchronous function"),
+        ({}, {"versions": []}, "versions= is empty"),
+        ({}, {"annotation": Charge}, r"ReceivedEvent\[Model\]"),
+        ({}, {"annotation": ReceivedEvent[Session]}, "cannot be converted"),
+    ],
+)
+def test_an_invalid_option_is_rejected_where_it_is_written(source, handler, message):
+    landed = Landed("shop", sessionmaker(create_engine("sqlite:///unused.sqlite")))
+
+    def paid(event: handler.pop("annotation", ReceivedEvent), db: Session) -> None: ...
+
+    with pytest.raises(ConfigurationError, match=message):
+        landed.webhooks(Stripe(), **source).on("paid", **handler)(paid)
