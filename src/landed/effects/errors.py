@@ -36,6 +36,10 @@ class PreviousStillOpenError(HandlingError):
     """The effect to be revised may still act."""
 
 
+class NotReplaceableError(HandlingError):
+    """The effect named by ``replaces=`` does not exist, was executed, or already has a replacement."""
+
+
 class NotInTransactionError(HandlingError):
     """Join a transaction that has begun: what is written must commit or vanish with your own."""
 

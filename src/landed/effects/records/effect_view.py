@@ -18,7 +18,7 @@ from landed.effects.database.statements import ID, Prepared, spelled_out
 from landed.effects.database.tables import effects
 from landed.effects.rules.doubt import Doubt
 from landed.effects.rules.keys import idempotency_key, key_after
-from landed.effects.rules.states import HALTING, TERMINAL, EffectState
+from landed.effects.rules.states import HALTING, TERMINAL, EffectReason, EffectState
 from landed.shared.payload_keys import StoredPayload
 
 
@@ -65,6 +65,11 @@ class EffectView(Struct, frozen=True, gc=False):
     created_at: int
     settled_at: int | None
     erased_level: int
+
+    @property
+    def is_given_up(self) -> bool:
+        """Whether an operator ended it while its outcome was unknown."""
+        return self.reason == EffectReason.GIVEN_UP.value
 
     @property
     def doubt(self) -> Doubt:

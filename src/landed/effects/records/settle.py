@@ -245,7 +245,9 @@ def _cancel_if_asked(db: LedgerConnection, effect: EffectView, delays: Delays) -
     return True
 
 
-def cancel(db: LedgerConnection, recipient: str, effect_type: str, key: str) -> bool:
+def cancel(
+    db: LedgerConnection, recipient: str, effect_type: str, key: str, *, has_tombstone: bool = False
+) -> bool:
     """Give up an effect for the program that asked for it; returns whether it never happens.
 
     Its settlement handlers are not told: the program decides it in this very transaction.
@@ -259,8 +261,11 @@ def cancel(db: LedgerConnection, recipient: str, effect_type: str, key: str) -> 
     )
     if verdict.kind is VerdictKind.STAY:
         moved(db.conn, effect, effect.state, {"is_cancel_requested": True})
+    if has_tombstone and effect.state is EffectState.UNKNOWN:
+        moved(db.conn, effect, effect.state, {"is_cancel_requested": True})
+        _come_again(db, effect, reconcile_queue(recipient), 0)
     if verdict.kind is not VerdictKind.MOVE:
-        return effect.state is EffectState.CANCELLED
+        return effect.state is EffectState.CANCELLED and not effect.is_given_up
     values = {
         "reason": EffectReason.PROGRAM.value,
         **terminal_values(db, None, Certainty.PROVEN),

@@ -8,9 +8,10 @@ durable, every error ambiguous.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field
 from enum import StrEnum
+from itertools import combinations
 from types import MappingProxyType
 from typing import Any, Final, NamedTuple
 
@@ -126,6 +127,23 @@ class Answers:
     gone: tuple[str, ...] = ()
     """The identity is sealed there (a tombstone)."""
 
+    def __post_init__(self) -> None:
+        for name in _STATUS_LISTS:
+            codes: Any = getattr(self, name)
+            listed = [codes] if isinstance(codes, str | int) else codes
+            object.__setattr__(self, name, tuple(map(str, listed)))
+
+
+_STATUS_LISTS: Final = (
+    "success",
+    "accepted",
+    "refusals",
+    "not_executed",
+    "in_flight",
+    "key_conflict",
+    "gone",
+)
+
 
 class EvidenceEvent(NamedTuple):
     """An event of the recipient that proves that one kind of effect acted."""
@@ -206,12 +224,12 @@ class Contract:
             return Accepted(recipient_ref, code)
         if code in answers.accepted:
             return Accepted(recipient_ref, code)
-        if code in answers.refusals:
-            return RefusedByRecipient(result, code)
         if code in answers.gone or (
             self.fence is not None and code in map(str, self.fence.rejected_by)
         ):
             return Fenced(code)
+        if code in answers.refusals:
+            return RefusedByRecipient(result, code)
         if code in answers.in_flight:
             return InFlight(retry_after_s, code)
         if code in answers.key_conflict:
@@ -276,6 +294,7 @@ def _rebuilt(part: type, fields: Any) -> Any:
         raise ValueError(f"this version does not know all of the contract: {e}") from None
 
 
+_KEY_LENGTH: Final = 36
 RESEND_MARGIN_S: Final = 60.0
 """Clock difference between us and a recipient, on top of one whole attempt."""
 
@@ -299,7 +318,7 @@ def check_contract(
 
 
 def _faults(contract: Contract, *, is_ordered: bool, is_commutative: bool) -> list[str]:
-    faults = []
+    faults = list(_unusable_fields(contract))
     if is_ordered and not is_commutative and contract.fence is None and contract.seal is None:
         faults.append(
             "an ordered effect needs a recipient that can refuse an older version (fence) or seal an "
@@ -350,6 +369,39 @@ def _faults(contract: Contract, *, is_ordered: bool, is_commutative: bool) -> li
     ):
         faults.append("absence by quiescence needs quiescence_s, the bound it rests on")
     return faults
+
+
+def _unusable_fields(contract: Contract) -> Iterator[str]:
+    """Yield a message for each field that is out of range, or that nothing would apply."""
+    key, lookup, answers = contract.key, contract.lookup, contract.answers
+    for name, value, is_zero_allowed in (
+        ("timeout_s", contract.timeout_s, False),
+        ("concurrency", contract.concurrency, False),
+        ("rate_per_s", contract.rate_per_s, False),
+        ("series_max_s", contract.series_max_s, False),
+        ("non_acts_max", contract.non_acts_max, False),
+        ("key.retention_s", key and key.retention_s, False),
+        ("lookup.lag_s", lookup and lookup.lag_s, True),
+        ("lookup.quiescence_s", lookup and lookup.quiescence_s, True),
+        ("expiry.tolerance_s", contract.expiry and contract.expiry.tolerance_s, True),
+    ):
+        if value is not None and not (value >= 0 if is_zero_allowed else value > 0):
+            yield f"{name}={value!r} is invalid. Pass {'0 or more' if is_zero_allowed else 'more than 0'}"
+    if key is not None and key.length_max < _KEY_LENGTH:
+        yield f"key.length_max={key.length_max} is too short. Idempotency keys have {_KEY_LENGTH} characters"
+    meanings = {name: set(getattr(answers, name)) for name in _STATUS_LISTS}
+    for first, second in combinations(_STATUS_LISTS, 2):
+        for code in sorted(meanings[first] & meanings[second]):
+            yield f"status {code} is in both answers.{first} and answers.{second}. Remove it from one"
+    if lookup is None:
+        return
+    control = {Finality.EXPIRY: "expiry", Finality.FENCE: "fence", Finality.SEAL: "seal"}.get(
+        lookup.absence
+    )
+    if control is not None and getattr(contract, control) is None:
+        yield f"lookup.absence relies on {control}=, which the contract does not set"
+    if lookup.quiescence_s is not None and lookup.absence is not Finality.QUIESCENCE:
+        yield "lookup.quiescence_s has no effect without absence=Finality.QUIESCENCE"
 
 
 def _warnings(contract: Contract) -> list[str]:

@@ -57,6 +57,8 @@ class EffectReason(StrEnum):
     SEALED = "sealed"
     OPERATOR = "operator"
     PROGRAM = "program"
+    GIVEN_UP = "given_up"
+    """An operator ended the effect while its outcome was unknown. It may have been executed."""
     BUDGET_SPENT = "budget_spent"
     ABSENT_BY_HAND = "absent_by_hand"
     BLOCKED_WRITE = "blocked_write"

@@ -45,6 +45,7 @@ class Happening(Enum):
     CANCEL = "cancel"
     DECIDED_ACTED = "decided_acted"
     DECIDED_ABSENT = "decided_absent"
+    GIVEN_UP = "given_up"
     EXPIRED = "expired"
     SUPERSEDED = "superseded"
     ERASE = "erase"
@@ -121,6 +122,7 @@ TABLE: Final = MappingProxyType(
         Happening.CANCEL: "cancelled cancelled = x x cancelled x",
         Happening.DECIDED_ACTED: "x x x confirmed confirmed confirmed x",
         Happening.DECIDED_ABSENT: "x x x parked parked x x",
+        Happening.GIVEN_UP: "x x x cancelled cancelled x x",
         Happening.EXPIRED: "cancelled cancelled = = = cancelled =",
         Happening.SUPERSEDED: "cancelled cancelled = = = cancelled =",
         Happening.ERASE: "x x x x x x =",

@@ -22,7 +22,7 @@ from landed.effects.declaring.events import ReceivedEvent, TransportRef
 from landed.effects.declaring.registry import Destination, EffectRegistry
 from landed.effects.errors import PayloadMismatchError, ScheduleMismatchError
 from landed.effects.queue import outbox, reviews
-from landed.effects.records import effects, settle
+from landed.effects.records import changes, effects, settle
 from landed.effects.records.effects import EffectRef
 from landed.effects.rules.contract import Contract
 from landed.effects.rules.keys import EFFECT_KEY_CHARS_MAX
@@ -85,6 +85,7 @@ class Tx:
         after: timedelta | None = None,
         not_after: datetime | None = None,
         correlation: Mapping[str, str] | None = None,
+        replaces: str | None = None,
     ) -> EffectRef:
         """Find or create the one effect of a type and key; nothing is sent before your commit.
 
@@ -99,6 +100,7 @@ class Tx:
                 begun is cancelled.
             correlation: values by which the recipient can be asked later, and by which its events prove
                 this effect: together they belong to no other one of the type. Kept readable.
+            replaces: the key of an effect to cancel in favor of this one.
 
         Raises:
             PayloadMismatchError: a changed intention needs a key of its own (``revise``).
@@ -108,6 +110,10 @@ class Tx:
         intent = self._intent(effect_type, key, payload, order, not_after, correlation)
         if after is not None:
             intent = replace(intent, after_us=int(after.total_seconds() * 1_000_000))
+        if replaces is not None:
+            return self._noted(
+                effect_type.name, self._run(lambda: changes.replace(self._db, replaces, intent))
+            )
         return self._noted(
             effect_type.name,
             self._run(lambda: effects.request(self._db, intent)),
@@ -119,7 +125,22 @@ class Tx:
         One that is being sent is given up if that proves not to have acted.
         """
         return self._run(
-            lambda: settle.cancel(self._db, effect_type.recipient, effect_type.name, key)
+            lambda: settle.cancel(
+                self._db,
+                effect_type.recipient,
+                effect_type.name,
+                key,
+                has_tombstone=effect_type.sealer is not None,
+            )
+        )
+
+    def reschedule(self, effect_type: EffectType[Any], key: str, *, after: timedelta) -> bool:
+        """Set the time of an effect's next attempt. Return ``False`` if it is not waiting for one."""
+        recipient, after_us = effect_type.recipient, after // timedelta(microseconds=1)
+        return self._run(
+            lambda: changes.reschedule(
+                self._db, recipient, effect_type.name, key, after_us=after_us
+            )
         )
 
     def do_once(

@@ -105,6 +105,25 @@ def repeat(db: LedgerConnection, action: Action, target: EffectToChange) -> Acti
     return _act(db, action, "effect.repeat", target, work)
 
 
+def give_up(db: LedgerConnection, action: Action, target: EffectToChange) -> ActionResult:
+    """``effect.give_up``: end an effect whose outcome is unknown, without claiming that it failed."""
+
+    def work(effect: EffectView) -> tuple[Facts, Facts]:
+        verdict = decide(Happening.GIVEN_UP, situation_of(effect.doubt, target.contract))
+        if verdict.kind is not VerdictKind.MOVE:
+            raise _refused(effect, "give up", "only an effect with an unknown outcome is given up")
+        values = {
+            "reason": EffectReason.GIVEN_UP.value,
+            **settle.terminal_values(db, None, Certainty.DECIDED_BY_HAND),
+        }
+        _move(db.conn, effect, verdict.to, values)
+        _close(db, action, effect)
+        settle.after_move(db, effect, target.contract, verdict.to, delays=target.delays)
+        return _states(effect, verdict.to)
+
+    return _act(db, action, "effect.give_up", target, work)
+
+
 def cancel(db: LedgerConnection, action: Action, target: EffectToChange) -> ActionResult:
     """``effect.cancel``: at once where nothing may have acted; else it is asked for.
 

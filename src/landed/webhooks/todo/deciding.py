@@ -213,7 +213,11 @@ class _Acting:
             part = self._part(str(effect.effect_id))
             effect_actions.release(self._db, part, target)
             return
-        if effect.state in (EffectState.UNKNOWN, EffectState.ACCEPTED) or do == "happened":
+        is_unknown = effect.state in (EffectState.UNKNOWN, EffectState.ACCEPTED)
+        if is_unknown and do == "drop":
+            effect_actions.give_up(self._db, self._part(f"{effect.effect_id}/{do}"), target)
+            return
+        if is_unknown or do == "happened":
             effect_actions.decide_by_hand(
                 self._db,
                 self._part(f"{effect.effect_id}/decide"),
