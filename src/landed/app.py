@@ -373,6 +373,10 @@ class Landed:
         key: str | None = None,
         on_unknown: Literal["incident", "retry"] = "incident",
         single_write: bool = False,
+        order_by: str | None = None,
+        version: str | None = None,
+        latest_wins: bool = False,
+        **limits: Unpack[LimitOptions],
     ) -> Callable[[Callable[Concatenate[Any, P], Any]], Effect[P]]: ...
     def effect(self, api: Any = None, /, **options: Any) -> Any:
         """Register a function that makes one write to an external system, once per key.
@@ -390,9 +394,19 @@ class Landed:
                 runs the function again, for up to 20 attempts.
             single_write: State that the function makes one write, as its last call. Landed then
                 classifies the errors of requests, httpx, boto3, smtplib and the Stripe SDK.
+            order_by: A template such as ``"{user}"``. Effects of one ``Api`` with the same value are
+                sent one after another, in the order of their commits. See docs/guides/ordering.md.
+            version: A template such as ``"{revision}"`` that yields an integer. It orders effects
+                instead of their commits, and requires a fence or a tombstone.
+            latest_wins: Let a newer effect overtake older ones, which are cancelled or rejected.
+                Requires a fence.
+            limits: ``retries`` (19), ``backoff`` (about 1 second), ``timeout`` (30 seconds) and
+                ``concurrency`` (that of the ``Api``). See :class:`LimitOptions`. ``retries`` also limits
+                the resends of an unknown outcome, which otherwise continue within ``idempotency_ttl``.
 
         Raises:
-            ConfigurationError: The provider deduplicates, but the function never uses ``api``.
+            ConfigurationError: The provider deduplicates, but the function never uses ``api``; or an
+                option is invalid or cannot be applied.
         """
         is_bare = callable(api)  # @landed.effect, without parentheses
 

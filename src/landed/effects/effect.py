@@ -7,35 +7,50 @@ import inspect
 import json
 import logging
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
-from datetime import timedelta
+from datetime import datetime, timedelta
+from functools import partial
 from typing import Any, Concatenate, Final, Generic, ParamSpec, Protocol, TypeVar, Unpack, overload
 
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed.effects.declaring.calls import Call
-from landed.effects.declaring.effect_type import EffectType
+from landed.effects.declaring.calls import RESULT_BYTES_MAX, Ask, Call, SealAsk
+from landed.effects.declaring.effect_type import EffectType, Ordering
 from landed.effects.declaring.events import Settlement
+from landed.effects.declaring.findings import Found, InProgress, NotFound, Tombstoned
 from landed.effects.declaring.functions import Arguments, Taken, delay, taken, uses_parameter
 from landed.effects.declaring.limits import LimitOptions
 from landed.effects.declaring.registry import EffectRegistry
-from landed.effects.rules.answers import AttemptAnswer, NotSent
-from landed.effects.rules.contract import Ambiguity, check_contract
-from landed.effects.rules.states import TERMINAL, EffectState
+from landed.effects.records.effect_view import EffectView, view_by_key
+from landed.effects.rules.answers import (
+    AttemptAnswer,
+    Inconclusive,
+    LookupAnswer,
+    NotSent,
+    SealAnswer,
+)
+from landed.effects.rules.contract import Ambiguity, Contract, Lookup, Seal, check_contract
+from landed.effects.rules.ordering import Order, OrderPolicy
+from landed.effects.rules.states import TERMINAL, EffectReason, EffectState, Finality
 from landed.effects.sending.api import Api, Smtp, told
-from landed.effects.sending.client import ApiClient, Recorder, SyncApiClient
-from landed.effects.sending.observation import conclude_attempt
+from landed.effects.sending.client import ApiClient, Recorder, SyncApiClient, Unrestricted
+from landed.effects.sending.observation import conclude_attempt, encode_result
 from landed.effects.sending.sdk_errors import classify_error
 from landed.effects.transactions.soon import within
 from landed.effects.transactions.tx import Tx
 from landed.effects.transactions.under_session import is_open
 from landed.shared.errors import ConfigurationError, NotSentError
+from landed.shared.payload_keys import readable
 from landed.shared.refused import Refused
+from landed.shared.threads import on_thread
 
 _LOG: Final = logging.getLogger("landed")
 _TIMEOUT_SHARE: Final = 0.97
 """The function times out just before its attempt does, so that the outcome table still applies."""
+_SHARED_FIELDS: Final = ("concurrency", "rate_per_s", "evidence_events")
+"""Contract fields that apply to a provider as a whole, and not to one effect."""
 
 P = ParamSpec("P")
 F = TypeVar("F", bound=Callable[..., Any])
@@ -51,7 +66,13 @@ class Program(Protocol):
         """The session's transaction, begun if nothing did yet."""
 
     async def settled(
-        self, effect_type: EffectType[Any], key: str, arguments: Any, *, wait_s: float
+        self,
+        effect_type: EffectType[Any],
+        key: str,
+        arguments: Any,
+        *,
+        wait_s: float,
+        order: Order | None,
     ) -> Settlement:
         """Ask for an effect in a transaction of its own; how it stands once it is settled, or in time."""
 
@@ -74,15 +95,17 @@ class Requested:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Result:
-    """What became of an effect: what ``now`` returns, and what a ``done`` function gets first.
+    """The state of an effect, as ``now`` and ``get`` return it and a ``done`` function receives it.
 
     Attributes:
-        key: what it was asked for under, as text: ``"7"`` for ``capture.later(db, 7, ...)``.
-        happened: True: it did. False: it certainly did not, and never will under this key. None, from ``now``
-            only: nobody knows yet. Do not ask for it under another key: it goes on, and ``done`` hears of its end.
-        answer: what the function returned; if that was nothing or the API's response, the response's JSON.
-        arguments: with which it was asked for, by name, as the function's annotations have them.
-        state: ``confirmed``, ``refused`` or ``cancelled``; before its end as in ``Requested``.
+        key: The effect's key as a string: ``"7"`` for ``capture.later(db, 7, ...)``.
+        happened: ``True`` if the effect succeeded. ``False`` if it was not executed and never will be.
+            ``None`` if the outcome is not known, so do not enqueue it under a new key. ``done``
+            receives ``None`` only if an operator gave up on an unknown outcome.
+        answer: The function's return value. If that was ``None`` or a response, the response's JSON.
+        arguments: The arguments by name, as their annotated types. Empty after they are erased.
+        state: ``confirmed``, ``refused``, ``cancelled`` or ``fenced`` (a newer version won) when it has
+            ended. Before that, as in ``Requested``.
     """
 
     key: str
@@ -105,9 +128,13 @@ class Effect(Generic[P]):
         key: str | None = None,
         on_unknown: str = "incident",
         single_write: bool = False,
+        order_by: str | None = None,
+        version: str | None = None,
+        latest_wins: bool = False,
+        **limits: Unpack[LimitOptions],
     ) -> None:
         self._program = program
-        self._function: Taken = taken(function, name=name)
+        self._function: Taken = taken(function, name=name, limits=limits)
         self.name = self._function.name
         self.api = api
         if self._function.session is not None:
@@ -119,6 +146,14 @@ class Effect(Generic[P]):
         self._provider = api or Api(self.name)
         self._on_unknown = on_unknown
         self._single_write = single_write or isinstance(api, Smtp)
+        self._order_key = (
+            None if order_by is None else self._arguments.template("order_by", order_by)
+        )
+        self._version = None if version is None else self._arguments.template("version", version)
+        self._latest_wins = latest_wins
+        self._lookup: Taken | None = None
+        self._final_after_s: float | None = None
+        self._tombstone: Taken | None = None
         self._check_function()
         self.about = self._arguments.about
         self.handlers: list[Taken] = []
@@ -146,6 +181,18 @@ class Effect(Generic[P]):
                 f"    {api}.stripe.v1.refunds.create(...)\n"
                 f"    stripe.Refund.create(..., idempotency_key={api}.key)"
             )
+        contract = self._provider.contract
+        needs_headers = contract.expiry is not None or (contract.fence and self._order_key)
+        if needs_headers and (self._single_write or not uses_parameter(function, api)):
+            raise ConfigurationError(
+                f"effect {self.name}: the fence and expiry headers of {self._provider.name} are added "
+                f"only to a write through `{api}`. Use {api}.post(path, ...), without single_write=True"
+            )
+        for parameter in self._function.parameters[1:]:
+            if parameter.name in ("deadline", "replaces"):
+                raise ConfigurationError(
+                    f"effect {self.name}: `{parameter.name}` is an option of later(). Rename the parameter"
+                )
 
     async def __call__(self, api: Any, /, *args: P.args, **kwargs: P.kwargs) -> Any:
         """Call the plain function, in a test.
@@ -172,27 +219,72 @@ class Effect(Generic[P]):
     ) -> Awaitable[Requested]: ...
     @overload
     def later(self, db: Session, /, *args: Any, after: timedelta, **kwargs: Any) -> Requested: ...
+    @overload
+    def later(
+        self, db: AsyncSession, /, *args: Any, deadline: datetime, **kwargs: Any
+    ) -> Awaitable[Requested]: ...
+    @overload
+    def later(self, db: Session, /, *args: Any, deadline: datetime, **kwargs: Any) -> Requested: ...
+    @overload
+    def later(
+        self, db: AsyncSession, /, *args: Any, replaces: object, **kwargs: Any
+    ) -> Awaitable[Requested]: ...
+    @overload
+    def later(self, db: Session, /, *args: Any, replaces: object, **kwargs: Any) -> Requested: ...
     def later(self, db: Any, /, *args: Any, **kwargs: Any) -> Any:
-        """Have it done after this session's commit, once for each key; in an async one, await it for the result.
+        """Enqueue the effect in the session's transaction. A worker runs it after the commit.
+
+        Enqueuing the same key again does nothing. With an ``AsyncSession``, await the call.
 
         Args:
-            db: your session. Nothing is kept if you roll back.
-            args: of the function, without ``api``. The first one is the key.
-            kwargs: likewise; and ``after``, a ``timedelta`` to wait first.
+            db: Your session. A rollback discards the effect.
+            args: The function's arguments, without ``api``.
+            kwargs: More arguments, and these options. ``after`` is a ``timedelta`` to wait first.
+                ``deadline`` is a ``datetime`` with a time zone; no attempt begins after it, and an
+                effect that is known not to have been executed is cancelled. ``replaces`` is the key
+                of an earlier call to cancel in favor of this one.
 
         Raises:
-            PayloadMismatchError: it was asked for under this key with other arguments.
-            TypeError: the function does not take these arguments.
+            PayloadMismatchError: The key was enqueued with other arguments.
+            PreviousStillOpenError: The effect to replace is being sent, or its outcome is unknown.
+            NotReplaceableError: The effect to replace is missing, executed or already replaced.
+            TypeError: The function does not accept the arguments, or one would not arrive unchanged.
         """
-        after = delay(kwargs)
+        after, deadline, replaces = (
+            delay(kwargs),
+            kwargs.pop("deadline", None),
+            kwargs.pop("replaces", None),
+        )
+        if deadline is not None and (not isinstance(deadline, datetime) or deadline.tzinfo is None):
+            raise TypeError(f"deadline={deadline!r} must be a datetime with a time zone")
         key, document = self._arguments.kept(args, kwargs)
+        order = self._order_of(document)
 
-        def ask(session: Session) -> Requested:
-            tx = self._program.tx(session)
-            found = tx.request(self._declared(), key, document, after=after)
+        def enqueue(session: Session) -> Requested:
+            found = self._program.tx(session).request(
+                self._declared(),
+                key,
+                document,
+                order=order,
+                after=after,
+                not_after=deadline,
+                replaces=None if replaces is None else str(replaces),
+            )
             return Requested(key=key, is_new=found.is_created, state=found.state.value)
 
-        return within(db, ask)
+        return within(db, enqueue)
+
+    def _order_of(self, document: Mapping[str, Any]) -> Order | None:
+        if self._order_key is None:
+            return None
+        version = None if self._version is None else self._version(document)
+        if version is not None and not (
+            version.isascii() and version.isdecimal() and int(version) < 2**63
+        ):
+            raise TypeError(
+                f"{self.name}: the version {version!r} must be an integer from 0 to 2**63 - 1"
+            )
+        return Order(self._order_key(document), None if version is None else int(version))
 
     @overload
     async def now(self, /, *args: P.args, **kwargs: P.kwargs) -> Result: ...
@@ -222,20 +314,128 @@ class Effect(Generic[P]):
             )
         key, document = self._arguments.kept(args, kwargs)
         return self.result(
-            await self._program.settled(self._declared(), key, document, wait_s=wait_s)
+            await self._program.settled(
+                self._declared(), key, document, wait_s=wait_s, order=self._order_of(document)
+            )
         )
 
+    @overload
+    def now_sync(self, /, *args: P.args, **kwargs: P.kwargs) -> Result: ...
+    @overload
+    def now_sync(self, /, *args: Any, wait_s: float, **kwargs: Any) -> Result: ...
+    def now_sync(self, /, *args: Any, **kwargs: Any) -> Result:
+        """Call ``now`` from synchronous code. A worker must run in another thread or process."""
+        with suppress(RuntimeError):
+            asyncio.get_running_loop()
+            raise ConfigurationError(
+                f"{self.name}.now_sync would block the event loop. Write `await {self.name}.now(...)`"
+            )
+        return asyncio.run(self.now(*args, **kwargs))
+
+    async def get(self, key: object, /) -> Result | None:
+        """Return the committed state of the effect with this key, or ``None`` if there is none."""
+        return await self._program.query(partial(self._find, str(key)))
+
+    def get_sync(self, key: object, /) -> Result | None:
+        """Call ``get`` from synchronous code."""
+        return self._program.query_sync(partial(self._find, str(key)))
+
+    def _find(self, key: str, db: LedgerConnection) -> Result | None:
+        found = view_by_key(db, self._provider.name, self.name, key)
+        return None if found is None else self.result(found)
+
+    @overload
+    def cancel(self, db: AsyncSession, key: object, /) -> Awaitable[bool]: ...
+    @overload
+    def cancel(self, db: Session, key: object, /) -> bool: ...
     def cancel(self, db: Any, key: object, /) -> Any:
-        """Give up what was asked for, with this session's commit; await it if ``db`` is async.
+        """Cancel the effect in the session's transaction. With an ``AsyncSession``, await the call.
 
-        Returns True if it never happens. False: there is nothing under this key, or it is under way or
-        over; ``done`` says how it ended. What was cancelled stays so: ask for it under another key.
+        Returns ``True`` if it will never be executed; ``done`` is then not called, and the key cannot
+        be used again. Returns ``False`` if there is no such effect, or if it was or may have been
+        executed. An attempt in progress is not retried if it fails, and an unknown outcome is resolved
+        with the ``tombstone`` function if there is one. ``done`` reports how these end.
         """
+        return within(
+            db, lambda session: self._program.tx(session).cancel(self._declared(), str(key))
+        )
 
-        def give_up(session: Session) -> bool:
-            return self._program.tx(session).cancel(self._declared(), str(key))
+    @overload
+    def reschedule(
+        self, db: AsyncSession, key: object, /, *, after: timedelta
+    ) -> Awaitable[bool]: ...
+    @overload
+    def reschedule(self, db: Session, key: object, /, *, after: timedelta) -> bool: ...
+    def reschedule(self, db: Any, key: object, /, *, after: timedelta) -> Any:
+        """Make the next attempt ``after`` from now. With an ``AsyncSession``, await the call.
 
-        return within(db, give_up)
+        Returns ``False``, and changes nothing, unless the effect's state is ``pending`` or ``retry``.
+        """
+        wait = delay({"after": after}) or timedelta(0)
+
+        def move(session: Session) -> bool:
+            return self._program.tx(session).reschedule(self._declared(), str(key), after=wait)
+
+        return within(db, move)
+
+    @overload
+    def lookup(self, function: F, /) -> F: ...
+    @overload
+    def lookup(self, /, *, final_after: timedelta | None = None) -> Callable[[F], F]: ...
+    def lookup(self, function: Any = None, /, *, final_after: timedelta | None = None) -> Any:
+        """Register a function that asks the provider about an unknown outcome.
+
+        It takes the effect's parameters, including ``api``, and returns ``Found(value)``, ``NotFound()``
+        or ``InProgress()``. Any other result, or an exception, leaves the outcome unknown.
+
+        Args:
+            function: A ``def`` or an ``async def``.
+            final_after: The provider's bound on how long after an attempt's timeout its request can
+                still be executed and become visible. After that, ``NotFound()`` allows a retry.
+                Without it, ``NotFound()`` proves nothing unless the contract's ``Lookup`` says so.
+        """
+        given: object = final_after
+        if given is not None and not (isinstance(given, timedelta) and given >= timedelta(0)):
+            raise ConfigurationError(
+                f"{self.name}.lookup: final_after={final_after!r} must be a timedelta of 0 or more"
+            )
+        if final_after is not None and self._provider.contract.lookup is not None:
+            raise ConfigurationError(
+                f"{self.name}.lookup: the contract of {self._provider.name} describes its lookup. Remove "
+                "either that or final_after="
+            )
+
+        def register(found: F) -> F:
+            self._lookup = self._inspect_companion("lookup", found, self._lookup)
+            self._final_after_s = None if final_after is None else final_after.total_seconds()
+            return found
+
+        return register if function is None else register(function)
+
+    def tombstone(self, function: F, /) -> F:
+        """Register a function that tells the provider never to execute the effect.
+
+        It takes the effect's parameters, including ``api``, and returns ``Tombstoned()``, or
+        ``Found(value)`` if the effect was already executed. It is called for an unknown outcome that is
+        cancelled or holds up a newer effect, and for a ``version`` that arrives after a newer one.
+        """
+        self._tombstone = self._inspect_companion("tombstone", function, self._tombstone)
+        return function
+
+    def _inspect_companion(
+        self, role: str, function: Callable[..., Any], known: Taken | None
+    ) -> Taken:
+        if known is not None or self.type is not None:
+            raise ConfigurationError(
+                f"@{self.name}.{role} is used twice, or after the application has started"
+            )
+        found = taken(function)
+        own = [parameter.name for parameter in self._function.parameters]
+        if found.session is not None or [p.name for p in found.parameters[1:]] != own[1:]:
+            raise ConfigurationError(
+                f"@{self.name}.{role} takes the effect's parameters: write `{found.name}({', '.join(own)})`"
+            )
+        return found
 
     @overload
     def done(self, function: F, /) -> F: ...
@@ -262,33 +462,97 @@ class Effect(Generic[P]):
     # --- What the program calls -----------------------------------------------------------------
 
     def declare(self, registry: EffectRegistry) -> EffectType[Any]:
-        """Declare it to the program's ledger."""
+        """Register the effect with the worker.
+
+        Raises:
+            ConfigurationError: An option cannot be applied with this provider.
+        """
         self._provider.check_function(self.name, self._function.function)
-        recipient, contract = self._provider.name, self._provider.contract
-        found = registry.recipients.get(recipient) or registry.add_recipient(recipient, contract)
+        recipient, contract, limits = self._provider.name, self._contract(), self._function.limits
+        shared = registry.recipients.get(recipient) or registry.add_recipient(
+            recipient, replace(self._provider.contract, concurrency=contract.concurrency)
+        )
+        self._check_options(contract, shared.contract)
+        policy = OrderPolicy.LATEST_WINS if self._latest_wins else OrderPolicy.STRICT
+        kind: EffectType[Any] = EffectType(
+            name=self.name,
+            recipient=recipient,
+            contract=contract,
+            payload=dict,
+            ordering=Ordering(domain=recipient, policy=policy) if self._order_key else None,
+            limits=limits,
+            sender=self.attempt,
+            looker=self._run_lookup if self._lookup else None,
+            sealer=self._run_tombstone if self._tombstone else None,
+            correlate=self._arguments.in_key if contract.evidence_of(self.name) else None,
+            mismatch=self._arguments.mismatch,
+        )
+        adjusted = kind.adjust(contract)
+        warnings = check_contract(
+            adjusted, recipient=recipient, is_ordered=False, is_commutative=False
+        )
+        registry.add_effect_type(kind, warnings)
+        self.type = kind
+        return kind
+
+    def _contract(self) -> Contract:
+        """Return the provider's contract with what this effect adds to it."""
+        contract = self._provider.contract
         if self._on_unknown == "retry":
             contract = replace(
                 contract,
                 ambiguity=Ambiguity.DUPLICATES_TOLERATED,
                 ambiguity_reason='on_unknown="retry"',
             )
-        check_contract(contract, recipient=recipient, is_ordered=False, is_commutative=False)
-        self.type = found.effect(self.name, dict)
-        self.type.contract = contract  # another `Api` of this name may promise something else
-        self.type.send(self.attempt)
-        self.type.mismatch = self._arguments.mismatch
-        if contract.evidence_of(self.name):
-            self.type.correlate = self._arguments.in_key
-        return self.type
+        if self._lookup is not None and contract.lookup is None:
+            lookup = Lookup(lag_s=None)
+            if self._final_after_s is not None:
+                lookup = Lookup(
+                    lag_s=self._final_after_s, absence=Finality.QUIESCENCE, quiescence_s=0.0
+                )
+            contract = replace(contract, lookup=lookup)
+        if self._tombstone is not None and contract.seal is None:
+            contract = replace(contract, seal=Seal())
+        if self.api is None and self._function.limits.concurrency is not None:
+            contract = replace(contract, concurrency=self._function.limits.concurrency)
+        return contract
 
-    def result(self, ended: Settlement) -> Result:
+    def _check_options(self, contract: Contract, shared: Contract) -> None:
+        provider, problem = self._provider.name, ""
+        concurrency = self._function.limits.concurrency or 0
+        if any(getattr(contract, name) != getattr(shared, name) for name in _SHARED_FIELDS):
+            problem = (
+                f"another Api named {provider!r} has a different rate_limit, concurrency or "
+                "evidence_events. Use one Api object for both effects"
+            )
+        elif concurrency > contract.concurrency:
+            problem = (
+                f"concurrency={concurrency} is above the {contract.concurrency} of its Api. Pass "
+                f"concurrency={concurrency} to the Api too"
+            )
+        elif self._order_key is None and (self._version or self._latest_wins):
+            problem = "version= and latest_wins= need order_by="
+        elif self._latest_wins and contract.fence is None:
+            problem = (
+                f"latest_wins=True needs {provider} to reject older versions. If it does, declare "
+                "Api(..., contract=Contract(fence=Fence()))"
+            )
+        elif self._version and contract.fence is None and contract.seal is None:
+            problem = (
+                f"with version=, {provider} must be able to reject an old version that is enqueued late. "
+                f"Declare Api(..., contract=Contract(fence=Fence())), or add @{self.name}.tombstone"
+            )
+        if problem:
+            raise ConfigurationError(f"effect {self.name}: {problem}")
+
+    def result(self, ended: Settlement | EffectView) -> Result:
         """What ``done`` gets."""
-        is_over = ended.state in TERMINAL
+        is_over = ended.state in TERMINAL and ended.reason != EffectReason.GIVEN_UP.value
         return Result(
             key=ended.effect_key or "",
             happened=ended.state is EffectState.CONFIRMED if is_over else None,
-            answer=_read(ended.result),
-            arguments=self.arguments(ended.payload or b"{}"),
+            answer=_read(readable(ended.result)),
+            arguments=self.arguments(readable(ended.payload) or b"{}"),
             state=ended.state.value,
         )
 
@@ -303,11 +567,9 @@ class Effect(Generic[P]):
     async def attempt(self, call: Call) -> AttemptAnswer:
         """Call the function once and return the outcome."""
         recorder = Recorder(self._provider, call)
-        # A decorator may hide an `async def`, or run a `def` in a thread.
-        is_async = inspect.iscoroutinefunction(inspect.unwrap(self._function.function))
         try:
             arguments = self.arguments(call.body)
-            client = ApiClient(recorder) if is_async else SyncApiClient(recorder)
+            client = _client_for(self._function, recorder)
         except Exception as e:  # noqa: BLE001  # the function has not been called
             self._log(call, e)
             return NotSent(told(e))
@@ -315,25 +577,76 @@ class Effect(Generic[P]):
         returned = None
         try:
             async with asyncio.timeout(call.timeout_s * _TIMEOUT_SHARE):
-                returned = await self._invoke(client, arguments)
+                returned = await _invoke(self._function, client, arguments)
         except (Exception, SystemExit, asyncio.CancelledError) as e:
             if (task := asyncio.current_task()) is not None and task.cancelling():
                 recorder.close()
                 raise
             error = e
             self._log(call, e)
+        if error is None and not recorder.writes and _has_control_headers(call):
+            _LOG.error(
+                "%s %s did not write through `api`, so its fence or expiry header was not sent",
+                self.name,
+                call.effect_key,
+            )
         return conclude_attempt(
             recorder, self.api, single_write=self._single_write, returned=returned, error=error
         )
 
-    async def _invoke(self, client: object, arguments: Mapping[str, Any]) -> Any:
-        if self._function.is_async:
-            returned = self._function.call(None, client, **arguments)
-        else:
-            returned = await asyncio.to_thread(self._function.call, None, client, **arguments)
-        while inspect.isawaitable(returned):  # including `return api.post(...)` without `await`
-            returned = await returned
-        return returned
+    async def _run_lookup(self, ask: Ask) -> LookupAnswer:
+        assert self._lookup is not None, "registered only with a function"
+        match await self._run_companion(self._lookup, ask):
+            case Found(value):
+                return ask.present(_encode_found(value))
+            case NotFound():
+                return ask.absent()
+            case InProgress():
+                return ask.in_progress()
+            case other:
+                return self._unusable("lookup", other, "Found(value), NotFound() or InProgress()")
+
+    async def _run_tombstone(self, ask: SealAsk) -> SealAnswer:
+        assert self._tombstone is not None, "registered only with a function"
+        match await self._run_companion(self._tombstone, ask):
+            case Found(value):
+                return ask.already_acted(_encode_found(value))
+            case Tombstoned():
+                return ask.sealed()
+            case other:
+                return self._unusable("tombstone", other, "Tombstoned() or Found(value)")
+
+    async def _run_companion(self, function: Taken, ask: Ask | SealAsk) -> object:
+        if ask.body is None:
+            raise LookupError("the effect's arguments cannot be decrypted")
+        call = Call(
+            effect_id=ask.effect_id,
+            effect_key=ask.effect_key or "",
+            idempotency_key=ask.idempotency_key,
+            attempt_no=0,
+            body=ask.body,
+            headers={},
+            timeout_s=ask.timeout_s,
+            version=None,
+            contract=ask.contract,
+        )
+        recorder = Unrestricted(self._provider, call)
+        defaults = {
+            p.name: p.default for p in self._function.parameters[1:] if p.default is not p.empty
+        }
+        try:
+            arguments = defaults | self.arguments(ask.body)
+            return await _invoke(function, _client_for(function, recorder), arguments)
+        except Exception as e:
+            self._log(call, e)
+            raise
+        finally:
+            recorder.close()
+
+    def _unusable(self, role: str, returned: object, expected: str) -> Inconclusive:
+        detail = f"@{self.name}.{role} returned {type(returned).__name__}. Return {expected}"
+        _LOG.error("%s", detail)
+        return Inconclusive(detail)
 
     def _log(self, call: Call, error: BaseException) -> None:
         """Log an exception, with a traceback unless it is a network or provider error."""
@@ -345,6 +658,40 @@ class Effect(Generic[P]):
             _LOG.warning("%s %s: %s", self.name, call.effect_key, told(error))
         else:
             _LOG.error("%s %s fails", self.name, call.effect_key, exc_info=error)
+
+
+def _client_for(function: Taken, recorder: Recorder) -> ApiClient | SyncApiClient:
+    # A decorator may hide an `async def`, or run a `def` in a thread.
+    is_async = inspect.iscoroutinefunction(inspect.unwrap(function.function))
+    return ApiClient(recorder) if is_async else SyncApiClient(recorder)
+
+
+async def _invoke(function: Taken, client: object, arguments: Mapping[str, Any]) -> Any:
+    call = partial(function.call, None, client, **arguments)
+    # Not in a pool, which a provider that hangs would fill for everyone else.
+    returned = (
+        call() if function.is_async else await on_thread(call, name=f"landed {function.name}")
+    )
+    while inspect.isawaitable(returned):  # including `return api.post(...)` without `await`
+        returned = await returned
+    return returned
+
+
+def _has_control_headers(call: Call) -> bool:
+    controls = (call.contract.fence, call.contract.expiry)
+    return any(one is not None and one.header in call.headers for one in controls)
+
+
+def _encode_found(value: Any) -> bytes:
+    if not hasattr(value, "status_code"):
+        return encode_result(value)
+    if not 200 <= value.status_code < 300:
+        raise ValueError(f"Found() was given a response with status {value.status_code}")
+    return (
+        bytes(value.content)
+        if len(value.content) <= RESULT_BYTES_MAX
+        else encode_result(value.text)
+    )
 
 
 def _read(result: bytes | None) -> Any:

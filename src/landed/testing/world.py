@@ -26,6 +26,7 @@ from landed.effects.records import beginning, contracts, ending
 from landed.effects.records.effect_view import EffectView, view, view_by_key, views
 from landed.effects.records.settle import Delays
 from landed.effects.rules.answers import AttemptAnswer, Success
+from landed.effects.rules.ordering import Order
 from landed.effects.rules.states import EffectState
 from landed.effects.sending.api import Smtp
 from landed.effects.sending.attempts import call_of
@@ -143,13 +144,19 @@ class World:
     # --- What the program calls -----------------------------------------------------------------
 
     async def settled(
-        self, effect_type: EffectType[Any], key: str, arguments: Any, *, wait_s: float
+        self,
+        effect_type: EffectType[Any],
+        key: str,
+        arguments: Any,
+        *,
+        wait_s: float,
+        order: Order | None,
     ) -> Settlement:
         """``effect.now``: asked for and attempted on the spot."""
         del wait_s  # nothing is waited for
 
         def ask(conn: Connection) -> EffectView:
-            self._background.ledger.join(conn).request(effect_type, key, arguments)
+            self._background.ledger.join(conn).request(effect_type, key, arguments, order=order)
             return self._found(conn, effect_type, key)
 
         effect = await self.run(ask)

@@ -13,6 +13,7 @@ except ModuleNotFoundError as error:
 from landed.effects.declaring.calls import Ask, Call, SealAsk
 from landed.effects.declaring.effect_type import EffectType, Ordering
 from landed.effects.declaring.events import ReceivedEvent, Settlement, TransportRef
+from landed.effects.declaring.findings import Found, InProgress, NotFound, Tombstoned
 from landed.effects.effect import Effect, Requested, Result
 from landed.effects.job import Job
 from landed.effects.records.effects import EffectRef
@@ -79,15 +80,18 @@ __all__ = [
     "Expiry",
     "Fence",
     "Finality",
+    "Found",
     "GitHub",
     "HmacScheme",
     "IdentityRule",
+    "InProgress",
     "InstallationDelays",
     "Invalid",
     "Job",
     "Key",
     "Ledger",
     "Lookup",
+    "NotFound",
     "Order",
     "OrderPolicy",
     "Ordering",
@@ -115,6 +119,7 @@ __all__ = [
     "Stripe",
     "Svix",
     "SyncApiClient",
+    "Tombstoned",
     "TransportRef",
     "Twilio",
     "Tx",

@@ -41,6 +41,7 @@ from landed.effects.queue import subscriptions
 from landed.effects.queue.subscriptions import Subscription
 from landed.effects.records import settle
 from landed.effects.records.effects import EffectRef
+from landed.effects.rules.ordering import Order
 from landed.effects.rules.retention_periods import InstallationDelays
 from landed.effects.sending.api import Api
 from landed.effects.topic import Topic
@@ -81,7 +82,13 @@ class World(Protocol):
     """A test that does the work by itself."""
 
     async def settled(
-        self, effect_type: EffectType[Any], key: str, arguments: Any, *, wait_s: float
+        self,
+        effect_type: EffectType[Any],
+        key: str,
+        arguments: Any,
+        *,
+        wait_s: float,
+        order: Order | None,
     ) -> Settlement: ...
 
 
@@ -331,17 +338,23 @@ class Background:
         return [*(one for source in self.sources.values() for one in source.subscriptions()), *done]
 
     async def settled(
-        self, effect_type: EffectType[Any], key: str, arguments: Any, *, wait_s: float
+        self,
+        effect_type: EffectType[Any],
+        key: str,
+        arguments: Any,
+        *,
+        wait_s: float,
+        order: Order | None,
     ) -> Settlement:
         """Ask for an effect in a transaction of its own; how it stands once it is settled, or in time."""
         if self.world is not None:
-            return await self.world.settled(effect_type, key, arguments, wait_s=wait_s)
+            return await self.world.settled(effect_type, key, arguments, wait_s=wait_s, order=order)
         ledger = self.ledger
 
         def ask() -> EffectRef:
             self.prepare()
             return ledger.transact(
-                lambda tx: tx.request(effect_type, key, arguments), cause=settle.CALL
+                lambda tx: tx.request(effect_type, key, arguments, order=order), cause=settle.CALL
             )
 
         asked = await self.off_loop(ask)

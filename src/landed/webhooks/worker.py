@@ -68,6 +68,11 @@ def agents_of(
             chance=worker_context.chance,
             worker_settings=worker_context.worker_settings,
             note=worker_context.note,
+            type_limits={
+                kind.name: kind.limits.concurrency
+                for kind in worker_context.registry.effect_types_of(recipient)
+                if kind.limits.concurrency is not None
+            },
         )
         rate_limiters.append(rate_limiter)
         agents.append(Executor(worker_context, recipient, rate_limiter, slots=slots))

@@ -110,6 +110,8 @@ class Ask:
     version: int | None
     timeout_s: float
     contract: Contract
+    body: bytes | None = None
+    """The stored payload, if it can be read."""
 
     def present(self, result: bytes = b"", *, recipient_ref: str | None = None) -> LookupAnswer:
         """It acted; ``result`` is what was found."""
@@ -136,6 +138,9 @@ class SealAsk:
     effect_key: str | None
     idempotency_key: UUID
     timeout_s: float
+    contract: Contract
+    body: bytes | None = None
+    """The stored payload, if it can be read."""
 
     def sealed(self) -> SealAnswer:
         """It never acted and never will."""

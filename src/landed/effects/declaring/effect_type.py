@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass, field
-from typing import Generic, TypeVar, cast
+from dataclasses import dataclass, field, replace
+from typing import Any, Generic, TypeVar, cast
 
 import msgspec
 
 from landed.effects.declaring.calls import Ask, Call, SealAsk
+from landed.effects.declaring.limits import Limits
 from landed.effects.rules.answers import AttemptAnswer, LookupAnswer, SealAnswer
 from landed.effects.rules.contract import Contract
 from landed.effects.rules.ordering import OrderPolicy
@@ -50,6 +51,7 @@ class EffectType(Generic[P]):
     ordering: Ordering | None = None
     is_commutative: bool = False
     is_one_to_one_with_event: bool = False
+    limits: Limits = field(default_factory=Limits)
     sender: Sender | None = None
     looker: Looker | None = None
     sealer: Sealer | None = None
@@ -92,12 +94,30 @@ class EffectType(Generic[P]):
             raise ConfigurationError(f"effect {self.recipient}.{self.name} has no sender")
         if self.contract.lookup is not None and self.looker is None:
             raise ConfigurationError(
-                f"effect {self.recipient}.{self.name}: its contract has a look-up, so it needs one"
+                f"effect {self.recipient}.{self.name}: its contract has a look-up. Add a function with "
+                f"@{self.name}.lookup"
             )
         if self.contract.seal is not None and self.sealer is None:
             raise ConfigurationError(
-                f"effect {self.recipient}.{self.name}: its contract has a seal, so it needs one"
+                f"effect {self.recipient}.{self.name}: its contract has a seal. Add a function with "
+                f"@{self.name}.tombstone"
             )
+
+    def adjust(self, contract: Contract) -> Contract:
+        """Apply this release's limits, lookup and tombstone to the contract an effect was enqueued under.
+
+        They describe the application and not the provider, so they also apply to waiting effects.
+        """
+        limits, changes = self.limits, dict[str, Any]()
+        if limits.timeout_s is not None:
+            changes["timeout_s"] = limits.timeout_s
+        if limits.retries is not None:
+            changes["non_acts_max"] = changes["sends_max"] = limits.retries + 1
+        if contract.lookup is None and self.contract.lookup is not None:
+            changes["lookup"] = self.contract.lookup
+        if contract.seal is None and self.contract.seal is not None:
+            changes["seal"] = self.contract.seal
+        return replace(contract, **changes) if changes else contract
 
     def encode(self, payload: P) -> tuple[bytes, Fingerprint]:
         """The exact bytes to send, for ever, and their fingerprint.

@@ -124,14 +124,39 @@ class Arguments:
         """What its key is about, for people: ``order`` in ``order/77``."""
         self._key = f"{{{parameters[0].name}}}" if key is None else key
         self._signature = inspect.Signature(parameters)
+        self._in_key = self.parse_template("key", self._key)
+        self._always_stored = list(self._in_key)
+
+    def parse_template(self, option: str, template: object) -> list[str]:
+        """Return the parameters that a template such as ``"{order}/{part}"`` names.
+
+        Raises:
+            ConfigurationError: It is not a template over the function's parameters.
+        """
+        names = ", ".join(self._types)
+        if not isinstance(template, str) or not template or template in self._types:
+            example = template if isinstance(template, str) and template else self.about
+            raise ConfigurationError(
+                f'{self._name}: {option}={template!r} is not a template. Write {option}="{{{example}}}"'
+            )
         try:
-            self._key.format(**dict.fromkeys(self._types, ""))
+            template.format(**dict.fromkeys(self._types, ""))
         except (KeyError, IndexError, AttributeError, ValueError):
             raise ConfigurationError(
-                f'{name}: key="{self._key}" names what is no parameter of it; there are '
-                f"{', '.join(self._types)}"
+                f'{self._name}: {option}="{template}" names what is no parameter of it; there are {names}'
             ) from None
-        self._in_key = [name for _, name, _, _ in Formatter().parse(self._key) if name]
+        return [name for _, name, _, _ in Formatter().parse(template) if name]
+
+    def template(self, option: str, template: str) -> Callable[[Mapping[str, Json]], str]:
+        """Return a function that fills in a template from a document that ``kept`` has returned."""
+        names = self.parse_template(option, template)
+        self._always_stored += names
+
+        def fill(document: Mapping[str, Json]) -> str:
+            values = self.typed({name: document[name] for name in names})
+            return template.format(**{name: _in_key(value) for name, value in values.items()})
+
+        return fill
 
     def kept(self, args: Sequence[Any], given: Mapping[str, Any]) -> tuple[str, dict[str, Json]]:
         """Return the key, and the arguments as a JSON document.
@@ -144,7 +169,7 @@ class Arguments:
         except TypeError as e:
             asked = f"{self._name}({', '.join(self._types)})"
             raise TypeError(f"{asked}: {e}; `later` takes the session before these") from None
-        for name in self._in_key:  # also where it has a default, which another release may change
+        for name in self._always_stored:  # another release may change its default
             bound.setdefault(name, self._signature.parameters[name].default)
         document: dict[str, Json] = {}
         unset: dict[str, Json] = {}

@@ -115,6 +115,10 @@ class EffectRegistry:
         self.effect_types[name] = effect_type
         self.warnings += [f"{effect_type.recipient}: {warning}" for warning in warnings]
 
+    def effect_types_of(self, recipient: str) -> list[EffectType[Any]]:
+        """Return the effect types of one recipient."""
+        return [kind for kind in self.effect_types.values() if kind.recipient == recipient]
+
     def add_destination(self, destination: Destination) -> None:
         self._check_open()
         _check_sink(destination.name, destination.sink)

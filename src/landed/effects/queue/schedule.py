@@ -6,6 +6,7 @@ A claim says only who works next, never whether an effect may act or has acted. 
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
+from dataclasses import dataclass
 from functools import lru_cache
 from itertools import takewhile
 from operator import itemgetter
@@ -30,7 +31,7 @@ from sqlalchemy import (
 
 from landed.effects.database.session import LedgerConnection, is_postgres
 from landed.effects.database.statements import ID, NUMBER, TEXT, Each, Prepared, StatementParts
-from landed.effects.database.tables import outbox, schedule
+from landed.effects.database.tables import effects, outbox, schedule
 
 _PAGE: Final = 500
 LEASE_US: Final = 30_000_000
@@ -74,6 +75,13 @@ class Destinations(NamedTuple):
     names: tuple[str, ...]
 
 
+@dataclass(frozen=True, slots=True)
+class ExcludedEffects:
+    """Restricts a claim to the effects that have none of these names."""
+
+    names: tuple[str, ...]
+
+
 def put(db: LedgerConnection, works: Sequence[ScheduledWork]) -> None:
     """Put work on the schedule; work that is there already is left as it is."""
     if not works:
@@ -103,7 +111,7 @@ def claim(
     limit: int,
     lease_us: int = LEASE_US,
     is_idle: bool = True,
-    only: Destinations | None = None,
+    only: Destinations | ExcludedEffects | None = None,
 ) -> list[Claim]:
     """Claim due work of a queue, oldest first, one row of a group at a time.
 
@@ -151,7 +159,11 @@ def release(conn: Connection, claims: Sequence[Claim]) -> None:
 
 
 @lru_cache(maxsize=256)
-def _claim_filtered(only: Destinations) -> Prepared:
+def _claim_filtered(only: Destinations | ExcludedEffects) -> Prepared:
+    if isinstance(only, ExcludedEffects):
+        is_subject = effects.c.effect_id == schedule.c.subject_id
+        name = select(effects.c.effect_type).where(is_subject).scalar_subquery()
+        return Prepared(lambda shape: _claiming(shape, name.not_in(only.names)), **_CLAIM_VALUES)
     # A scalar subquery keeps the planner on the queue's index; it could turn EXISTS into a hash join.
     destination = (
         select(outbox.c.destination)

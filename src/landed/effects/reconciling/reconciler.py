@@ -54,6 +54,7 @@ from landed.effects.sending.executor import (
     take,
 )
 from landed.effects.sending.rate_limit import RateLimiter
+from landed.shared.payload_keys import if_readable
 
 _LATER_US: Final = 5_000_000
 _HELD_US: Final = 30_000_000
@@ -236,6 +237,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             version=effect.version,
             timeout_s=contract.timeout_s,
             contract=contract,
+            body=if_readable(effect.payload),
         )
         await self._rate_limiter.pace()
         try:
@@ -294,28 +296,32 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
 
     async def _has_resent(self, claimed: ClaimedEffect, doubt: OpenDoubt) -> bool:
         """Send again under the same key. True if an attempt was made, or is only put off."""
-        limiter = self._rate_limiter
+        limiter, effect = self._rate_limiter, doubt.effect
         if (
-            mismatch_of(doubt.effect, doubt.effect_type) is not None
-            or limiter.is_host_blocked(doubt.effect.effect_id)
-            or not limiter.take()
+            mismatch_of(effect, doubt.effect_type) is None
+            and not limiter.is_host_blocked(effect.effect_id)
+            and limiter.reserve_type(effect.effect_type)
         ):
-            await self._worker_context.transact(
-                lambda db: schedule.move(
-                    db,
-                    kind=claimed.claim.kind,
-                    subject_id=claimed.claim.subject_id,
-                    queue=self.name,
-                    delay_us=self._worker_context.question_us(doubt.effect),
-                    has_ended_process=None,
-                )
+            try:
+                if limiter.take():
+                    # The question may have been counted meanwhile; state and attempt guard the begin.
+                    made = await self._attempts.make(
+                        effect, doubt.contract, doubt.effect_type, is_resend=True
+                    )
+                    return not isinstance(made, AttemptNotBegun)
+            finally:
+                limiter.release_types({effect.effect_type: 1})
+        await self._worker_context.transact(
+            lambda db: schedule.move(
+                db,
+                kind=claimed.claim.kind,
+                subject_id=claimed.claim.subject_id,
+                queue=self.name,
+                delay_us=self._worker_context.question_us(effect),
+                has_ended_process=None,
             )
-            return True
-        # The question may have been counted meanwhile; state and attempt guard the begin.
-        made = await self._attempts.make(
-            doubt.effect, doubt.contract, doubt.effect_type, is_resend=True
         )
-        return not isinstance(made, AttemptNotBegun)
+        return True
 
     # --- Seal ----------------------------------------------------------------------------------
 
@@ -347,6 +353,8 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             effect_key=effect.effect_key,
             idempotency_key=effect.idempotency_key,
             timeout_s=doubt.contract.timeout_s,
+            contract=doubt.contract,
+            body=if_readable(effect.payload),
         )
         await self._rate_limiter.pace()
         try:

@@ -336,14 +336,13 @@ def _come_again(
 
 
 def _non_acts(conn: Connection, effect_id: UUID) -> int:
-    """How many attempts did not act or ended with their process, since a person last asked for another go."""
+    """Count the attempts since an operator's last retry. In the state ``retry``, none of them has acted."""
     return conn.execute(
         select(func.count())
         .select_from(attempts.join(effects, effects.c.effect_id == attempts.c.effect_id))
         .where(
             attempts.c.effect_id == effect_id,
             attempts.c.attempt_no > effects.c.budget_from,
-            attempts.c.outcome.in_(["not_sent", "not_executed", "abandoned"]),
             attempts.c.answer_code.is_distinct_from(DEFERRED),
         )
     ).scalar_one()

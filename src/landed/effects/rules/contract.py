@@ -177,6 +177,8 @@ class Contract:
     """How long attempts and questions about one effect may go on before a person is asked."""
     non_acts_max: int = 20
     """Attempts proven not to have acted before the effect is parked."""
+    sends_max: int | None = None
+    """Attempts after which an unknown outcome is not resent, although the recipient deduplicates."""
     ambiguity: Ambiguity = Ambiguity.HUMAN
     ambiguity_reason: str = ""
 
@@ -380,10 +382,11 @@ def _unusable_fields(contract: Contract) -> Iterator[str]:
         ("rate_per_s", contract.rate_per_s, False),
         ("series_max_s", contract.series_max_s, False),
         ("non_acts_max", contract.non_acts_max, False),
-        ("key.retention_s", key and key.retention_s, False),
-        ("lookup.lag_s", lookup and lookup.lag_s, True),
-        ("lookup.quiescence_s", lookup and lookup.quiescence_s, True),
-        ("expiry.tolerance_s", contract.expiry and contract.expiry.tolerance_s, True),
+        ("sends_max", contract.sends_max, False),
+        ("key.retention_s", key.retention_s if key else None, False),
+        ("lookup.lag_s", lookup.lag_s if lookup else None, True),
+        ("lookup.quiescence_s", lookup.quiescence_s if lookup else None, True),
+        ("expiry.tolerance_s", contract.expiry.tolerance_s if contract.expiry else None, True),
     ):
         if value is not None and not (value >= 0 if is_zero_allowed else value > 0):
             yield f"{name}={value!r} is invalid. Pass {'0 or more' if is_zero_allowed else 'more than 0'}"

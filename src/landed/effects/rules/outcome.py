@@ -168,7 +168,9 @@ def _limit_retries(attempt: Attempt, answer: AttemptAnswer) -> AttemptAnswer:
     if isinstance(answer, Ambiguous) and len(code) == 3 and code.startswith("3"):  # row 5
         return Ambiguous(f"the write was redirected ({code})", code, halt=EffectReason.REDIRECTED)
     if attempt.is_keyed or (stays_unknown and contract.is_same_key_safe):
-        return answer
+        if contract.sends_max is None or attempt.number < contract.sends_max:
+            return answer
+        return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_TOO_OFTEN)
     if contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:
         if attempt.number < contract.non_acts_max:
             return answer

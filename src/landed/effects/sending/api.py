@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import sysconfig
 import traceback
 from collections.abc import Callable, Mapping, Sequence
@@ -13,6 +14,7 @@ from typing import Any, Final
 
 import httpx
 
+from landed.effects.declaring.limits import Limits
 from landed.effects.rules.contract import Answers, Contract, Key, PayloadEquality, SameKey
 from landed.effects.sending.connections import ConnectionPools
 from landed.shared.errors import ConfigurationError
@@ -49,6 +51,9 @@ class Api:
         idempotency_ttl: How long the provider deduplicates by ``Idempotency-Key``; at least five
             minutes. Unknown outcomes are retried within this time. Without it they become incidents.
         read_only: Paths or glob patterns where a POST changes nothing, such as ``"/oauth/token"``.
+        rate_limit: Attempts and lookups per second in one worker process, more than 0. Up to one
+            second's worth may be sent at once.
+        concurrency: Attempts in progress per host in one worker process, 1 or more. The default is 8.
         public_only: Connect only to public IP addresses. Set it if your users supply the URLs.
         max_response_bytes: The limit for a decoded response body. A larger one counts as lost.
         contract: Adjusts the default contract. Fields that you leave out keep their defaults, and
@@ -66,6 +71,8 @@ class Api:
         headers: Mapping[str, str] | Callable[[], Mapping[str, str]] | None = None,
         idempotency_ttl: timedelta | None = None,
         read_only: Sequence[str] = (),
+        rate_limit: float | None = None,
+        concurrency: int | None = None,
         public_only: bool = False,
         max_response_bytes: int = 16 * 1024 * 1024,
         contract: Contract | None = None,
@@ -81,6 +88,12 @@ class Api:
         self.contract = _adjust_contract(contract or Contract())
         if idempotency_ttl is not None:
             self.contract = _add_idempotency(name, self.contract, idempotency_ttl)
+        self.contract = apply_limits(name, self.contract, rate_limit, concurrency)
+        if not self.contract.answers.success and not self.contract.answers.accepted:
+            raise ConfigurationError(
+                f"Api {name}: its contract has no success status, so no effect could succeed. Add one, "
+                "such as Answers(success=(200,), is_success_durable=True)"
+            )
         self.transport: httpx.BaseTransport | httpx.AsyncBaseTransport | None = None
         """Replaces the network in tests and in development."""
         self.pools = ConnectionPools()
@@ -138,10 +151,38 @@ class Smtp(Api):
 
     Args:
         name: Identifies the provider. It must not change after deployment.
+        rate_limit: Messages per second in one worker process.
+        concurrency: Messages in progress in one worker process. The default is 8.
     """
 
-    def __init__(self, name: str = "smtp") -> None:
-        super().__init__(name)
+    def __init__(
+        self, name: str = "smtp", *, rate_limit: float | None = None, concurrency: int | None = None
+    ) -> None:
+        super().__init__(name, rate_limit=rate_limit, concurrency=concurrency)
+
+
+def apply_limits(
+    name: str, contract: Contract, rate_limit: object, concurrency: object
+) -> Contract:
+    """Return the contract with the ``rate_limit`` and ``concurrency`` options of an ``Api``.
+
+    Raises:
+        ConfigurationError: An option is out of range, or the contract sets another value.
+    """
+    is_number = isinstance(rate_limit, int | float) and not isinstance(rate_limit, bool)
+    if rate_limit is not None and not (is_number and 0 < rate_limit < math.inf):  # type: ignore[operator]  # a number
+        raise ConfigurationError(
+            f"Api {name}: rate_limit={rate_limit!r} is invalid. Pass requests per second, more than 0."
+        )
+    Limits.parse(f"Api {name}", {"concurrency": concurrency})
+    given: dict[str, Any] = {"rate_per_s": rate_limit, "concurrency": concurrency}
+    changes = {field: value for field, value in given.items() if value is not None}
+    for field, value in changes.items():
+        if getattr(contract, field) not in (value, getattr(_DEFAULT_CONTRACT, field)):
+            raise ConfigurationError(
+                f"Api {name}: an option and the contract set different values for {field}. Remove one."
+            )
+    return replace(contract, **changes)
 
 
 def told(error: BaseException) -> str:

@@ -134,7 +134,7 @@ class Attempts:
         is_resend: bool,
     ) -> AttemptEnd:
         worker_context, effect = self._worker_context, begun.effect
-        slot = Slot(self._rate_limiter, effect.effect_id)
+        slot = Slot(self._rate_limiter, effect.effect_id, contract.timeout_s)
         try:
             answer = await self._sent(begun, contract, effect_type, slot, started_ms=started_ms)
         except BaseException:

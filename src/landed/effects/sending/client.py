@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import httpx
 
-from landed.effects.declaring.calls import Call
+from landed.effects.declaring.calls import Call, HostSlot
 from landed.effects.rules.answers import Ambiguous, AttemptAnswer, NotSent
 from landed.effects.rules.contract import Ambiguity
 from landed.effects.rules.outcome import EXECUTED, UNKNOWN, Send
@@ -22,6 +22,7 @@ from landed.effects.sending.api import Api, told
 from landed.effects.sending.connections import NOT_SENT
 from landed.effects.sending.sdk_errors import classify_status
 from landed.shared.errors import LandedError
+from landed.shared.threads import on_thread
 
 if TYPE_CHECKING:
     from stripe import StripeClient
@@ -77,8 +78,18 @@ class Recorder:
             return True  # the SDK's coroutines are not visible here
         return any(inspect.getcoroutinestate(one) != inspect.CORO_CLOSED for one in self.coroutines)
 
+    def slot_for(self, request: httpx.Request) -> HostSlot | None:
+        """Return the slot to move to the request's host, or ``None`` if the request needs no other one."""
+        if any(not isinstance(one.answer, NotSent) for one in self.writes):
+            return None  # holding back a request after the write would make its outcome unknown
+        api = self.api
+        is_other_host = not api.url or (api.is_write(request) and not api.serves(request.url))
+        return self.call.slot if is_other_host else None
+
     @contextmanager
-    def record(self, request: httpx.Request) -> Iterator[Callable[[httpx.Response, bytes], None]]:
+    def record(
+        self, request: httpx.Request, *, is_admitted: bool = True
+    ) -> Iterator[Callable[[httpx.Response, bytes], None]]:
         """Admit a request and record its result. Yields the function to call with the response.
 
         Raises:
@@ -94,6 +105,7 @@ class Recorder:
                 exchange.is_open = False
 
         try:
+            _check_admitted(request, is_admitted=is_admitted)
             yield finish
         except Exception as e:
             with self._lock:
@@ -148,6 +160,20 @@ class Recorder:
         return ""
 
 
+class Unrestricted(Recorder):
+    """The recorder of a lookup or tombstone function, whose requests are not the effect's write."""
+
+    def _begin(self, request: httpx.Request) -> Exchange:
+        self._check_open(request)
+        return Exchange()
+
+
+def _check_admitted(request: httpx.Request, *, is_admitted: bool) -> None:
+    if not is_admitted:
+        message = f"{request.url.host} is busy or failing, so the request is postponed"
+        raise httpx.ConnectError(message, request=request)
+
+
 class _RecordingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
     """Records below the client, so that the requests of auth flows and redirects are seen too."""
 
@@ -162,7 +188,9 @@ class _RecordingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
 
     def handle_request(self, request: httpx.Request) -> httpx.Response:
         request.read()
-        with self._recorder.record(request) as finish:
+        slot = self._recorder.slot_for(request)
+        is_admitted = slot is None or slot.enter_sync(request.url.netloc.decode())
+        with self._recorder.record(request, is_admitted=is_admitted) as finish:
             sent = pin_public_address(request) if self._is_pinned else request
             transport = self._fake or self._api.pools.get_sync(reuse=self._reuse)
             body = bytearray()
@@ -174,10 +202,14 @@ class _RecordingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
 
     async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
         await request.aread()
-        with self._recorder.record(request) as finish:
+        slot = self._recorder.slot_for(request)
+        is_admitted = slot is None or await slot.enter(request.url.netloc.decode())
+        with self._recorder.record(request, is_admitted=is_admitted) as finish:
             sent = request
             if self._is_pinned:
-                sent = await asyncio.to_thread(pin_public_address, request)
+                sent = await on_thread(
+                    functools.partial(pin_public_address, request), name="landed dns"
+                )
             transport = self._fake or self._api.pools.get_async(reuse=self._reuse)
             body = bytearray()
             async with aclosing(await transport.handle_async_request(sent)) as response:

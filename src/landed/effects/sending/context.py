@@ -78,7 +78,8 @@ class WorkerContext:
                 return None
             if known is not None:
                 self.registry.contracts[effect.contract_digest] = known
-        return known
+        effect_type = self.effect_type(effect)
+        return known if known is None or effect_type is None else effect_type.adjust(known)
 
     def effect_type(self, effect: EffectView) -> EffectType[Any] | None:
         """What is declared for an effect; None if this program does not know its type."""
@@ -88,8 +89,11 @@ class WorkerContext:
         """When to come again after what happens now; ever later, with jitter, up to a cap."""
         effect_type = self.effect_type(effect)
         worker_settings = self.worker_settings
+        backoff_us = self._backoff_us(effect, effect.attempt_no - 1)
         return settle.Delays(
-            retry_us=jittered_us(
+            retry_us=backoff_us
+            if backoff_us is not None
+            else jittered_us(
                 worker_settings.retry_us,
                 max(0, effect.attempt_no - 1),
                 worker_settings.retry_max_us,
@@ -103,9 +107,18 @@ class WorkerContext:
 
     def question_us(self, effect: EffectView) -> int:
         """The delay before the next question: at least half of the full step, so that it grows."""
+        backoff_us = self._backoff_us(effect, effect.questions)
+        if backoff_us:  # with backoff=0, a lookup would poll without a pause
+            return backoff_us
         worker_settings = self.worker_settings
         step: int = min(
             worker_settings.question_max_us,
             worker_settings.question_us << min(effect.questions, 32),
         )
         return step // 2 + self.chance.randint(0, step - step // 2)
+
+    def _backoff_us(self, effect: EffectView, previous: int) -> int | None:
+        effect_type = self.effect_type(effect)
+        if effect_type is None:
+            return None
+        return effect_type.limits.retry_delay_us(max(0, previous), self.chance)

@@ -6,7 +6,7 @@ only who works next; what is begun is guarded by the effect's own row.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final, TypeGuard, TypeVar
 
 from msgspec import Struct
@@ -92,7 +92,9 @@ class RecipientAgent(QueueAgent[W]):
         self._worker_context = worker_context
         self._rate_limiter = rate_limiter
         self._attempts = Attempts(worker_context, rate_limiter)
-        lease_s = worker_context.worker_settings.lease_s + self.calls_max * declared.timeout_s
+        kinds = worker_context.registry.effect_types_of(recipient)
+        timeout_s = max((k.adjust(k.contract).timeout_s for k in kinds), default=declared.timeout_s)
+        lease_s = worker_context.worker_settings.lease_s + self.calls_max * timeout_s
         self._lease_us = int(lease_s * 1_000_000)
 
 
@@ -130,19 +132,24 @@ class Executor(RecipientAgent[AttemptToSend]):
         if not taken:
             return ()
         begun = 0
+        free = self._rate_limiter.reserve_types()
         started_ms = self._worker_context.database.monotonic_ms()
         try:
             made = await self._worker_context.transact(
-                lambda db: self._begun(db, taken, started_ms)
+                lambda db: self._begun(db, taken, free, started_ms)
             )
             begun = sum(one.begun is not None for one in made)
             if begun:
                 self._worker_context.crash_point("crash-15")
+            for one in made:
+                if one.begun is not None and one.begun.effect.effect_type in free:
+                    free[one.begun.effect.effect_type] -= 1
         except BaseException:
             begun = 0
             raise
         finally:
             self._rate_limiter.give_back(taken - begun)
+            self._rate_limiter.release_types(free)
         self.is_alone = any(one.claim.lost for one in made)
         return made
 
@@ -163,11 +170,16 @@ class Executor(RecipientAgent[AttemptToSend]):
         if attempt.begun is None:
             await worker_context.transact(lambda db: self._reschedule(db, attempt, effect))
             return
-        await self._attempts.finish(
-            attempt.begun, attempt.contract, attempt.effect_type, started_ms=attempt.started_ms
-        )
+        try:
+            await self._attempts.finish(
+                attempt.begun, attempt.contract, attempt.effect_type, started_ms=attempt.started_ms
+            )
+        finally:
+            self._rate_limiter.release_types({effect.effect_type: 1})
 
-    def _begun(self, db: LedgerConnection, limit: int, started_ms: float) -> list[AttemptToSend]:
+    def _begun(
+        self, db: LedgerConnection, limit: int, free: Mapping[str, int], started_ms: float
+    ) -> list[AttemptToSend]:
         """Claim effects, and begin an attempt of each that may be sent."""
         worker_context = self._worker_context
         claimed = claim(
@@ -177,7 +189,9 @@ class Executor(RecipientAgent[AttemptToSend]):
             limit=limit,
             lease_us=self._lease_us,
             is_idle=self.is_idle,
+            excluded=tuple(sorted(name for name, slots in free.items() if not slots)),
         )
+        claimed = _within_limits(db, claimed, dict(free))
         made = {one.claim.work_id: self._inspect(db, one, started_ms) for one in claimed}
         ready = [
             (one, one.effect, one.contract)
@@ -275,6 +289,23 @@ class Executor(RecipientAgent[AttemptToSend]):
             schedule.rearm(db, claim, delay_us=WAIT_US)
 
 
+def _within_limits(
+    db: LedgerConnection, claimed: Sequence[ClaimedEffect], free: dict[str, int]
+) -> list[ClaimedEffect]:
+    """Release the claims that exceed an effect's own ``concurrency``, and return the others."""
+    kept, excess = [], []
+    for one in claimed:
+        name = "" if one.effect is None else one.effect.effect_type
+        if free.get(name) == 0:
+            excess.append(one.claim)
+            continue
+        kept.append(one)
+        if name in free:
+            free[name] -= 1
+    schedule.release(db.conn, excess)
+    return kept
+
+
 def mismatch_of(effect: EffectView, effect_type: EffectType[Any] | None) -> str | None:
     """Return why this release cannot execute an effect, or ``None`` if it can."""
     if effect_type is None or effect_type.mismatch is None:
@@ -310,6 +341,7 @@ def claim(
     limit: int,
     lease_us: int,
     is_idle: bool,
+    excluded: tuple[str, ...] = (),
 ) -> list[ClaimedEffect]:
     """Claim effects of a queue, oldest first, and read them."""
     if stopped_queues.why_stopped(db.conn, queue) is not None:
@@ -321,6 +353,7 @@ def claim(
         limit=limit,
         lease_us=lease_us,
         is_idle=is_idle,
+        only=schedule.ExcludedEffects(excluded) if excluded else None,
     )
     found = {effect.effect_id: effect for effect in views(db.conn, [c.subject_id for c in claims])}
     if claims:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Final, TypeVar
@@ -27,7 +27,7 @@ K = TypeVar("K")
 V = TypeVar("V")
 
 BUSY_WAIT_S: Final = 1.0
-"""An attempt waits for a slot of a busy host only while that host has responded within this time."""
+"""The longest wait for a slot of a busy host. There is no wait if the host has been silent this long."""
 _REMEMBERED_MAX: Final = 50_000
 """Effects whose host is remembered, and hosts. Forgetting one costs one more attempt."""
 
@@ -61,6 +61,7 @@ class RateLimiter:
         chance: random.Random,
         worker_settings: WorkerSettings,
         note: Note,
+        type_limits: Mapping[str, int] | None = None,
     ) -> None:
         self.recipient = recipient
         self.on_moved: Callable[[], None] = lambda: None
@@ -76,6 +77,7 @@ class RateLimiter:
         self._chance = chance
         self._worker_settings = worker_settings
         self._note = note
+        self._free_by_type = dict(type_limits or {})
         self._own = _Host("")
         self._hosts: dict[str, _Host] = {}
         self._host_of: dict[UUID, str] = {}
@@ -129,6 +131,23 @@ class RateLimiter:
             self._note("recipient.paused", {**fields, "seconds": pause_s})
         self._vacate(host, 1)
 
+    def reserve_types(self) -> dict[str, int]:
+        """Reserve all free slots of the effects that have their own ``concurrency``, by name."""
+        reserved, self._free_by_type = self._free_by_type, dict.fromkeys(self._free_by_type, 0)
+        return reserved
+
+    def reserve_type(self, name: str) -> bool:
+        """Reserve one slot of an effect. Return ``False`` if its ``concurrency`` is used up."""
+        if self._free_by_type.get(name) == 0:
+            return False
+        self.release_types({name: -1})
+        return True
+
+    def release_types(self, slots: Mapping[str, int]) -> None:
+        """Release slots that were reserved with ``reserve_types`` or ``reserve_type``."""
+        for name in slots.keys() & self._free_by_type.keys():
+            self._free_by_type[name] += slots[name]
+
     async def pace(self) -> None:
         """Wait until the rate limit allows a lookup or a tombstone request."""
         if self._rate_per_s is not None:
@@ -144,6 +163,7 @@ class RateLimiter:
     async def move(self, slot: Slot, name: str) -> bool:
         """Exchange an attempt's slot for one at another host. Return ``False`` if there is none."""
         _remember(self._host_of, slot.effect_id, name)
+        until_ms = self._now_ms() + slot.wait_max_s * 1000
         while not slot.is_released:
             host = self._hosts.get(name) or _Host(name)
             if host is slot.host:
@@ -157,7 +177,7 @@ class RateLimiter:
                 self.on_moved()
                 return True
             # Waiting holds the old slot, which stops the executor from claiming more for a busy host.
-            wait_s = BUSY_WAIT_S - (self._now_ms() - host.active_ms) / 1000
+            wait_s = (min(until_ms, host.active_ms + BUSY_WAIT_S * 1000) - self._now_ms()) / 1000
             if wait_s <= 0 or host.failures:
                 break
             with suppress(TimeoutError):
@@ -211,8 +231,9 @@ class RateLimiter:
 class Slot:
     """The call that was reserved for one attempt. Implements ``HostSlot``."""
 
-    def __init__(self, limiter: RateLimiter, effect_id: UUID) -> None:
+    def __init__(self, limiter: RateLimiter, effect_id: UUID, timeout_s: float) -> None:
         self.effect_id = effect_id
+        self.wait_max_s = min(BUSY_WAIT_S, timeout_s / 10)
         self.host: _Host | None = None
         """``None`` for the recipient's own host."""
         self.is_denied = False

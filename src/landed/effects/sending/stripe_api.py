@@ -20,7 +20,7 @@ from landed.effects.rules.contract import (
     SameKey,
     StoredErrors,
 )
-from landed.effects.sending.api import Api
+from landed.effects.sending.api import Api, apply_limits
 from landed.shared.errors import ConfigurationError
 
 _CONTRACT: Final = Contract(
@@ -45,9 +45,16 @@ _CONTRACT: Final = Contract(
 class StripeApi(Api):
     """Stripe's API. ``STRIPE_API_KEY`` and ``STRIPE_API_URL`` are read at startup."""
 
-    def __init__(self, key: str | None = None) -> None:
+    def __init__(
+        self,
+        key: str | None = None,
+        *,
+        rate_limit: float | None = None,
+        concurrency: int | None = None,
+    ) -> None:
         super().__init__("stripe", "https://api.stripe.com")
-        self.contract = _CONTRACT  # a status that Stripe does not document is unknown
+        # A status that Stripe does not document is unknown.
+        self.contract = apply_limits(self.name, _CONTRACT, rate_limit, concurrency)
         self._key = key
 
     def load(self, environ: Mapping[str, str]) -> None:

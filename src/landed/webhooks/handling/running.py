@@ -19,10 +19,10 @@ from landed.effects.errors import RetryTransactionError
 from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
 from landed.shared.instrumentation import Note
+from landed.shared.threads import on_thread
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.handling.in_session import HandlerError, InSession, run_in_session
 from landed.webhooks.handling.jobs import Job
-from landed.webhooks.handling.threads import on_thread
 from landed.webhooks.handling.transaction import HandlerTransaction
 
 _GRACE_S: Final = 1.0

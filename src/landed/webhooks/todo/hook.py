@@ -6,12 +6,14 @@ import asyncio
 import inspect
 import json
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Protocol
 
 from sqlalchemy import Connection, Engine
 
 from landed.effects.database.session import LedgerContext, read
 from landed.effects.publishing.sink import Delivered, OutgoingMessage, SendResult
+from landed.shared.threads import on_thread
 from landed.webhooks.todo.reading import Json, Todo
 
 
@@ -43,7 +45,7 @@ class TodoHook:
             if inspect.iscoroutinefunction(self._function):
                 await self._function(entry)
             else:
-                await asyncio.to_thread(self._function, entry)
+                await on_thread(partial(self._function, entry), name="landed incident")
         return Delivered({})
 
     async def close(self) -> None:

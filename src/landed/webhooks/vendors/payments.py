@@ -23,9 +23,14 @@ class Stripe(Vendor):
     changing = CHANGING_MEMBERS["stripe-signature"]
 
     @staticmethod
-    def api(key: str | None = None) -> Api:
-        """Return Stripe's API for ``@landed.effect``. The key defaults to ``STRIPE_API_KEY``."""
-        return StripeApi(key)
+    def api(
+        key: str | None = None, *, rate_limit: float | None = None, concurrency: int | None = None
+    ) -> Api:
+        """Return Stripe's API for ``@landed.effect``. The key defaults to ``STRIPE_API_KEY``.
+
+        ``rate_limit`` and ``concurrency`` are those of :class:`Api`.
+        """
+        return StripeApi(key, rate_limit=rate_limit, concurrency=concurrency)
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(keys=keys, header="stripe-signature")

@@ -36,6 +36,7 @@ EVIDENCE = {
     Happening.ABSENT_FENCED,
     Happening.SEALED,
     Happening.DECIDED_ACTED,
+    Happening.GIVEN_UP,
 }
 
 

@@ -1,0 +1,30 @@
+"""The values that ``@effect.lookup`` and ``@effect.tombstone`` functions return.
+
+They are explicit, so that a missing ``return`` is never read as "not executed".
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class Found:
+    """The provider has executed the effect. ``value`` becomes its result: JSON data or a response."""
+
+    value: object = None
+
+
+@dataclass(frozen=True, slots=True)
+class NotFound:
+    """The provider has no record of the effect. A delayed request may still arrive."""
+
+
+@dataclass(frozen=True, slots=True)
+class InProgress:
+    """The provider is still processing the effect. The lookup is repeated."""
+
+
+@dataclass(frozen=True, slots=True)
+class Tombstoned:
+    """The provider has not executed the effect, and has durably recorded that it never will."""

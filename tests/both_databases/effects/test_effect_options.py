@@ -1,0 +1,531 @@
+"""Ordering, limits, replacement, lookups and tombstones of ``@landed.effect``."""
+
+import asyncio
+import json
+from collections import Counter
+from collections.abc import Callable
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+import httpx
+import pytest
+from sqlalchemy import create_engine, select, update
+from sqlalchemy.orm import Session, sessionmaker
+
+from landed import (
+    Api,
+    ConfigurationError,
+    Contract,
+    Fence,
+    Found,
+    InProgress,
+    Landed,
+    NotFound,
+    Result,
+    Tombstoned,
+)
+from landed.effects.database.tables import effects, reviews, schedule
+from landed.effects.errors import NotReplaceableError, PreviousStillOpenError
+from landed.webhooks import Answers, Expiry, Finality, Key, Lookup
+from landed.webhooks.todo import Press, Todo, decide
+from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
+from tests.both_databases.programs import Program
+
+HOUR = timedelta(hours=1)
+sqlite_only = pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+
+
+@pytest.fixture(autouse=True)
+def _key(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+
+
+class Crm:
+    """A provider that stores a plan per user. ``faults`` apply to its next writes."""
+
+    def __init__(self, *faults: str, **options: Any) -> None:
+        self.faults = list(faults)
+        self.requests: list[httpx.Request] = []
+        self.plans: list[str] = []
+        self.executed: set[str] = set()
+        self.tombstones: set[str] = set()
+        self.fence = -1
+        self.api = Api("crm", "https://crm.example", **options)
+        self.api.transport = httpx.MockTransport(self.handle)
+
+    def handle(self, request: httpx.Request) -> httpx.Response:
+        collection, _, key = request.url.path[1:].partition("/")
+        if collection == "tombstones":
+            assert "idempotency-key" not in request.headers
+            self.tombstones.add(key)
+        if collection in ("changes", "tombstones"):
+            return httpx.Response(200 if key in self.executed else 404, json={"id": "found"})
+        self.requests.append(request)
+        fault = self.faults.pop(0) if self.faults else ""
+        if fault == "refuse":
+            raise httpx.ConnectError(fault)
+        if fault == "delay":
+            raise httpx.ReadTimeout(fault)
+        response = self.execute(request)
+        if fault == "lose":
+            raise httpx.ReadTimeout(fault)
+        return response
+
+    def execute(self, request: httpx.Request) -> httpx.Response:
+        key = request.headers["idempotency-key"]
+        if key in self.tombstones:
+            return httpx.Response(410)
+        if "landed-fence" in request.headers:
+            version = int(request.headers["landed-fence"].rpartition("/")[2])
+            if version < self.fence:
+                return httpx.Response(412)
+            self.fence = version
+        self.executed.add(key)
+        self.plans.append(json.loads(request.content))
+        return httpx.Response(200, json={"id": "direct"})
+
+
+def declare(program: Program, crm: Crm, **options: Any) -> Any:
+    @program.landed.effect(crm.api, key="{user}/{revision}", **options)
+    async def set_plan(api, user: int, revision: int, plan: str = "pro"):
+        return await api.put(f"/users/{user}", json=plan)
+
+    return set_plan
+
+
+def enqueue(program: Program, effect: Any, *args: Any, **kwargs: Any) -> Any:
+    with program.sessions.begin() as db:
+        return effect.later(db, *args, **kwargs)
+
+
+async def work(program: Program, rounds: int = 1) -> None:
+    """Run the worker, skipping the delays between retries."""
+    for _ in range(rounds):
+        due = update(schedule).where(schedule.c.ready_at.is_not(None)).values(ready_at=1)
+        program.db.transact(lambda conn: conn.execute(due))  # noqa: B023
+        await program.work()
+
+
+async def states(effect: Any, *keys: str) -> list[str]:
+    return [(await effect.get(key)).state for key in keys]
+
+
+def incidents(program: Program) -> list[Any]:
+    with program.db.engine.connect() as conn:
+        return conn.execute(select(reviews).where(reviews.c.state != "closed")).all()
+
+
+def give_up(program: Program) -> None:
+    def press(conn: Any) -> None:
+        db = program.db.on(conn)
+        press = Press(
+            do="drop", why="not needed", who="ann", key="1", seen_us=Todo(db).now_us + 10**6
+        )
+        decide(db, program.landed.ledger.registry, incident.cause, press)
+
+    (incident,) = incidents(program)
+    program.db.transact(press)
+
+
+def record_results(effect: Any) -> list[Result]:
+    results = []
+
+    @effect.done
+    def record(result: Result, db: Session) -> None:
+        results.append(result)
+
+    return results
+
+
+# --- Ordering
+
+
+@pytest.mark.parametrize(("order_by", "last"), [("{user}", "free"), (None, "pro")])
+async def test_pro_then_free_ends_as_free_after_a_connection_error(
+    ledger_db: LedgerDb, order_by: str | None, last: str
+) -> None:
+    program, crm = Program(ledger_db), Crm("refuse")
+    set_plan = declare(program, crm, order_by=order_by, backoff=HOUR)
+    async with program:
+        enqueue(program, set_plan, 7, 1, "pro")
+        await program.work()
+        enqueue(program, set_plan, 7, 2, "free")
+        await program.work()
+        await work(program)
+    assert (len(crm.plans), crm.plans[-1]) == (2, last)
+
+
+async def test_an_unknown_outcome_holds_up_its_own_order_key_across_effects(
+    ledger_db: LedgerDb,
+) -> None:
+    program, crm = Program(ledger_db), Crm("delay")
+    set_plan = declare(program, crm, order_by="{user}")
+
+    @program.landed.effect(crm.api, order_by="{account}")
+    def close(api, account: int):
+        return api.put(f"/users/{account}", json=f"closed {account}")
+
+    async with program:
+        enqueue(program, set_plan, 7, 1)
+        await program.work()
+        enqueue(program, close, 7)
+        enqueue(program, close, 8)
+        await work(program, 2)
+        assert (crm.plans, await states(close, "7")) == (["closed 8"], ["pending"])
+
+
+async def test_a_fence_rejects_a_delayed_request_and_an_old_version(ledger_db: LedgerDb) -> None:
+    program, crm = (
+        Program(ledger_db),
+        Crm("delay", contract=Contract(fence=Fence(), expiry=Expiry())),
+    )
+    set_plan = declare(program, crm, order_by="{user}", version="{revision}", latest_wins=True)
+    async with program:
+        for revision, plan in ((5, "pro"), (6, "free"), (4, "trial")):
+            enqueue(program, set_plan, 7, revision, plan)
+            await program.work()
+        assert await states(set_plan, "7/5", "7/6", "7/4") == ["unknown", "confirmed", "fenced"]
+    assert crm.execute(crm.requests[0]).status_code == 412
+    assert [r.headers["landed-fence"] for r in crm.requests] == ["crm/7/5", "crm/7/6", "crm/7/4"]
+    assert all(int(r.headers["landed-expires"]) for r in crm.requests)
+    assert crm.plans == ["free"]
+
+
+def add_tombstone(set_plan: Any, kind: str) -> None:
+    def read(response: httpx.Response) -> object:
+        return Found(response) if response.is_success else Tombstoned()
+
+    async def in_loop(api, user, revision, plan):
+        return read(await api.put(f"/tombstones/{api.key}"))
+
+    def in_thread(api, user, revision, plan):
+        return read(api.put(f"/tombstones/{api.key}"))
+
+    set_plan.tombstone(in_loop if kind == "async" else in_thread)
+
+
+@pytest.mark.parametrize(
+    ("kind", "fault", "state", "plans"),
+    [("async", "delay", "fenced", ["free"]), ("sync", "lose", "confirmed", ["pro", "free"])],
+)
+async def test_a_tombstone_resolves_an_unknown_effect_that_holds_up_a_newer_one(
+    ledger_db: LedgerDb, kind: str, fault: str, state: str, plans: list[str]
+) -> None:
+    program, crm = Program(ledger_db), Crm(fault)
+    set_plan = declare(program, crm, order_by="{user}")
+    add_tombstone(set_plan, kind)
+    async with program:
+        enqueue(program, set_plan, 7, 1, "pro")
+        await work(program, 2)
+        enqueue(program, set_plan, 7, 2, "free")
+        await work(program, 2)
+        assert await states(set_plan, "7/1", "7/2") == [state, "confirmed"]
+    assert crm.execute(crm.requests[0]).status_code == 410
+    assert (crm.plans, incidents(program)) == (plans, [])
+
+
+async def test_cancel_resolves_an_unknown_outcome_with_the_tombstone(ledger_db: LedgerDb) -> None:
+    program, crm = Program(ledger_db), Crm("delay")
+    set_plan = declare(program, crm)
+    add_tombstone(set_plan, "async")
+    results = record_results(set_plan)
+    async with program:
+        enqueue(program, set_plan, 7, 1)
+        await work(program, 2)
+        with program.sessions.begin() as db:
+            assert not set_plan.cancel(db, "7/1")
+        await program.work()
+    assert [(result.state, result.happened) for result in results] == [("cancelled", False)]
+    assert len(crm.tombstones) == 1
+
+
+# --- Lookups
+
+
+@pytest.mark.parametrize("kind", ["async", "sync"])
+async def test_a_lookup_resolves_a_lost_response(ledger_db: LedgerDb, kind: str) -> None:
+    program, crm, seen = Program(ledger_db), Crm("lose"), []
+    set_plan = declare(program, crm)
+
+    async def in_loop(api, user, revision, plan):
+        seen.append((user, revision, plan))
+        return Found(await api.get(f"/changes/{api.key}"))
+
+    def in_thread(api, user, revision, plan):
+        seen.append((user, revision, plan))
+        return Found(api.get(f"/changes/{api.key}").json())
+
+    set_plan.lookup(in_loop if kind == "async" else in_thread)
+    async with program:
+        enqueue(program, set_plan, 7, 1)
+        await work(program, 2)
+        result = await set_plan.get("7/1")
+    assert (result.happened, result.answer, seen) == (True, {"id": "found"}, [(7, 1, "pro")])
+    assert (crm.plans, incidents(program)) == (["pro"], [])
+
+
+@sqlite_only
+@pytest.mark.parametrize(
+    ("returned", "final_after", "state"),
+    [
+        (NotFound(), HOUR, "confirmed"),
+        (NotFound(), 3 * HOUR, "unknown"),
+        (NotFound(), None, "unknown"),
+        (InProgress(), HOUR, "unknown"),
+        (None, HOUR, "unknown"),
+        (Found(httpx.Response(404)), HOUR, "unknown"),
+    ],
+)
+async def test_only_a_final_not_found_allows_a_retry(
+    ledger_db: LedgerDb, returned: object, final_after: timedelta | None, state: str
+) -> None:
+    program, crm = Program(ledger_db), Crm("delay")
+    set_plan = declare(program, crm)
+    set_plan.lookup(final_after=final_after)(lambda api, user, revision, plan: returned)
+    async with program:
+        enqueue(program, set_plan, 7, 1)
+        await program.work()
+        two_hours_ago = update(effects).values(
+            send_deadline=effects.c.send_deadline - 7_200_000_000
+        )
+        ledger_db.transact(lambda conn: conn.execute(two_hours_ago))
+        await work(program, 2)
+        assert await states(set_plan, "7/1") == [state]
+    assert len(crm.requests) == (2 if state == "confirmed" else 1)
+
+
+@sqlite_only
+async def test_a_lookup_added_by_a_later_release_resolves_waiting_effects(
+    ledger_db: LedgerDb,
+) -> None:
+    old, new, crm = Program(ledger_db), Program(ledger_db), Crm("lose")
+    old_effect, new_effect = declare(old, crm), declare(new, crm)
+    new_effect.lookup(lambda api, user, revision, plan: Found())
+    async with old, new:
+        enqueue(old, old_effect, 7, 1)
+        await old.work()
+        await work(new)
+        assert await states(new_effect, "7/1") == ["confirmed"]
+
+
+# --- Enqueuing
+
+
+async def test_replaces_executes_at_most_one_of_two_effects(ledger_db: LedgerDb) -> None:
+    program, crm = Program(ledger_db), Crm()
+    set_plan = declare(program, crm)
+    async with program:
+        enqueue(program, set_plan, 7, 1, "pro")
+        assert enqueue(program, set_plan, 7, 2, "free", replaces="7/1").is_new
+        assert not enqueue(program, set_plan, 7, 2, "free", replaces="7/1").is_new
+        await program.work()
+        crm.faults = ["lose"]
+        enqueue(program, set_plan, 8, 1, "trial")
+        await program.work()
+        with program.sessions.begin() as db:
+            for revision, old, error, message in (
+                (3, "7/1", NotReplaceableError, "already has a replacement"),
+                (3, "7/2", NotReplaceableError, "executed"),
+                (3, "7/0", NotReplaceableError, "no effect has this key"),
+                (2, "7/2", NotReplaceableError, "needs a new key"),
+                (3, "8/1", PreviousStillOpenError, "unknown"),
+            ):
+                with pytest.raises(error, match=message):
+                    set_plan.later(db, 7, revision, "team", replaces=old)
+        assert await set_plan.get("7/3") is None
+        assert await states(set_plan, "7/1", "7/2") == ["cancelled", "confirmed"]
+    assert crm.plans == ["free", "trial"]
+
+
+async def test_reschedule_moves_an_effect_in_both_directions(ledger_db: LedgerDb) -> None:
+    program, crm = Program(ledger_db), Crm()
+    set_plan = declare(program, crm)
+    async with program:
+        enqueue(program, set_plan, 7, 1, "postponed")
+        enqueue(program, set_plan, 7, 2, "advanced", after=HOUR)
+        with program.sessions.begin() as db:
+            assert set_plan.reschedule(db, "7/1", after=HOUR)
+            assert set_plan.reschedule(db, "7/2", after=timedelta(0))
+        await work(program)
+        with program.sessions.begin() as db:
+            assert not set_plan.reschedule(db, "7/2", after=HOUR)
+            assert not set_plan.reschedule(db, "7/3", after=HOUR)
+    assert crm.plans == ["advanced"]
+
+
+async def test_an_effect_is_cancelled_at_its_deadline(ledger_db: LedgerDb) -> None:
+    program, crm = Program(ledger_db), Crm()
+    set_plan = declare(program, crm)
+    results = record_results(set_plan)
+    async with program:
+        enqueue(program, set_plan, 7, 1, "late", deadline=datetime(2020, 1, 1, tzinfo=UTC))
+        enqueue(program, set_plan, 7, 2, "in time", deadline=datetime(2200, 1, 1, tzinfo=UTC))
+        with pytest.raises(TypeError, match="time zone"):
+            enqueue(program, set_plan, 7, 3, deadline=datetime(2030, 1, 1))
+        await program.work()
+    assert {result.key: result.happened for result in results} == {"7/1": False, "7/2": True}
+    assert crm.plans == ["in time"]
+
+
+async def test_now_sync_and_get_sync_work_without_an_event_loop(ledger_db: LedgerDb) -> None:
+    program, crm = Program(ledger_db), Crm()
+    set_plan = declare(program, crm, order_by="{user}")
+    async with program, program.landed.lifespan():
+        result = await asyncio.to_thread(set_plan.now_sync, 7, 1)
+        assert (result.happened, result.answer) == (True, {"id": "direct"})
+        assert await asyncio.to_thread(set_plan.get_sync, "7/1") == result
+        with pytest.raises(ConfigurationError, match=r"await set_plan\.now"):
+            set_plan.now_sync(7, 2)
+
+
+# --- Limits
+
+
+@pytest.mark.parametrize(("fault", "happened"), [("refuse", False), ("delay", None)])
+async def test_retries_end_in_an_incident_and_done_is_called_when_an_operator_gives_up(
+    ledger_db: LedgerDb, fault: str, happened: bool | None
+) -> None:
+    program, crm = Program(ledger_db), Crm(*[fault] * 9, idempotency_ttl=HOUR)
+    set_plan = declare(program, crm, retries=2)
+    results = record_results(set_plan)
+    async with program:
+        enqueue(program, set_plan, 7, 1)
+        await work(program, 5)
+        assert (len(crm.requests), results) == (3, [])
+        give_up(program)
+        await program.work()
+        with program.sessions.begin() as db:
+            assert set_plan.cancel(db, "7/1") == (happened is False)
+    assert [(result.state, result.happened) for result in results] == [("cancelled", happened)]
+
+
+@sqlite_only
+@pytest.mark.parametrize("fault", ["refuse", "delay"])
+async def test_backoff_and_timeout_are_applied(ledger_db: LedgerDb, fault: str) -> None:
+    program, crm = Program(ledger_db), Crm(fault, idempotency_ttl=24 * HOUR)
+    set_plan = declare(program, crm, backoff=HOUR, timeout=120)
+    async with program:
+        enqueue(program, set_plan, 7, 1)
+        await program.work()
+    with ledger_db.engine.connect() as conn:
+        effect = conn.execute(select(effects)).one()
+        ready_at = conn.execute(select(schedule.c.ready_at)).scalar_one()
+    assert 3_600 <= (ready_at - effect.last_begun_at) / 1e6 < 4_600
+    assert effect.send_deadline - effect.last_begun_at == 120_000_000
+    assert 100 < crm.requests[0].extensions["timeout"]["read"] <= 120
+
+
+async def test_concurrency_limits_an_effect_and_its_api(ledger_db: LedgerDb) -> None:
+    program, api = Program(ledger_db), Api("crm", "https://crm.example", concurrency=4)
+    running: Counter[str] = Counter()
+    peaks: list[Counter[str]] = []
+    is_full, is_done = asyncio.Event(), asyncio.Event()
+
+    def declare_blocking(name: str, **limits: Any) -> Any:
+        @program.landed.effect(api, name=name, **limits)
+        async def block(api, number: int) -> None:
+            running[name] += 1
+            peaks.append(running.copy())
+            if running.total() == 4:
+                is_full.set()
+            if len(peaks) == 20:
+                is_done.set()
+            await is_full.wait()
+            running[name] -= 1
+
+        return block
+
+    limited, other = declare_blocking("limited", concurrency=1), declare_blocking("other")
+    async with program:
+        for effect in (limited, other):
+            with program.sessions.begin() as db:
+                for number in range(10):
+                    effect.later(db, number)
+        async with program.landed.lifespan(), asyncio.timeout(20):
+            await is_done.wait()
+    assert max(peak["limited"] for peak in peaks) == 1
+    assert max(peak.total() for peak in peaks) == 4
+
+
+@sqlite_only
+async def test_rate_limit_holds_back_attempts(ledger_db: LedgerDb) -> None:
+    program, crm = Program(ledger_db), Crm(rate_limit=0.001)
+    set_plan = declare(program, crm)
+    async with program:
+        for revision in range(3):
+            enqueue(program, set_plan, 7, revision)
+        await program.work()
+    assert len(crm.plans) == 1
+
+
+# --- Options that cannot be applied
+
+
+def with_effect(
+    api_options: dict[str, Any] | None = None, **options: Any
+) -> Callable[[Landed], Any]:
+    def register(landed: Landed) -> Any:
+        @landed.effect(Api("crm", "https://crm.example", **(api_options or {})), **options)
+        def set_plan(api, user: int, revision: int):
+            return api.put("/")
+
+        return set_plan
+
+    return register
+
+
+def with_contract(**fields: Any) -> Callable[[Landed], Any]:
+    return with_effect({"contract": Contract(**fields)})
+
+
+@pytest.mark.parametrize(
+    ("register", "message"),
+    [
+        (with_effect(order_by="user"), r'Write order_by="\{user\}"'),
+        (with_effect(order_by="{account}"), "no parameter"),
+        (with_effect(version="{revision}"), "need order_by="),
+        (with_effect(order_by="{user}", version="{revision}"), "reject an old version"),
+        (with_effect(order_by="{user}", latest_wins=True), "reject older versions"),
+        (with_effect(retries=-1), "retries=-1 is invalid"),
+        (with_effect(retry=3), "unknown option retry="),
+        (with_effect(concurrency=9), "above the 8 of its Api"),
+        (with_effect({"rate_limit": 0}), "rate_limit=0 is invalid"),
+        (with_effect({"concurrency": 0}), "concurrency=0 is invalid"),
+        (with_effect({"concurrency": 2, "contract": Contract(concurrency=3)}), "different values"),
+        (
+            with_effect(
+                {"contract": Contract(fence=Fence())}, order_by="{user}", single_write=True
+            ),
+            "only to a write through `api`",
+        ),
+        (with_contract(answers=Answers(refusals=tuple(range(200, 300)))), "no success status"),
+        (with_contract(answers=Answers(refusals=(409,), in_flight=(409,))), "409 is in both"),
+        (with_contract(timeout_s=-1), "timeout_s=-1 is invalid"),
+        (with_contract(key=Key(length_max=32)), "too short"),
+        (with_contract(lookup=Lookup(absence=Finality.EXPIRY)), "relies on expiry="),
+        (with_contract(lookup=Lookup(quiescence_s=5)), "has no effect"),
+        (with_contract(lookup=Lookup()), r"@set_plan\.lookup"),
+        (
+            lambda landed: with_effect()(landed).lookup(lambda api, user: None),
+            "effect's parameters",
+        ),
+        (
+            lambda landed: [
+                with_effect()(landed),
+                with_effect({"rate_limit": 1}, name="b")(landed),
+            ],
+            "Use one Api object",
+        ),
+    ],
+)
+async def test_an_option_that_cannot_be_applied_fails_at_startup(
+    tmp_path: Any, register: Callable[[Landed], Any], message: str
+) -> None:
+    landed = Landed("tests", sessionmaker(create_engine(f"sqlite:///{tmp_path}/app.db")))
+
+    async def start() -> None:
+        register(landed)
+        await landed.start()
+
+    with pytest.raises(ConfigurationError, match=message):
+        await start()

@@ -1,0 +1,112 @@
+"""A provider or host that hangs or is down delays nothing else."""
+
+import asyncio
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+from typing import Any
+
+import httpx
+import pytest
+from sqlalchemy import func, select
+from sqlalchemy.orm import Session
+
+from landed import Api
+from landed.effects.database.tables import effects
+from landed.providers import Smtp
+from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
+from tests.both_databases.programs import Program
+
+pytestmark = pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+
+
+@pytest.fixture(autouse=True)
+def _key(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+
+
+@pytest.mark.parametrize("kind", ["sync", "to_thread"])
+async def test_effects_that_hang_delay_no_other_provider_and_no_job(
+    ledger_db: LedgerDb, kind: str
+) -> None:
+    program, loop = Program(ledger_db), asyncio.get_running_loop()
+    loop.set_default_executor(ThreadPoolExecutor(2))
+    release, hanging, finished = threading.Event(), asyncio.Semaphore(0), asyncio.Semaphore(0)
+
+    def hang(api, order: int) -> None:
+        loop.call_soon_threadsafe(hanging.release)
+        release.wait()
+
+    async def hang_in_default_pool(api, order: int) -> None:
+        await asyncio.to_thread(hang, api, order)
+
+    mail = program.landed.effect(Smtp())(hang if kind == "sync" else hang_in_default_pool)
+
+    @program.landed.effect(program.api)
+    def pay(api, order: int) -> None:
+        api.post("/payments")
+
+    @pay.done
+    def paid(result: Any, db: Session) -> None:
+        loop.call_soon_threadsafe(finished.release)
+
+    async with program, program.landed.lifespan():
+        try:
+            async with asyncio.timeout(15):
+                with program.sessions.begin() as db:
+                    for order in range(10):
+                        mail.later(db, order)
+                for _ in range(8 if kind == "sync" else 2):
+                    await hanging.acquire()
+                with program.sessions.begin() as db:
+                    pay.later(db, 1)
+                await finished.acquire()
+        finally:
+            release.set()
+
+
+@pytest.mark.parametrize("kind", ["async", "sync"])
+@pytest.mark.parametrize("fault", ["refuses", "hangs"])
+async def test_a_dead_host_does_not_delay_the_other_hosts_of_an_api(
+    ledger_db: LedgerDb, kind: str, fault: str
+) -> None:
+    program = Program(ledger_db)
+    release, dead = threading.Event(), []
+    api = Api("customers", idempotency_ttl=timedelta(days=1), concurrency=2)
+
+    def respond(request: httpx.Request) -> httpx.Response:
+        if request.url.host == "dead.example":
+            dead.append(request)
+            if fault == "refuses":
+                raise httpx.ConnectError("refused")
+            release.wait()
+        return httpx.Response(200)
+
+    async def respond_async(request: httpx.Request) -> httpx.Response:
+        return await asyncio.to_thread(respond, request)
+
+    def deliver_sync(api, event: int, host: str):
+        return api.post(f"https://{host}/hook")
+
+    async def deliver_async(api, event: int, host: str):
+        return await api.post(f"https://{host}/hook")
+
+    api.transport = httpx.MockTransport(respond if kind == "sync" else respond_async)
+    # An attempt that was only postponed does not count against `retries`.
+    register = program.landed.effect(api, retries=0)
+    deliver = register(deliver_sync if kind == "sync" else deliver_async)
+    async with program:
+        with program.sessions.begin() as db:
+            for event in range(20):
+                deliver.later(db, event, "dead.example")
+        async with program.landed.lifespan():
+            try:
+                result = await deliver.now(100, "healthy.example", wait_s=15)
+                sent = len(dead)
+            finally:
+                release.set()
+    assert result.happened
+    assert sent == 2 if fault == "hangs" else 5 <= sent < 12
+    with ledger_db.engine.connect() as conn:
+        parked = conn.execute(select(func.count()).where(effects.c.state == "parked")).scalar_one()
+    assert parked == (len(dead) if fault == "refuses" else 0)
