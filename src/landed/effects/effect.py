@@ -16,6 +16,7 @@ from typing import Any, Concatenate, Final, Generic, ParamSpec, Protocol, TypeVa
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
+from landed.effects.database.session import LedgerConnection
 from landed.effects.declaring.calls import RESULT_BYTES_MAX, Ask, Call, SealAsk
 from landed.effects.declaring.effect_type import EffectType, Ordering
 from landed.effects.declaring.events import Settlement
@@ -53,6 +54,7 @@ _SHARED_FIELDS: Final = ("concurrency", "rate_per_s", "evidence_events")
 """Contract fields that apply to a provider as a whole, and not to one effect."""
 
 P = ParamSpec("P")
+R = TypeVar("R")
 F = TypeVar("F", bound=Callable[..., Any])
 
 
@@ -75,6 +77,12 @@ class Program(Protocol):
         order: Order | None,
     ) -> Settlement:
         """Ask for an effect in a transaction of its own; how it stands once it is settled, or in time."""
+
+    async def query(self, work: Callable[[LedgerConnection], R]) -> R:
+        """Read committed data in a transaction of its own."""
+
+    def query_sync(self, work: Callable[[LedgerConnection], R]) -> R:
+        """Run ``query`` without an event loop."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
