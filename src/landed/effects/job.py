@@ -16,7 +16,6 @@ from typing import (
     Generic,
     Literal,
     ParamSpec,
-    Protocol,
     TypeVar,
     overload,
 )
@@ -50,16 +49,6 @@ _TICK: Final = (Parameter("tick", Parameter.POSITIONAL_OR_KEYWORD, annotation=da
 """The stored argument of a cron job, in UTC, whether or not its function takes it."""
 
 
-class JobProgram(Program, Protocol):
-    """The parts of the application that a job uses."""
-
-    async def query(self, work: Callable[[LedgerConnection], R]) -> R:
-        """Read committed data in a transaction of its own."""
-
-    def query_sync(self, work: Callable[[LedgerConnection], R]) -> R:
-        """Run ``query`` without an event loop."""
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JobStatus:
     """The state of one job, as returned by :meth:`Job.get`.
@@ -83,7 +72,7 @@ class Job(Generic[P]):
 
     def __init__(
         self,
-        program: JobProgram,
+        program: Program,
         function: Callable[Concatenate[D, P], Any],
         *,
         name: str | None = None,

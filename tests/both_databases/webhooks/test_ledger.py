@@ -93,7 +93,7 @@ def test_what_a_contract_promises_needs_the_function_that_uses_it(
     ledger = plain(ledger_db.url)
     collect = ledger.recipient("acme", contract).effect("collect", Charge)
     collect.send(send)
-    with pytest.raises(ConfigurationError, match=f"has a {needs}, so it needs one"):
+    with pytest.raises(ConfigurationError, match=f"has a {needs}. Add a function"):
         ledger.prepare()
     with pytest.raises(ConfigurationError, match="set twice"):
         collect.send(send)

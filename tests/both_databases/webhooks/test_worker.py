@@ -19,6 +19,7 @@ from sqlalchemy import func, select
 from landed.effects.database.tables import effects as effect_rows
 from landed.effects.database.tables import schedule as schedule_rows
 from landed.effects.declaring.effect_type import Ordering
+from landed.effects.declaring.registry import EffectRegistry
 from landed.effects.queue import agent as workers_agent
 from landed.effects.queue import schedule
 from landed.effects.queue.agent import (
@@ -454,7 +455,7 @@ def test_questions_come_ever_more_slowly_up_to_a_cap(ledger_db):
     worker_context = WorkerContext(
         engine=ledger_db.engine,
         ledger_context=ledger_db.ledger_context,
-        registry=None,
+        registry=EffectRegistry(),
         worker="w",
         chance=random.Random(3),
         worker_settings=WorkerSettings(question_us=1_000, question_max_us=100_000),

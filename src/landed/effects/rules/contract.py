@@ -320,7 +320,7 @@ def check_contract(
 
 
 def _faults(contract: Contract, *, is_ordered: bool, is_commutative: bool) -> list[str]:
-    faults = list(_unusable_fields(contract))
+    faults = []
     if is_ordered and not is_commutative and contract.fence is None and contract.seal is None:
         faults.append(
             "an ordered effect needs a recipient that can refuse an older version (fence) or seal an "
@@ -370,7 +370,7 @@ def _faults(contract: Contract, *, is_ordered: bool, is_commutative: bool) -> li
         and contract.lookup.quiescence_s is None
     ):
         faults.append("absence by quiescence needs quiescence_s, the bound it rests on")
-    return faults
+    return [*faults, *_unusable_fields(contract)]
 
 
 def _unusable_fields(contract: Contract) -> Iterator[str]:
