@@ -1,0 +1,206 @@
+"""Generated effect functions with real SDKs, against faulty providers whose records are the oracle.
+
+``LANDED_TEST_SEEDS=7,8`` replaces the seeds of the long runs. A violation prints the function.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import signal
+import subprocess
+import sys
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
+from tests.both_databases.effects.generated import grammar
+from tests.both_databases.effects.generated.grammar import (
+    KILLS,
+    REDIRECTS,
+    REJECTIONS,
+    TEMPORARY,
+    Case,
+)
+from tests.both_databases.effects.generated.mutations import CONTROL, MUTATIONS, mutate_source
+from tests.both_databases.effects.generated.providers import Provider
+from tests.support import forked
+
+SEEDS = [int(seed) for seed in os.environ.get("LANDED_TEST_SEEDS", "1,2,3").split(",")]
+SHORT_TIMEOUT_S = 2.0
+WORKER = "from tests.both_databases.effects.generated.worker import main; main()"
+
+
+def find_violations(provider: Provider, state: str, *, has_kills: bool) -> Iterator[str]:
+    """Compare the state that Landed reports with what the provider did."""
+    case, executed = provider.case, provider.executed
+    if executed > 1 and not case.retry_unknown:
+        yield "executed more than once"
+    if state == "confirmed" and not executed:
+        yield "succeeded, but was not executed"
+    if state == "confirmed" and case.after == "second write" and not provider.second_executed:
+        yield "succeeded without its second write"
+    if state in ("refused", "cancelled", "parked") and executed:
+        yield "reported as not executed, but was executed"
+    if case.is_recorded and provider.second_executed:
+        yield "a second write was sent"
+    if state == "confirmed" and case.after == "bug":
+        yield "succeeded, but the function raised"
+    expected = expect_state(provider, has_kills=has_kills)
+    if expected and state != expected:
+        yield f"should be {expected}"
+
+
+def expect_state(provider: Provider, *, has_kills: bool) -> str | None:
+    """Return the state that the guide promises for a well-formed function, if it promises one."""
+    case, history = provider.case, provider.history
+    is_well_formed = (
+        case.before not in ("bug", "unmarked token")
+        and case.call != "no await"
+        and not case.after
+        and not case.is_cancelled
+    )
+    if not is_well_formed:
+        return None
+    if case.deduplicates:
+        if set(history) & set(REDIRECTS):
+            return "unknown" if case.call != "loop" else None
+        if case.errors == "try again" and "402" in history:
+            return None
+        if "400" in history or "error in 200" in history:
+            return None  # after a lost response, these prove nothing
+        return "confirmed" if provider.executed else "refused"
+    # A kill or a short timeout can interrupt any attempt, and leaves it unknown.
+    is_interruptible = has_kills or "hang" in case.faults
+    if is_interruptible or not (case.is_recorded or case.single_write):
+        return None
+    if case.client == "stripe" or case.call == "loop":
+        return None  # the SDK hides its own retries; a repeat may be blocked
+    if case.before and not case.is_recorded and "refused" in history:
+        return None
+    decisive = [fault for fault in history if fault not in TEMPORARY]
+    if case.client in grammar.MAIL:  # SMTP has a definite reply for these
+        decisive = [fault for fault in decisive if fault not in ("500", "409")]
+    if not decisive or decisive[0] == "ok":
+        return "confirmed"
+    if decisive[0] in REJECTIONS:
+        return None if case.errors == "try again" else "refused"
+    if case.retry_unknown and not set(history) & {*REJECTIONS, *REDIRECTS}:
+        return "confirmed"
+    return None
+
+
+async def run_cases(
+    cases: list[Case], database_url: str, folder: Path, mutation: str = ""
+) -> tuple[list[str], Counter[str]]:
+    """Run a worker, again after each kill. Return the violations and the counts of states."""
+    worker: subprocess.Popen[str]
+    providers = {case.name: Provider(case, lambda: worker.kill()) for case in cases}  # noqa: PLW0108
+    has_kills = any(fault in KILLS for case in cases for fault in case.faults)
+
+    async def control(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        if name := (await reader.readline()).decode().strip():
+            await providers[name].begin_call()
+        writer.close()
+
+    sources = {
+        case.name: grammar.write_function(
+            case,
+            providers[case.name].port,
+            timeout_s=SHORT_TIMEOUT_S if has_kills or "hang" in case.faults else 60.0,
+        )
+        for case in cases
+    }
+    application = folder / "application.py"
+    application.write_text("\n\n".join([grammar.HEADER, *sources.values()]))
+    server = await asyncio.start_server(control, "127.0.0.1", 0, backlog=1000)
+    arguments = [str(application), str(server.sockets[0].getsockname()[1]), database_url]
+    arguments += [" ".join(case.name for case in cases if case.is_cancelled), mutation]
+    counts: Counter[str] = Counter()
+    try:
+        while True:
+            with forked.Popen(
+                [sys.executable, "-c", WORKER, *arguments],
+                stdout=subprocess.PIPE,
+                text=True,
+                cwd=Path(__file__).parents[4],
+                env={**os.environ, "LANDED_DIGEST_KEY": DIGEST_KEY.decode(), "NO_PROXY": "*"},
+            ) as worker:
+                try:
+                    output, _ = await asyncio.to_thread(worker.communicate, timeout=180)
+                finally:
+                    worker.kill()
+            if worker.returncode != -signal.SIGKILL:
+                break
+            counts["kills"] += 1
+    finally:
+        server.close()
+        for provider in providers.values():
+            provider.close()
+    assert worker.returncode == 0
+    states = json.loads(output)
+    counts.update(states.values())
+    violations = [
+        f"{violation}: state {states[name]}, executed {one.executed}, calls {one.calls}, "
+        f"provider {one.history}\n{sources[name]}"
+        for name, one in providers.items()
+        for violation in find_violations(one, states[name], has_kills=has_kills)
+    ]
+    return violations, counts
+
+
+def _long(database: str, seed: int, count: int, kills: int) -> object:
+    return pytest.param(database, seed, count, kills, marks=pytest.mark.long)
+
+
+@pytest.mark.parametrize(
+    ("ledger_db", "seed", "count", "kills"),
+    [
+        ("sqlite", 0, 80, 0),
+        ("postgres", 100, 20, 1),
+        *(_long(db, seed, 600, 0) for db in ("sqlite", "postgres") for seed in SEEDS),
+        *(_long(db, seed, 100, 12) for db in ("sqlite", "postgres") for seed in SEEDS),
+    ],
+    indirect=["ledger_db"],
+)
+async def test_generated_effects_agree_with_the_records_of_their_providers(
+    ledger_db: LedgerDb,
+    seed: int,
+    count: int,
+    kills: int,
+    tmp_path: Path,
+    request: pytest.FixtureRequest,
+) -> None:
+    cases = grammar.generate(seed, count, kills=kills)
+    violations, counts = await run_cases(cases, ledger_db.url, tmp_path)
+    request.node.user_properties.append(("told", str(dict(counts))))
+    assert not violations, "\n".join(violations)
+    assert {"confirmed", "unknown"} <= counts.keys()
+    assert bool(counts["kills"]) == bool(kills)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+@pytest.mark.parametrize("mutation", MUTATIONS)
+async def test_a_broken_row_of_the_outcome_table_is_detected(
+    ledger_db: LedgerDb, mutation: str, tmp_path: Path
+) -> None:
+    cases = [
+        case
+        for case in grammar.generate(1, 5000)
+        if len(case.faults) < 3 and "hang" not in case.faults
+    ]
+    is_relevant = MUTATIONS[mutation].is_relevant
+    chosen = [case for case in cases if is_relevant(case)][:25]
+    violations, _ = await run_cases(chosen, ledger_db.url, tmp_path, mutation)
+    assert bool(violations) == (mutation != CONTROL), "\n".join(violations)
+
+
+def test_every_row_has_a_mutation_that_still_applies() -> None:
+    for name in MUTATIONS:
+        compile(mutate_source(name), name, "exec")
+    assert {name.partition(":")[0] for name in MUTATIONS} >= {f"row {n}" for n in range(1, 8)}

@@ -1,0 +1,125 @@
+"""The process that runs a generated application until every effect has ended or is an incident.
+
+Its arguments are APPLICATION_FILE CONTROL_PORT DATABASE_URL CANCELLED_NAMES MUTATION
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import logging
+import os
+import runpy
+import socket
+import sys
+import warnings
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from datetime import timedelta
+from typing import Any
+
+import httpx
+from sqlalchemy import create_engine
+from sqlalchemy.orm import sessionmaker
+
+from landed import Api, Landed
+from landed.effects.records import ending
+from landed.effects.sending import executor
+from landed.effects.sending.context import WorkerSettings
+from landed.providers import Smtp, Stripe
+from tests.both_databases.effects.generated.mutations import apply_mutation
+
+ENDED = ("confirmed", "refused", "cancelled")
+called: set[str] = set()
+
+
+def create_landed() -> Landed:
+    return Landed("tests", open_sessions())
+
+
+def open_sessions() -> Any:
+    return sessionmaker(create_engine(sys.argv[3]))
+
+
+def provider(kind: str, url: str, timeout_s: float) -> Api:
+    name = f"{kind} {timeout_s}"
+    if kind == "stripe":
+        api = Stripe.api("sk_test")
+        api.name, api.url = name, url
+    elif kind == "smtp":
+        api = Smtp(name)
+    else:
+        ttl = timedelta(days=1) if kind == "keyed" else None
+        api = Api(name, url, idempotency_ttl=ttl)
+    api.read_only = ("/token",)
+    api.contract = replace(api.contract, timeout_s=timeout_s)
+    return api
+
+
+def begin(name: str) -> None:
+    """Tell the case's provider that its function was called, and wait until it is ready."""
+    with socket.create_connection(("127.0.0.1", int(sys.argv[2]))) as control:
+        control.sendall(f"{name}\n".encode())
+        control.recv(1)
+    called.add(name)
+
+
+def shorten_delays() -> None:
+    defaults = WorkerSettings.__init__.__kwdefaults__
+    delays = dict.fromkeys(("retry_us", "retry_max_us", "question_us", "question_max_us"), 20_000)
+    changes = {**delays, "lease_s": 1.0, "breaker_after": 1_000_000}
+    assert changes.keys() <= defaults.keys()
+    defaults.update(changes)
+    ending.GRACE_US = executor.GRACE_US = 500_000
+
+
+async def count_incidents(console: httpx.AsyncClient) -> int:
+    """Return the number of effects that have not ended and wait for an operator."""
+    count, after = 0, ""
+    while after is not None:
+        page = (await console.get("/api/todo", params={"after": after})).json()
+        count += sum(one["count"] for one in page["matters"] if one["kind"] != "refused")
+        after = page["next"]
+    return count
+
+
+async def run(application: dict[str, Any], to_cancel: set[str]) -> dict[str, str]:
+    landed, sessions = application["landed"], open_sessions()
+    effects = {name: one for name, one in application.items() if name.startswith("case_")}
+    states = dict.fromkeys(effects, "")
+    cancelled: set[str] = set()
+
+    def poll() -> int:
+        waiting = [name for name, state in states.items() if state not in ENDED]
+        with sessions.begin() as db:
+            states.update({name: effects[name].later(db, 1).state for name in waiting})
+        for name in to_cancel & set(called):
+            to_cancel.remove(name)
+            with sessions.begin() as db:
+                if effects[name].cancel(db, 1):
+                    cancelled.add(name)
+        return sum(state not in ENDED for state in states.values())
+
+    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(200))
+    transport = httpx.ASGITransport(landed.app(login=lambda _: "operator"))
+    console = httpx.AsyncClient(transport=transport, base_url="http://console")
+    async with landed.lifespan():
+        quiet = 0
+        while quiet < 2:  # the second round gives a wrong resend time to happen
+            incidents = await count_incidents(console)
+            waiting = await asyncio.to_thread(poll)
+            is_idle = set(states.values()) <= {*ENDED, "unknown", "parked"}
+            quiet = quiet + 1 if is_idle and waiting == incidents else 0
+            await asyncio.sleep(0.4)
+        assert {states[name] for name in cancelled} <= {"cancelled"}
+        print(json.dumps(states), flush=True)
+        os._exit(0)  # threads still wait for providers that hang
+
+
+def main() -> None:
+    logging.disable(logging.CRITICAL)
+    warnings.simplefilter("ignore")  # some functions omit an await on purpose
+    shorten_delays()
+    if sys.argv[5]:
+        apply_mutation(sys.argv[5])
+    asyncio.run(run(runpy.run_path(sys.argv[1]), set(sys.argv[4].split())))
