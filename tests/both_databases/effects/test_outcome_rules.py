@@ -1,0 +1,244 @@
+"""Effect outcomes that the generated test does not cover: startup checks, incidents and the client."""
+
+import gzip
+import threading
+from datetime import timedelta
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any
+
+import httpx
+import pytest
+import requests
+from sqlalchemy import select
+
+from landed import Api, ConfigurationError
+from landed.effects.database.tables import schedule
+from landed.providers import Stripe
+from landed.webhooks import Answers, Contract, Key
+from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
+from tests.both_databases.programs import Program
+
+DAY = timedelta(days=1)
+on_sqlite = pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+
+
+@pytest.fixture
+def program(ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch) -> Program:
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+    return Program(ledger_db)
+
+
+def fake_api(respond: Any, **options: Any) -> Api:
+    api = Api("bank", "https://bank.example", **options)
+    api.transport = httpx.MockTransport(respond)
+    return api
+
+
+async def run(program: Program, effect: Any, *orders: int) -> list[str]:
+    """Enqueue the effect, run what is due, and return the states."""
+    with program.sessions.begin() as db:
+        for order in orders:
+            effect.later(db, order)
+    await program.work()
+    with program.sessions.begin() as db:
+        return [effect.later(db, order).state for order in orders]
+
+
+def open_console(program: Program) -> httpx.AsyncClient:
+    transport = httpx.ASGITransport(program.landed.app(login=lambda _: "ann"))
+    return httpx.AsyncClient(transport=transport, base_url="http://console")
+
+
+@on_sqlite
+def test_an_effect_that_cannot_send_its_key_fails_at_startup(program: Program) -> None:
+    with pytest.raises(ConfigurationError, match=r"(?s)api\.stripe.*idempotency_key=api\.key"):
+
+        @program.landed.effect(Stripe.api())
+        def refund(api, order: int):
+            requests.post("https://api.stripe.com/v1/refunds")
+
+
+@on_sqlite
+async def test_every_send_has_the_effects_key_and_a_token_request_has_none(
+    program: Program,
+) -> None:
+    sent = []
+
+    def respond(request: httpx.Request) -> httpx.Response:
+        sent.append(request.headers.get("idempotency-key"))
+        if len(sent) == 2:
+            raise httpx.ReadError("lost")
+        return httpx.Response(200)
+
+    keys = []
+
+    @program.landed.effect(fake_api(respond, idempotency_ttl=DAY, read_only=["/oauth/*"]))
+    def pay(api, order: int):
+        keys.append(api.key)
+        api.post("/oauth/token")
+        try:
+            api.post("/pay", headers={"Idempotency-Key": "first"})
+        except httpx.ReadError:
+            api.post("/pay", headers={"Idempotency-Key": "second"})
+
+    async with program:
+        assert await run(program, pay, 1) == ["confirmed"]
+    assert sent == [None, *keys, *keys]
+
+
+@on_sqlite
+async def test_a_write_to_another_host_is_blocked_if_the_provider_deduplicates(
+    program: Program,
+) -> None:
+    sent: list[httpx.Request] = []
+
+    @program.landed.effect(fake_api(sent.append, idempotency_ttl=DAY))
+    async def pay(api, order: int):
+        await api.post("https://other.example/pay")
+
+    async with program, open_console(program) as console:
+        assert await run(program, pay, 1) == ["unknown"]
+        (incident,) = (await console.get("/api/todo")).json()["matters"]
+    assert (incident["kind"], sent) == ("blocked_write", [])
+
+
+async def test_a_bug_before_the_first_request_is_one_incident_with_a_bulk_retry(
+    program: Program,
+) -> None:
+    tariffs: dict[int, int] = {}
+
+    @program.landed.effect(program.api)
+    async def charge(api, order: int):
+        await api.post("/charges", json=tariffs[order])
+
+    async with program, open_console(program) as console:
+        assert await run(program, charge, 1, 2, 3) == ["unknown"] * 3
+        (incident,) = (await console.get("/api/todo")).json()["matters"]
+        assert (incident["about"], incident["kind"]) == ("3 effects", "function_error")
+        assert "test_outcome_rules.py" in incident["error"]["text"]
+        tariffs.update({1: 5, 2: 5, 3: 5})
+        decision = {"do": "redo", "why": "the tariffs were missing", "version": incident["version"]}
+        headers = {"idempotency-key": "release-1", "x-landed": "1"}
+        response = await console.post(f"/api/todo/{incident['id']}", json=decision, headers=headers)
+        assert response.status_code == 200, response.text
+        assert await run(program, charge, 1, 2, 3) == ["confirmed"] * 3
+        assert (await console.get("/api/todo")).json()["matters"] == []
+    assert len(program.asked) == 3
+
+
+@on_sqlite
+async def test_an_unrecorded_error_needs_single_write_and_lost_responses_are_not_grouped(
+    program: Program,
+) -> None:
+    def call(api, order: int):
+        request = httpx.Request("POST", "https://crm.example")
+        raise (httpx.ConnectError if order == 1 else httpx.ReadError)("failed", request=request)
+
+    unstated = program.landed.effect(name="unstated")(call)
+    stated = program.landed.effect(name="stated", single_write=True)(call)
+    async with program, open_console(program) as console:
+        assert await run(program, unstated, 1, 2, 3) == ["unknown"] * 3
+        incidents = (await console.get("/api/todo")).json()["matters"]
+        assert await run(program, stated, 1, 2) == ["retry", "unknown"]
+    kinds = sorted(one["kind"] for one in incidents)
+    assert kinds == ["no_single_write", "unrecorded_error", "unrecorded_error"]
+    assert all("single_write=True" in one["says"] for one in incidents)
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    ("status", "retry_after"),
+    [(429, "3600"), (429, "Wed, 21 Oct 2015 08:28:00 GMT"), (503, "Wed Oct 21 08:28:00 2015")],
+)
+async def test_retry_after_is_honored_as_seconds_and_as_a_date(
+    program: Program, status: int, retry_after: str
+) -> None:
+    headers = {"Retry-After": retry_after, "Date": "Wed, 21 Oct 2015 07:28:00 GMT"}
+
+    @program.landed.effect(
+        fake_api(lambda _: httpx.Response(status, headers=headers), idempotency_ttl=DAY)
+    )
+    async def pay(api, order: int):
+        await api.post("/pay")
+
+    async with program:
+        await run(program, pay, 1)
+    with program.db.engine.connect() as conn:
+        ready_us = conn.execute(select(schedule.c.ready_at)).scalar_one()
+        assert 3500 < (ready_us - program.db.on(conn).now_us()) / 1e6 <= 3600
+
+
+@on_sqlite
+@pytest.mark.parametrize(("size", "state"), [(1000, "confirmed"), (1001, "unknown")])
+async def test_the_response_limit_applies_to_the_decoded_body(
+    program: Program, size: int, state: str
+) -> None:
+    def respond(_: httpx.Request) -> httpx.Response:
+        stream = httpx.ByteStream(gzip.compress(b"x" * size))
+        return httpx.Response(200, headers={"content-encoding": "gzip"}, stream=stream)
+
+    @program.landed.effect(fake_api(respond, max_response_bytes=1000))
+    def pay(api, order: int):
+        assert api.post("/pay").content == b"x" * size
+
+    async with program:
+        assert await run(program, pay, 1) == [state]
+
+
+@on_sqlite
+@pytest.mark.parametrize("is_async", [False, True])
+@pytest.mark.parametrize(
+    ("options", "connections", "state"),
+    [
+        ({}, 2, "confirmed"),
+        ({"idempotency_ttl": DAY}, 1, "confirmed"),
+        ({"public_only": True}, 0, "retry"),
+    ],
+)
+async def test_connections_are_reused_only_with_deduplication_and_private_ones_can_be_refused(
+    program: Program, is_async: bool, options: dict[str, Any], connections: int, state: str
+) -> None:
+    peers = set()
+
+    class Handler(BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
+        def do_POST(self) -> None:
+            peers.add(self.client_address)
+            self.wfile.write(b"HTTP/1.1 204 No Content\r\n\r\n")
+
+    def pay(api, order: int):
+        api.post("/pay")
+
+    async def pay_async(api, order: int):
+        await api.post("/pay")
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        api = Api("bank", f"http://127.0.0.1:{server.server_port}", **options)
+        effect = program.landed.effect(api)(pay_async if is_async else pay)
+        try:
+            async with program:
+                assert await run(program, effect, 1) + await run(program, effect, 2) == [state] * 2
+        finally:
+            server.shutdown()
+    assert len(peers) == connections
+
+
+@on_sqlite
+async def test_a_contract_adjusts_the_default_and_keeps_the_other_options(program: Program) -> None:
+    def respond(request: httpx.Request) -> httpx.Response:
+        assert "x-request-id" in request.headers
+        return httpx.Response(int(request.url.path[1:]))
+
+    contract = Contract(key=Key(header="X-Request-Id"), answers=Answers(not_executed=("409",)))
+
+    @program.landed.effect(fake_api(respond, idempotency_ttl=DAY, contract=contract))
+    async def pay(api, status: int):
+        await api.post(f"/{status}")
+
+    async with program:
+        states = await run(program, pay, 201, 404, 409, 429)
+    assert states == ["confirmed", "refused", "retry", "retry"]
+    with pytest.raises(ConfigurationError, match="retention_s"):
+        Api("bank", idempotency_ttl=DAY, contract=Contract(key=Key(retention_s=3600)))
