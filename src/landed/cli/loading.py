@@ -23,6 +23,7 @@ def load_ledger(
     *,
     is_working: bool = False,
     is_migrating: bool = True,
+    calls_apis: bool = True,
 ) -> Ledger:
     """Import a ledger, or call the function that makes it.
 
@@ -32,6 +33,7 @@ def load_ledger(
         database: in place of the one that was declared.
         is_working: it will call the program's functions, so their secrets and names are checked.
         is_migrating: make missing tables before that.
+        calls_apis: ``False`` for a process that only receives, and needs no API keys.
 
     Raises:
         ConfigurationError: there is none; the message says what was found instead.
@@ -58,7 +60,7 @@ def load_ledger(
     program = _program(module, found)
     if program is not None:
         if is_working:
-            program.background.load(os.environ)
+            program.background.load(os.environ, calls_apis=calls_apis)
         found = program.ledger
     if callable(found) and not isinstance(found, Ledger):
         found = found()

@@ -63,7 +63,8 @@ def _todo(
             else f"nothing of {about} needs a person: landed todo lists what does"
         )
     entry = found[0]
-    if entry["count"] > 1 and about != entry["id"] and decision in ("redo", "happened"):
+    is_irreversible = decision in ("redo", "happened", "reject", "both")
+    if entry["count"] > 1 and about != entry["id"] and is_irreversible:
         raise ConfigurationError(
             f"{about} is one of {entry['about']} that are resolved together. To resolve all of "
             f"them, use the incident's id: {entry['id']}"

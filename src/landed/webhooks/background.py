@@ -375,8 +375,8 @@ class Background:
         self.prepare()
         return read(self.ledger.engine, lambda conn: work(self.ledger.ledger_context.on(conn)))
 
-    def load(self, environ: Mapping[str, str]) -> None:
-        """Find the secrets of all vendors and APIs.
+    def load(self, environ: Mapping[str, str], *, calls_apis: bool = True) -> None:
+        """Load the secrets of all sources, and those of all APIs if this process calls them.
 
         Raises:
             ConfigurationError: some are missing; the text names them all.
@@ -385,7 +385,9 @@ class Background:
         missing = []
         apis = {id(effect.api): effect.api for effect in self.effects.values() if effect.api}
         vendors = [source.vendor for source in self.sources.values()]
-        needing: list[Vendor | Api | Topic] = [*vendors, *apis.values(), *self.topics.values()]
+        needing: list[Vendor | Api | Topic] = [*vendors]
+        if calls_apis:
+            needing += [*apis.values(), *self.topics.values()]
         for one in needing:
             try:
                 one.load(environ)

@@ -1,6 +1,8 @@
 """The options of ``landed.webhooks`` and ``source.on``, and the rule that no authentic event is dropped."""
 
+import asyncio
 import json
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -489,6 +491,72 @@ async def test_a_route_of_the_application_receives_alone_or_in_its_transaction(l
         ).body == b"abc"
         await shop.work()
         assert sorted(shop.notes()) == ["2", "3", "commit"]
+
+
+# --- Commands ---
+
+
+@on_sqlite
+async def test_an_incident_names_its_first_subjects_and_its_detail_names_all(ledger_db, capsys):
+    shop = Shop(ledger_db)
+    shop.on("paid", text=lambda event: event.object["missing"], retries=0)
+    async with shop:
+        for order in range(12):
+            await shop.send(f"evt_{order}", "paid", {"client_reference_id": f"o{order}"})
+        (incident,) = await shop.incidents()
+    assert incident["facts"] == [["Affected", "o0, o1, o2 and 9 more"]]
+    assert run(["todo", incident["id"], "--database", ledger_db.url]) == 1
+    assert ", ".join(f"o{order}" for order in range(12)) in capsys.readouterr().out
+
+
+@on_sqlite
+async def test_commands_read_the_secret_from_the_environment(
+    ledger_db, monkeypatch, tmp_path, capsys
+):
+    shop = Shop(ledger_db, Stripe())
+    shop.on("paid")
+    monkeypatch.setitem(sys.modules, "shop_with_secret", shop)
+    headers, body = Stripe(SECRET).sign("paid", {}, "last-year", now_s=1_700_000_000)
+    file = tmp_path / "deliveries.jsonl"
+    file.write_text(json.dumps({"headers": headers, "body": body.decode()}))
+    app = "shop_with_secret:landed"
+
+    async def command(*words: str) -> tuple[int, str]:
+        status = await asyncio.to_thread(run, list(words))
+        return status, "".join(capsys.readouterr())
+
+    monkeypatch.delenv("IN_WEBHOOK_SECRET", raising=False)
+    status, output = await command("receive", app, "--listen", "127.0.0.1:0")
+    assert status != 0
+    assert "set IN_WEBHOOK_SECRET" in output
+
+    options = ("--ledger", app, "--json")
+    _, output = await command(
+        "replay",
+        "create",
+        "in",
+        "--source",
+        str(file),
+        "--stale-signatures",
+        "--why",
+        "outage",
+        *options,
+    )
+    draft = json.loads(output)
+    await command("replay", "approve", draft["run_id"], "--plan", draft["plan_digest"], *options)
+    assert (
+        "set IN_WEBHOOK_SECRET" in (await command("replay", "start", draft["run_id"], *options))[1]
+    )
+    assert (
+        json.loads((await command("replay", "report", draft["run_id"], *options))[1])["state"]
+        == "approved"
+    )
+
+    monkeypatch.setenv("IN_WEBHOOK_SECRET", SECRET)
+    assert (await command("replay", "start", draft["run_id"], *options))[0] == 0
+    async with shop:
+        await shop.work()
+        assert shop.notes() == ["last-year"]
 
 
 # --- Invalid options ---

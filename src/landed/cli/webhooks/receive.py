@@ -63,7 +63,7 @@ def receive(
 
     address = parse_address(listen, "--listen")
     _refuse_open_address(address, is_trusted=insecure)
-    ledger = load_ledger(target, database)
+    ledger = load_ledger(target, database, is_working=True, is_migrating=migrate, calls_apis=False)
     note = _quiet(log_to(log_format, SystemClock(), is_verbose=verbose), is_verbose=verbose)
     ledger.prepare(is_migrating=migrate)
     try:

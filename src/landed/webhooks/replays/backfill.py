@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple, TypeVar
@@ -38,6 +39,7 @@ from landed.webhooks.records.receipts import (
 )
 from landed.webhooks.replays.again import HandledEvents, queue_again
 from landed.webhooks.replays.sources import DeliveryFile, ReceiptList, StoredDelivery
+from landed.webhooks.vendors import Vendor
 
 T = TypeVar("T")
 RunSource = DeliveryFile | ReceiptList | HandledEvents
@@ -103,11 +105,19 @@ async def go(
     """Do a run until it is completed, paused, or ended elsewhere.
 
     Raises:
+        ConfigurationError: the source's secret is missing.
         ApprovalMissingError: it is not approved.
         ActionRefusedError: it is over.
         StorageError: the database failed; started again it goes on where it was.
     """
     verifier = await asyncio.to_thread(run_context.verifier)
+    if isinstance(source, DeliveryFile):
+        run = await asyncio.to_thread(_load, run_context, run_id)
+        producer = run_context.registry.producers.get(run["namespace"])
+        if producer is not None and isinstance(producer.authentication, Vendor):
+            producer.authentication.load(
+                os.environ
+            )  # a missing secret must not leave the run "running"
 
     def start(db: LedgerConnection) -> None:
         try:

@@ -15,7 +15,7 @@ from sqlalchemy import Connection, Engine, select
 from landed.effects.database.session import transact
 from landed.effects.database.tables import quarantine, receipts
 from landed.shared.errors import ConfigurationError
-from landed.webhooks.deliveries.events import RejectedDelivery
+from landed.webhooks.deliveries.events import QUERY, RejectedDelivery
 from landed.webhooks.receiving.admission import (
     AdmittedDelivery,
     Delivery,
@@ -26,7 +26,7 @@ from landed.webhooks.receiving.admission import (
 
 @dataclass(frozen=True, slots=True)
 class StoredDelivery:
-    """One line of a file: ``{"headers": {...}, "body": "..."}`` or ``"body_base64"``."""
+    """One line of a file: ``{"headers": {...}, "body": "..."}`` or ``"body_base64"``, and optionally ``"query"``."""
 
     line: bytes
 
@@ -49,6 +49,8 @@ class StoredDelivery:
                 str(name).lower(): [value] if isinstance(value, str) else [*map(str, value)]
                 for name, value in stored["headers"].items()
             }
+            if stored.get("query"):
+                headers[QUERY] = [str(stored["query"])]
             body = (
                 base64.b64decode(stored["body_base64"], validate=True)
                 if "body_base64" in stored

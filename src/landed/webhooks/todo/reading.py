@@ -9,7 +9,7 @@ from functools import cached_property
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
-from sqlalchemy import ColumnElement, Row, RowMapping, and_, case, func, or_, select
+from sqlalchemy import ColumnElement, Row, RowMapping, Select, and_, case, func, or_, select
 
 from landed.effects.database.session import LedgerConnection
 from landed.effects.database.tables import actions, outbox, receipts, reviews
@@ -28,6 +28,7 @@ Json = dict[str, Any]
 _FAILED_AGAIN: Final = {"text": "It failed again.", "tone": "bad"}
 SHOWN: Final = 50
 ITEMS_SHOWN: Final = 10
+_FIRST_SHOWN: Final = 3
 _DAY_US: Final = 86_400_000_000
 _COUNTED_MAX: Final = 10_000
 _LOOKED_AT: Final = 200
@@ -184,10 +185,10 @@ class Todo:
         id = next((one.id for one in self._others if one.told.about == text), text)
         entry = self.one(id)
         if entry is not None:
-            return [{**entry, "story": self.items(id)["story"]}]
+            return [self._detailed(entry)]
         causes = self._causes(subjects_named(self.db.conn, text))
         found = (self.one(cause) for cause in dict.fromkeys(causes.values()))
-        return [{**one, "story": self.items(one["id"])["story"]} for one in found if one]
+        return [self._detailed(one) for one in found if one]
 
     def _causes(self, ids: Collection[UUID]) -> Mapping[UUID, str]:
         """The entries of subjects, or of what is to be done about them."""
@@ -314,15 +315,46 @@ class Todo:
         subjects = Subjects(self.db.conn, list(samples.values()))
         decisions = self.decisions(list(samples))
         sizes = {row.cause: _size(row, samples[row.cause]) for row in groups}
+        first = self._first_subjects([cause for cause, size in sizes.items() if size > 1])
         entries = {}
         for row in groups:
             sample = samples[row.cause]
             subject, size = subjects.tell(sample), sizes[row.cause]
             drawn = entry_of(row.cause, row.since, size, subject, now_us=self.now_us)
+            if names := first.get(row.cause):
+                more = f" and {size - len(names):,} more" if size > len(names) else ""
+                drawn["facts"] = [["Affected", ", ".join(names) + more]]
             entries[row.cause] = drawn | _since_then(
                 decisions.get(row.cause), running=int(row.running), decided=int(row.decided)
             )
         return entries
+
+    def _first_subjects(self, causes: Sequence[str]) -> Mapping[str, list[str]]:
+        """Return the names of the oldest subjects of each group."""
+        rows = [
+            row
+            for cause in causes
+            for row in self.db.conn.execute(_members(cause).limit(_FIRST_SHOWN)).mappings()
+        ]
+        subjects = Subjects(self.db.conn, rows)
+        found: dict[str, list[str]] = {}
+        for row in rows:
+            found.setdefault(row["cause"], []).append(subjects.tell(row).about)
+        return found
+
+    def _all_subjects(self, cause: str) -> list[str]:
+        """Return the names of all subjects of a group, oldest first."""
+        names: list[str] = []
+        for rows in self.db.conn.execute(_members(cause)).mappings().partitions(_LOOKED_AT):
+            subjects = Subjects(self.db.conn, rows)
+            names += [subjects.tell(row).about for row in rows]
+        return names
+
+    def _detailed(self, entry: Json) -> Json:
+        """Add the timeline of a single subject, or the names of all subjects of a group."""
+        if entry["count"] > 1 and (names := self._all_subjects(entry["id"])):
+            return {**entry, "facts": [["Affected", ", ".join(names)]]}
+        return {**entry, "story": self.items(entry["id"])["story"]}
 
     def _other(self, one: OtherEntry) -> Json:
         drawn = entry_of(one.id, one.since, one.size, one.told, now_us=self.now_us)
@@ -355,6 +387,11 @@ def _since_then(last: Decision | None, *, running: int, decided: int) -> Json:
         of = max(last.of, decided)
         return {"progress": {"done": of - decided, "of": of, "failed": failed}}
     return {"note": _FAILED_AGAIN} if failed else {}
+
+
+def _members(cause: str) -> Select[Any]:
+    order = (reviews.c.opened_at, reviews.c.review_id)
+    return select(reviews).where(IS_OPEN, reviews.c.cause == cause).order_by(*order)
 
 
 def _later(

@@ -240,7 +240,10 @@ KINDS: Final[Mapping[str, Kind]] = {
     "conflict": Kind(
         "came twice, with two contents",
         "The first stands. The second is set aside and has changed nothing.",
-        (Way("keep", "Keep the first", ask=_WHY), Way("both", "Handle the second too", ask=_WHY)),
+        (
+            Way("keep", "Keep the first", "Keep the first of all {count}", ask=_WHY),
+            Way("both", "Handle the second too", "Handle all {count} a second time", ask=_WHY),
+        ),
         what_many="arrived in two schema versions",
         says_many="The version that arrived first is used. The other one is stored and has changed nothing.",
     ),
