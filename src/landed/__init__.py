@@ -33,6 +33,7 @@ from landed.shared.extras import explained
 from landed.shared.refused import Refused
 
 if TYPE_CHECKING:
+    from landed.aggregate_events import AggregateEvent
     from landed.aggregates import Aggregate, event
     from landed.app import Landed
     from landed.webhooks import (
@@ -55,6 +56,7 @@ __version__ = "0.1.0"
 __all__ = [
     "Aggregate",
     "AggregateClosedError",
+    "AggregateEvent",
     "AggregateMissingError",
     "Api",
     "ApiClient",
@@ -92,6 +94,7 @@ __all__ = [
 
 _LOADED_LATER = {
     "Aggregate": "landed.aggregates",
+    "AggregateEvent": "landed.aggregate_events",
     "event": "landed.aggregates",
     "Landed": "landed.app",
     "Api": "landed.webhooks",

@@ -25,6 +25,7 @@ from sqlalchemy import Engine
 from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession
 from sqlalchemy.orm import Session
 
+from landed.aggregate_events import AggregateHandlers
 from landed.aggregates.aggregate import Aggregate
 from landed.aggregates.deciding import Change
 from landed.aggregates.program_log import ProgramLog
@@ -533,6 +534,35 @@ class Landed:
             raise ConfigurationError("write landed.offline(…) above landed.app()")
         log = self._aggregates()
         self._gateway = Gateway(self.name, log, caller=self._caller, key=key, check=check)
+
+    def on(
+        self,
+        *events: Callable[..., None],
+        name: str | None = None,
+        from_start: bool = False,
+        **limits: Unpack[LimitOptions],
+    ) -> Callable[[F], F]:
+        """Register a handler ``(event: AggregateEvent, db)`` for events of aggregates.
+
+        A worker runs it once per event, in one transaction. The events of one aggregate are handled in
+        order, across all handlers. If the handler raises, it is rolled back and retried.
+
+        Args:
+            events: Event methods, such as ``Card.redeemed``.
+            name: The name under which its work is stored. Defaults to the function's name.
+            from_start: Also handle the events that were written before the handler was first deployed.
+            limits: ``retries``, ``backoff``, ``timeout`` and ``concurrency``. See :class:`LimitOptions`.
+
+        Raises:
+            ConfigurationError: An event, an option or the function's signature is invalid.
+        """
+        return self._aggregate_handlers.on(events, name=name, from_start=from_start, limits=limits)
+
+    @cached_property
+    def _aggregate_handlers(self) -> AggregateHandlers:
+        handlers = AggregateHandlers(self.name, self.background, self._aggregates())
+        self.background.feed = handlers
+        return handlers
 
     def on_todo(self, function: F) -> F:
         """Call a function when something needs a person: ``(entry)``, as ``landed todo --json`` prints it.

@@ -8,7 +8,7 @@ import inspect
 import typing
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from types import GenericAlias, UnionType
+from types import GenericAlias, MethodType, UnionType
 from typing import Any, ClassVar, Final, NamedTuple, TypeVar, overload
 
 import msgspec
@@ -16,6 +16,7 @@ import msgspec.inspect
 
 from landed.aggregates.state_values import copy_attributes, find_difference
 from landed.shared.errors import ConfigurationError, UndecodableEventError
+from landed.shared.ids import dashed_uuid
 from landed.shared.json_values import from_plain, to_plain
 from landed.shared.refused import Refused
 
@@ -29,7 +30,8 @@ _RESERVED: Final = frozenset(
 )
 _STORED: Final = msgspec.json.Decoder(dict[str, msgspec.Raw])
 _ENCODE: Final = msgspec.json.Encoder(enc_hook=to_plain).encode
-_MARK: Final = "_landed_event"
+_ID: Final = "$id"
+"""The member of a stored event that holds the aggregate's id, which its key only has as a hash."""
 
 
 class EventMethod(NamedTuple):
@@ -39,6 +41,21 @@ class EventMethod(NamedTuple):
     """The name stored in the log."""
     function: Callable[..., None]
     upcast: Upcast | None
+
+
+class ClassEvent:
+    """An event method, with the class through which it was accessed, as in ``Card.redeemed``."""
+
+    def __init__(self, method: EventMethod, kind: type[Aggregate]) -> None:
+        functools.update_wrapper(self, method.function)
+        self.method = method
+        self.kind = kind
+
+    def __get__(self, instance: Aggregate | None, owner: type[Aggregate]) -> Any:
+        return ClassEvent(self.method, owner) if instance is None else MethodType(self, instance)
+
+    def __call__(self, instance: Aggregate, /, *args: Any, **kwargs: Any) -> None:
+        instance._happen(self.method, args, kwargs)
 
 
 class _EventType(NamedTuple):
@@ -77,14 +94,7 @@ def event(method: Any = None, /, *, name: str = "", upcast: Upcast | None = None
                 f"The event {function.__qualname__} would never run. Write it as a plain `def`, "
                 "without `async` or `yield`."
             )
-        declared = EventMethod(name or function.__name__, function, upcast)
-
-        @functools.wraps(function)
-        def happen(self: Aggregate, /, *args: Any, **kwargs: Any) -> None:
-            self._happen(declared, args, kwargs)
-
-        setattr(happen, _MARK, declared)
-        return happen
+        return ClassEvent(EventMethod(name or function.__name__, function, upcast), Aggregate)
 
     return decorate if method is None else decorate(method)
 
@@ -247,8 +257,31 @@ class Aggregate:
 
 def find_event_method(attribute: object) -> EventMethod | None:
     """Return the declaration of an ``@event`` method, or None for any other object."""
-    method = getattr(attribute, _MARK, None)
-    return method if isinstance(method, EventMethod) else None
+    if callable(attribute):  # possibly below another decorator
+        attribute = inspect.unwrap(attribute, stop=lambda one: isinstance(one, ClassEvent))
+    return attribute.method if isinstance(attribute, ClassEvent) else None
+
+
+def add_aggregate_id(stored: bytes, id: str) -> bytes:
+    """Add the aggregate's id to an event, unless it is a UUID and therefore part of the key."""
+    return stored if dashed_uuid(id) else b'%b,"%b":%b}' % (stored[:-1], _ID.encode(), _ENCODE(id))
+
+
+def split_event(stored: bytes) -> tuple[str, msgspec.Raw, str | None]:
+    """Return the name and the arguments of a stored event, and the aggregate's id if it has one.
+
+    Raises:
+        ValueError: The event was not written through an aggregate class.
+    """
+    members = _STORED.decode(stored)
+    id = members.pop(_ID, None)
+    ((name, data),) = members.items()
+    return name, data, None if id is None else msgspec.json.decode(id, type=str)
+
+
+def encode_arguments(arguments: msgspec.Struct) -> bytes:
+    """Return decoded arguments as JSON."""
+    return _ENCODE(arguments)
 
 
 def decode_arguments(cls: type[Aggregate], name: str, data: bytes) -> msgspec.Struct:
@@ -300,8 +333,9 @@ def fold(state: Aggregate, stored: bytes) -> None:
     """
     try:
         for name, data in _STORED.decode(stored).items():
-            arguments = decode_arguments(type(state), name, data)
-            state._apply(state._type_of(name), arguments)
+            if name != _ID:
+                arguments = decode_arguments(type(state), name, data)
+                state._apply(state._type_of(name), arguments)
     except msgspec.DecodeError as e:
         raise UndecodableEventError(
             f"An event of {type(state).__name__} {state.id!r} is not a JSON object: {e}",
@@ -400,7 +434,7 @@ def _restore(value: Any, hint: Any, initial: Any) -> Any:
 
 def told(stored: bytes) -> tuple[str, dict[str, Any]]:
     """A stored event's name and its arguments as JSON has them."""
-    ((name, data),) = _STORED.decode(stored).items()
+    name, data, _ = split_event(stored)
     return name, msgspec.json.decode(data)
 
 

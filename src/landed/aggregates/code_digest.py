@@ -12,6 +12,8 @@ from hashlib import sha256
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, Final
 
+from landed.aggregates.aggregate import ClassEvent
+
 _LIBRARIES: Final = sys.stdlib_module_names | {"landed", "msgspec", "pydantic", "pydantic_core"}
 """Packages that are identified by name instead of being inspected."""
 _OBJECTS_MAX: Final = 100_000
@@ -65,6 +67,8 @@ def _find_parts(value: Any) -> Iterator[Any]:
             yield from (getattr(value, name, None) for name in ("fget", "fset", "func"))
         case staticmethod() | classmethod() | MethodType():
             yield from (value.__func__, getattr(value, "__self__", None))
+        case ClassEvent():
+            yield from value.method
         case partial():
             yield from (value.func, value.args, value.keywords)
         case set() | frozenset():

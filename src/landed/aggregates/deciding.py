@@ -17,6 +17,7 @@ from uuid import UUID
 
 from landed.aggregates.aggregate import (
     Aggregate,
+    add_aggregate_id,
     at_version,
     copy_of,
     fold,
@@ -322,7 +323,12 @@ class AggregateStore:
             events: tuple[Event, ...] = ()
             if not decision.is_refusal:
                 after = replay_decision(before.state, state)
-                events = tuple([event_of(record, one, event_ms=now_ms) for one in news_of(state)])
+                events = tuple(
+                    [
+                        event_of(record, add_aggregate_id(one, state.id), event_ms=now_ms)
+                        for one in news_of(state)
+                    ]
+                )
             if is_changed:
                 # An aggregate that was only read must not have changed either.
                 parts.append(Part(place, events, state.version, bool(events), False))

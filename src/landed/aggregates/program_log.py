@@ -60,6 +60,8 @@ class ProgramLog:
         self._pid = 0
         self._is_guest = False
         """On a server's loop, and not on one of its own."""
+        self.on_first_use: Callable[[Log], Coroutine[Any, Any, None]] | None = None
+        """Runs before any work, until it has succeeded once."""
         self._at_work: set[asyncio.Future[Any]] = set()
 
     @asynccontextmanager
@@ -153,6 +155,9 @@ class ProgramLog:
                     log = await self._opened()
                     self._store = AggregateStore(self._program, log)
                     self._log = log
+        if self.on_first_use is not None:
+            await self.on_first_use(self._store.log)
+            self.on_first_use = None
         return await work(self._store)
 
     def _found(self) -> str:

@@ -16,7 +16,7 @@ from starlette.exceptions import HTTPException
 from starlette.requests import ClientDisconnect
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from landed.aggregates.aggregate import Aggregate, check_arguments, fold
+from landed.aggregates.aggregate import Aggregate, add_aggregate_id, check_arguments, fold
 from landed.aggregates.deciding import AggregateStore
 from landed.aggregates.key_records import Names
 from landed.aggregates.program_log import ProgramLog
@@ -196,7 +196,7 @@ class Gateway:
         """The events before the first one refused. What is in the log already is past refusing."""
         entries: list[QueuedEvent] = []
         for sent in body.events:
-            entry = _entry(sent, is_tried=sent.seq <= body.tried)
+            entry = _entry(sent, named, is_tried=sent.seq <= body.tried)
             try:
                 if named.kind is not None:
                     check_arguments(named.kind, sent.type, bytes(sent.data))
@@ -340,8 +340,10 @@ def _identity(caller: Any) -> str:
     return name_of(caller)
 
 
-def _entry(sent: SentEvent, *, is_tried: bool) -> QueuedEvent:
+def _entry(sent: SentEvent, named: Named, *, is_tried: bool) -> QueuedEvent:
     value = msgspec.json.encode({sent.type: sent.data})
+    if named.kind is not None:
+        value = add_aggregate_id(value, named.id)
     return QueuedEvent(sent.seq, EventId(sent.id), sent.ms, _EVENT_TYPE, 0, value, None, is_tried)
 
 

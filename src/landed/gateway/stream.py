@@ -11,6 +11,7 @@ import msgspec
 from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
+from landed.aggregates.aggregate import split_event
 from landed.gateway.follower import AskLog, Follower
 from landed.log.rules import Batch, Details, FeedKind, Page, Read, ReadFilters
 from landed.shared.errors import AggregateMissingError, LandedError, TrimmedError
@@ -185,13 +186,10 @@ class _Telling:
 def _told(value: bytes) -> tuple[str, object]:
     """An event's name and what it says; nothing of one that another program wrote in a form of its own."""
     try:
-        ((name, data),) = _STORED.decode(value).items()
+        name, data, _ = split_event(value)
     except (msgspec.DecodeError, ValueError):
         return "", None
     return name, data
-
-
-_STORED: Final = msgspec.json.Decoder(dict[str, msgspec.Raw])
 
 
 class Streamed(Response):

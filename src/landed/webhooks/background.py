@@ -49,7 +49,7 @@ from landed.effects.transactions.tx import Tx
 from landed.effects.transactions.under_session import lent
 from landed.shared.environment import environment_flag
 from landed.shared.errors import ConfigurationError, StorageError
-from landed.webhooks.declaring.registry import Handler
+from landed.webhooks.declaring.registry import Handler, Registry
 from landed.webhooks.handling.events import settlement_of
 from landed.webhooks.handling.failures import FailedHandling
 from landed.webhooks.ledger import Ledger
@@ -90,6 +90,15 @@ class World(Protocol):
         wait_s: float,
         order: Order | None,
     ) -> Settlement: ...
+
+
+class Feed(Protocol):
+    """The handlers of aggregates' events. This package cannot import the log that they follow."""
+
+    def declare(self, registry: Registry) -> None: ...
+    def subscriptions(self) -> list[Subscription]: ...
+    def register(self, conn: Connection) -> None: ...
+    async def start(self) -> None: ...
 
 
 class Background:
@@ -133,6 +142,7 @@ class Background:
         """What stands for the database, the workers and the network in a test: see ``landed.testing``."""
         self.jobs: dict[str, Job[Any]] = {}
         self.topics: dict[str, Topic] = {}
+        self.feed: Feed | None = None
         self.todo_hooks: list[Callable[[dict[str, Any]], Any]] = []
         self._receiving: WebhookApp | None = None
 
@@ -226,6 +236,8 @@ class Background:
             ledger.retention(installation=InstallationDelays(operator_s=seconds))
         for source in self.sources.values():
             source.declare(ledger, self.sessions)
+        if self.feed is not None:
+            self.feed.declare(ledger.registry)
         for effect in self.effects.values():
             declared = effect.declare(ledger.registry)
             for function in effect.handlers:
@@ -303,6 +315,9 @@ class Background:
             *(f"handler {name.partition('/')[0]}" for name in handlers),
         }
         subscribed = self._subscriptions()
+        if self.feed is not None:
+            self.feed.register(conn)
+            subscribed += self.feed.subscriptions()
         aliases = {f"handler {name}" for one in subscribed for name in one.former_names}
         names.retire_aliases(conn, aliases - declared)
         gone, new = names.compare(conn, declared)
@@ -408,6 +423,8 @@ class Background:
         """Check everything, and make the tables."""
         self.load(os.environ)
         await self.off_loop(self.prepare)
+        if self.feed is not None:
+            await self.feed.start()
         return self.ledger
 
     @asynccontextmanager

@@ -342,7 +342,7 @@ class Ledger(Declarations):
         Args:
             queues: which ones; None: all.
             concurrency: attempts at one recipient at once, at most.
-            others: agents to run along, such as a ``landed.webhooks.log_follower.LogFollower``.
+            others: agents to run along.
         """
         from landed.effects.sending.context import WorkerContext
         from landed.webhooks.worker import Worker, agents_of

@@ -59,6 +59,7 @@ def agents_of(
     ]
     if worker_context.registry.schedules:
         agents.insert(0, Scheduler(worker_context.database, worker_context.registry))
+    agents[:0] = [build(worker_context) for build in worker_context.registry.agent_factories]
     rate_limiters: list[RateLimiter] = []
     for recipient in sorted(worker_context.registry.recipients):
         rate_limiter = RateLimiter(

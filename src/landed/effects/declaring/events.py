@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Generic
+from typing import TYPE_CHECKING, Any, ClassVar, Generic
 from uuid import UUID
 
 from landed.effects.rules.states import EffectState
@@ -54,6 +54,9 @@ class ReceivedEvent(Generic[T]):
         origin: ``live``, ``backfill:<run>`` or ``reprocess:<run>``.
         transport_ref: The event's position in a transport other than HTTP.
     """
+
+    is_unique_occurrence: ClassVar[bool] = False
+    """Whether ``id`` may be an effect's key. A provider can report one occurrence under several ids."""
 
     namespace: str
     source: str

@@ -74,6 +74,16 @@ def remove(conn: Connection, name: str | None = None) -> list[str]:
     return sorted(conn.execute(statement).scalars())
 
 
+def handlers_by_type(conn: Connection, source: str) -> dict[str, list[str]]:
+    """Return the registered handlers of a source without schema versions, by event type."""
+    prefix = event_topic(source, "")
+    query = select(subscriptions).where(subscriptions.c.topic.startswith(prefix, autoescape=True))
+    found: dict[str, list[str]] = {}
+    for row in conn.execute(query):
+        found.setdefault(row.topic.removeprefix(prefix), []).append(row.handler)
+    return found
+
+
 class Subscribers:
     """The registered handlers of some topics, read in one statement."""
 

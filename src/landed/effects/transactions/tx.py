@@ -363,7 +363,9 @@ class Tx:
         if not key or len(key) > EFFECT_KEY_CHARS_MAX:
             raise ConfigurationError(f"an effect key has 1 to {EFFECT_KEY_CHARS_MAX} characters")
         event = self._event
-        if event is not None and key == event.id and not effect_type.is_one_to_one_with_event:
+        if event is None or event.is_unique_occurrence:
+            return
+        if key == event.id and not effect_type.is_one_to_one_with_event:
             raise ConfigurationError(
                 f"{key!r} is the event's id, not the effect's meaning; name the operation and its "
                 "scope, or declare the type one_to_one_with_event"

@@ -57,6 +57,8 @@ class Registry(EffectRegistry):
     """What the program asks itself to do later, by name."""
     schedules: dict[str, CronSchedule] = field(default_factory=dict)
     """The schedules of cron jobs, by job name."""
+    agent_factories: list[Callable[[Any], Any]] = field(default_factory=list)
+    """Each builds a further worker loop from a ``WorkerContext``."""
     installation: InstallationDelays = field(default_factory=InstallationDelays)
     """What the installation knows of late arrivals."""
     limits: RetentionLimits = field(default_factory=RetentionLimits)

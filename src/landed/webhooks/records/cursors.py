@@ -13,6 +13,17 @@ def load(conn: Connection, name: str) -> str | None:
     return conn.execute(select(cursors.c.position).where(cursors.c.name == name)).scalar()
 
 
+def lock(db: LedgerConnection, name: str) -> str:
+    """Lock a cursor until the transaction ends, and return its position. A new cursor's is empty."""
+    statement = (
+        insert_into(db.conn, cursors)
+        .values(name=name, position="", changed_at=db.now)
+        .on_conflict_do_update(index_elements=["name"], set_={"changed_at": db.now})
+        .returning(cursors.c.position)
+    )
+    return str(db.conn.execute(statement).scalar_one())
+
+
 def save(db: LedgerConnection, name: str, position: str) -> None:
     """Move a follower on, in the transaction that keeps what it read up to here."""
     at = db.now

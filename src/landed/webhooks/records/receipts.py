@@ -73,6 +73,8 @@ class NewReceipt:
     """Events of one source with the same key are handled one at a time, in order of receipt."""
     order_error: str | None = None
     """Why the order key could not be computed. It matters only if the event has a handler."""
+    is_routed: bool = False
+    """``handlers`` is complete, so those of other releases are not added."""
 
 
 def new_receipt(
@@ -141,7 +143,9 @@ def route(conn: Connection, arrivals: Sequence[NewReceipt]) -> list[NewReceipt]:
     for a in arrivals:
         disposition = a.disposition
         handlers = a.handlers if isinstance(disposition, AcceptedEvent) else ()
-        if isinstance(disposition, AcceptedEvent) or _lacks_handler(disposition):
+        if not a.is_routed and (
+            isinstance(disposition, AcceptedEvent) or _lacks_handler(disposition)
+        ):
             handlers = subscribers.including(handlers, *topics(a))
             if handlers and a.order_error is not None:
                 disposition = QuarantinedEvent(QuarantineReason.POLICY_HOLD, a.order_error)

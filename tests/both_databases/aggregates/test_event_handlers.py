@@ -1,0 +1,374 @@
+"""``@landed.on`` runs handlers once and in order for the events of each aggregate."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sys
+from contextlib import asynccontextmanager
+from datetime import timedelta
+from decimal import Decimal
+from pathlib import Path
+from uuid import uuid4
+
+import httpx
+import pytest
+from pydantic import BaseModel, Field
+from sqlalchemy import delete, select, update
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
+
+from landed import (
+    Aggregate,
+    AggregateEvent,
+    ConfigurationError,
+    Landed,
+    aggregate_events,
+    connect,
+    event,
+)
+from landed.aggregates import is_key_record
+from landed.cli.app import run
+from landed.effects.database.tables import cursors, effects, receipts, schedule
+from landed.log.rules import Delete, DeletePart, FeedRead, Part, Write
+from landed.webhooks.operations import invariants
+from tests.both_databases.conftest import DIGEST_KEY
+from tests.both_databases.programs import Program, note
+
+
+@pytest.fixture(autouse=True)
+def _digest_key(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+
+
+class Card(Aggregate):
+    cents: int = 0
+
+    @event
+    def issued(self, cents: int, rate: Decimal = Decimal("1.5")) -> None:
+        self.cents = cents
+
+    @event
+    def redeemed(self, cents: int) -> None:
+        self.cents -= cents
+
+
+class Voucher(Card):
+    pass
+
+
+def issue(card: Card, cents: int) -> None:
+    card.issued(cents)
+
+
+def redeem(card: Card, cents: int) -> None:
+    card.redeemed(cents)
+
+
+def redeem_voucher(voucher: Voucher) -> None:
+    voucher.redeemed(1)
+
+
+class Killed(BaseException):
+    """The end of a worker process."""
+
+
+class Cards(Program):
+    """An application whose log is in its database, or beside it."""
+
+    def record(self, *events, name: str = "record", **options) -> None:
+        @self.landed.on(*events, name=name, **options)
+        def record(event: AggregateEvent, db: Session) -> None:
+            db.execute(note(f"{name} {event.aggregate_id} {event.data.cents}"))
+
+    async def do(self, function, card: str, cents: int) -> None:
+        await self.landed.do(function, key=str(uuid4()), card=card, cents=cents)
+
+    async def work_until(self, count: int) -> list[str]:
+        """Work until there are that many rows. PostgreSQL's feed waits for other tests' transactions."""
+        await self.work()
+        async with asyncio.timeout(30):
+            while len(self.notes()) < count:
+                await self.work()
+        return self.notes()
+
+    def rows(self, table) -> list:
+        with self.db.engine.connect() as conn:
+            return list(conn.execute(select(table)))
+
+    def assert_consistent(self) -> None:
+        with self.db.engine.connect() as conn:
+            assert invariants.check(self.landed.ledger.ledger_context.on(conn)) == []
+
+    def kill_at(self, point: str | None) -> None:
+        def on_event(name, fields) -> None:
+            if name == "crash_point" and fields["point"] == point:
+                raise Killed
+
+        self.landed.ledger.note = on_event
+
+
+@asynccontextmanager
+async def recording(db, *events, **options):
+    cards = Cards(db)
+    cards.record(*(events or [Card.redeemed]), **options)
+    async with cards:
+        yield cards
+
+
+def with_receipt_effect(db) -> Cards:
+    cards = Cards(db)
+    cards.api = type(cards.api)("acme", "https://acme.example", idempotency_ttl=timedelta(days=1))
+    cards.api.transport = httpx.MockTransport(cards._answer)
+
+    @cards.landed.effect(cards.api)
+    async def send_receipt(api, id: str, card: str):
+        return await api.post("/receipts", json={"card": card})
+
+    @send_receipt.done
+    def sent(result, db: Session) -> None:
+        db.execute(note("sent"))
+
+    @cards.landed.on(Card.redeemed)
+    def enqueue(event: AggregateEvent, db: Session) -> None:
+        send_receipt.later(db, event.id, event.aggregate_id)
+
+    return cards
+
+
+async def test_one_event_causes_one_effect(ledger_db):
+    async with with_receipt_effect(ledger_db) as cards:
+        await cards.do(issue, "gift-1", 100)
+        await cards.landed.do(redeem_voucher, key=1, voucher="gift-1")
+        await cards.do(redeem, "gift-1", 5)
+        assert await cards.work_until(1) == ["sent"]
+        (receipt,) = cards.rows(receipts)
+        assert (receipt.namespace, receipt.type) == ("aggregates", "Card.redeemed")
+        assert (receipt.auth_method, receipt.transport) == ("log", "log")
+        assert receipt.subject == "Card/gift-1"
+        assert [effect.state for effect in cards.rows(effects)] == ["confirmed"]
+        assert [request.content for request in cards.asked] == [b'{"card":"gift-1"}']
+        assert await cards.landed.ledger.worker().run_until_idle() == 0
+
+
+@pytest.mark.parametrize(
+    "ledger_db", ["sqlite", pytest.param("postgres", marks=pytest.mark.long)], indirect=True
+)
+@pytest.mark.parametrize("point", [1, 7, 8, 13, 14, 15, 16, 18, 19, 20])
+async def test_one_effect_and_one_result_although_the_worker_dies(ledger_db, point):
+    async with with_receipt_effect(ledger_db) as cards:
+        await cards.do(redeem, "c", 5)
+        cards.kill_at(f"crash-{point}")
+        with pytest.raises(Killed):
+            await cards.work_until(1)
+        cards.kill_at(None)
+        for _ in range(4):
+            with ledger_db.engine.begin() as conn:
+                conn.execute(update(schedule).values(lease_until=1, ready_at=1))
+                conn.execute(
+                    update(effects).where(effects.c.state == "sending").values(send_deadline=1)
+                )
+            await cards.work()
+        assert cards.notes() == ["sent"]
+        assert [effect.state for effect in cards.rows(effects)] == ["confirmed"]
+        assert len({request.headers["idempotency-key"] for request in cards.asked}) == 1
+        assert len(cards.rows(receipts)) == 1
+        cards.assert_consistent()
+
+
+async def test_the_cursor_moves_with_the_receipts_and_may_be_lost(ledger_db, monkeypatch):
+    monkeypatch.setattr(aggregate_events, "PAGE", 3)
+    async with recording(ledger_db) as cards:
+        for cents in range(8):
+            await cards.do(redeem, "c", cents)
+        before = cards.rows(cursors)
+        cards.kill_at("crash-1")
+        with pytest.raises(Killed):
+            await cards.work_until(1)
+        assert (cards.rows(receipts), cards.rows(cursors)) == ([], before)
+        cards.kill_at(None)
+        expected = [f"record c {cents}" for cents in range(8)]
+        assert await cards.work_until(8) == expected
+        with ledger_db.engine.begin() as conn:
+            conn.execute(delete(cursors))
+        assert await cards.work_until(8) == expected
+        assert len(cards.rows(receipts)) == 8
+        cards.assert_consistent()
+
+
+class Issued(BaseModel):
+    cents: int = Field(gt=0)
+
+
+async def test_async_handlers_get_typed_events_in_order_across_handlers_and_failures(ledger_db):
+    cards = Cards(ledger_db, "postgresql+psycopg" if ledger_db.is_postgres else "sqlite+aiosqlite")
+    failures, done = [RuntimeError("once")], asyncio.Event()
+
+    @cards.landed.on(Card.issued, backoff=timedelta(milliseconds=20))
+    async def issued(event: AggregateEvent, db: AsyncSession) -> None:
+        await db.execute(note(f"{event.aggregate_id} {event.version} {event.data.rate!r}"))
+        if failures:
+            raise failures.pop()
+
+    @cards.landed.on(Card.redeemed)
+    async def redeemed(event: AggregateEvent[Issued], db: AsyncSession) -> None:
+        await db.execute(note(f"{event.aggregate_id} {event.version} {event.data!r}"))
+        done.set()
+
+    id = str(uuid4())
+    async with cards, cards.landed.lifespan():
+        await cards.do(issue, id.upper(), 100)
+        await cards.do(redeem, id, 5)
+        await done.wait()
+    assert cards.notes() == [f"{id} 1 Decimal('1.5')", f"{id} 2 Issued(cents=5)"]
+
+
+@pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
+async def test_several_workers_and_releases_handle_each_event_once_in_order(ledger_db, monkeypatch):
+    monkeypatch.setattr(aggregate_events, "PAGE", 4)
+    new = Cards(ledger_db)
+    new.record(Card.redeemed)
+    new.record(Card.issued, name="added")
+    async with recording(ledger_db) as old, new:
+        for cents in range(12):
+            await old.do(redeem if cents % 3 else issue, "c", cents)
+        await old.work()  # it enqueues work for the handler that it does not have
+        await asyncio.gather(old.work_until(12), new.work_until(12), new.work_until(12))
+        assert new.notes() == [f"{'record' if n % 3 else 'added'} c {n}" for n in range(12)]
+
+
+@pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
+async def test_a_separate_worker_handles_what_a_process_wrote_before_it_started(
+    ledger_db, tmp_path
+):
+    web = Cards(ledger_db)
+    web.record(Card.redeemed)
+    await web.do(redeem, "c", 5)
+    await web.landed.close()
+    (tmp_path / "cards.py").write_text(
+        f"from types import SimpleNamespace\nfrom sqlalchemy import create_engine\n"
+        f"from tests.both_databases.aggregates.test_event_handlers import Card, Cards\n"
+        f"cards = Cards(SimpleNamespace(url={ledger_db.url!r}, engine=create_engine({ledger_db.url!r})))\n"
+        "cards.record(Card.redeemed)\nlanded = cards.landed\n"
+    )
+    environment = {
+        **os.environ,
+        "PYTHONPATH": f"{Path(__file__).parents[3]}:{os.environ.get('PYTHONPATH', '')}",
+    }
+    while not web.notes():
+        worker = await asyncio.create_subprocess_exec(
+            sys.executable,
+            "-m",
+            "landed",
+            "work",
+            "cards:landed",
+            "--once",
+            cwd=tmp_path,
+            env=environment,
+        )
+        assert await worker.wait() == 0
+    assert web.notes() == ["record c 5"]
+    web.sessions.kw["bind"].dispose()
+
+
+async def test_older_events_reach_only_a_handler_with_from_start(ledger_db, monkeypatch):
+    monkeypatch.setattr(aggregate_events, "PAGE", 3)
+    async with Cards(ledger_db) as cards:
+        await cards.do(redeem, "c", 1)
+    async with recording(ledger_db) as cards:
+        await cards.do(redeem, "c", 2)
+        assert await cards.work_until(1) == ["record c 2"]
+    for cents in (3, 4):  # the second release is a restart
+        cards = Cards(ledger_db)
+        cards.record(Card.redeemed)
+        cards.record(Card.redeemed, name="all", from_start=True)
+        async with cards:
+            await cards.do(redeem, "c", cents)
+            notes = await cards.work_until(2 * cents - 1)
+    assert [one for one in notes if "all" in one] == [f"all c {n}" for n in (1, 2, 3, 4)]
+    assert [one for one in notes if "all" not in one] == [f"record c {n}" for n in (2, 3, 4)]
+    with pytest.raises(ConfigurationError, match="without from_start=True"):
+        async with recording(ledger_db, from_start=True):
+            pass
+
+
+@pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+async def test_events_written_after_a_restore_are_handled(ledger_db, tmp_path):
+    log, backup = f"{ledger_db.url}-log", f"sqlite:///{tmp_path}/backup"
+    async with Cards(ledger_db) as cards:
+        await cards.do(redeem, "c", 0)
+    async with recording(ledger_db) as cards:
+        await cards.do(redeem, "c", 1)
+    assert await asyncio.to_thread(run, ["copy", log, backup]) == 0
+    async with recording(ledger_db) as cards:
+        await cards.do(redeem, "c", 2)
+        await cards.work_until(2)
+    restored = Cards(ledger_db)
+    restored.landed = Landed("tests", restored.sessions, log=backup)
+    restored.record(Card.redeemed)
+    async with restored:
+        await restored.do(redeem, "c", 3)
+        assert await restored.work_until(3) == [f"record c {n}" for n in (1, 2, 3)]
+
+
+@pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+async def test_a_recreated_aggregate_has_new_events(ledger_db):
+    async with recording(ledger_db) as cards:
+        await cards.do(redeem, "c", 1)
+        await cards.work_until(1)
+    async with await connect(f"{ledger_db.url}-log") as log:
+        (entry,) = [
+            one for one in (await log.feed(FeedRead(0))).entries if not is_key_record(one.key)
+        ]
+        await log.delete(Delete(entry.batch.client_id, (DeletePart(entry.key, None, True, False),)))
+        part = Part(entry.key, entry.batch.events, None, True, False)
+        assert (await log.write(Write(entry.batch.client_id, (part,)))).versions == (1,)
+    async with recording(ledger_db) as cards:
+        assert await cards.work_until(2) == ["record c 1"] * 2
+
+
+async def test_another_log_is_rejected(ledger_db):
+    async with recording(ledger_db) as cards:
+        await cards.do(redeem, "c", 1)
+    cards.landed = Landed("tests", cards.sessions, log="memory:")
+    cards.record(Card.redeemed)
+    with pytest.raises(ConfigurationError, match="this is another log"):
+        await cards.landed.start()
+    await cards.__aexit__()
+
+
+async def test_an_event_that_does_not_fit_is_quarantined_and_other_aggregates_go_on(ledger_db):
+    cards = Cards(ledger_db)
+
+    @cards.landed.on(Card.issued)
+    def issued(event: AggregateEvent[Issued], db: Session) -> None:
+        db.execute(note(event.aggregate_id))
+
+    async with cards:
+        await cards.do(issue, "invalid", 0)
+        await cards.do(issue, "valid", 1)
+        assert await cards.work_until(1) == ["valid"]
+        assert sorted(row.disposition for row in cards.rows(receipts)) == [
+            "accepted",
+            "quarantined",
+        ]
+
+
+async def test_no_http_request_can_deliver_an_aggregates_event(ledger_db):
+    async with recording(ledger_db) as cards:
+        headers = {"webhook-id": "1", "webhook-timestamp": "1", "webhook-signature": "v1,AAAA"}
+        transport = httpx.ASGITransport(cards.landed.app())
+        async with httpx.AsyncClient(transport=transport, base_url="http://tests") as http:
+            assert (await http.post("/aggregates", headers=headers, json={})).is_client_error
+        assert cards.rows(receipts) == []
+
+
+@pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+def test_mistakes_are_rejected_when_the_handler_is_registered(ledger_db):
+    cards = Cards(ledger_db)
+    with pytest.raises(ConfigurationError, match=r"@landed\.on\(Card\.redeemed\)"):
+        cards.landed.on("redeemed")
+    with pytest.raises(ConfigurationError, match="event: AggregateEvent"):
+        cards.landed.on(Card.issued)(lambda: None)
+    with pytest.raises(ConfigurationError, match="retries"):
+        cards.record(Card.issued, retries=-1)
