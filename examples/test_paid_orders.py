@@ -2,7 +2,7 @@
 
 import asyncio
 
-from landed.testing import offline
+from landed.testing import harness
 
 
 def test_a_paid_order_is_captured_and_thanked_for():
@@ -15,7 +15,7 @@ async def pay_an_order():
     async with shop.engine.connect() as conn:
         transaction = await conn.begin()
         await conn.run_sync(shop.Base.metadata.create_all)
-        async with offline(shop.landed, conn) as world:
+        async with harness(shop.landed, conn) as world:
             order = (await shop.landed.do(shop.place, key="1", email="ann@example.org"))["id"]
             checkout = {"client_reference_id": str(order), "payment_intent": "pi_1"}
             await world.receive(shop.stripe, "checkout.session.completed", checkout)

@@ -51,12 +51,12 @@ class Buyers:
 @asynccontextmanager
 async def rolled_back(shop):
     """A shop whose every change is undone, and the world around it."""
-    from landed.testing import offline
+    from landed.testing import harness
 
     async with shop.engine.connect() as conn:
         transaction = await conn.begin()
         await conn.run_sync(shop.Base.metadata.create_all)
-        async with offline(shop.landed, conn) as world:
+        async with harness(shop.landed, conn) as world:
             yield Buyers(shop.app), world
         await transaction.rollback()
     await shop.engine.dispose()

@@ -31,6 +31,7 @@ from landed.effects.rules.contract import (
 from landed.shared.fingerprint import canonical_json, fingerprint_json
 from landed.webhooks.deliveries.classify import AcceptedEvent, Disposition, fingerprint_event
 from landed.webhooks.deliveries.events import DeliveredEvent, IdentityRule, Verified
+from landed.webhooks.operations.invariants import check as check_invariants
 from landed.webhooks.records import receipts
 
 T = TypeVar("T")
@@ -200,3 +201,9 @@ def statements(engine):
 def open_reviews(conn: Connection) -> list[RowMapping]:
     """What people are asked about."""
     return list(conn.execute(select(tables.reviews).where(IS_OPEN)).mappings())
+
+
+def invariants(ledger: Any) -> None:
+    """Fail if the records are inconsistent."""
+    with ledger.engine.connect() as conn:
+        assert list(check_invariants(ledger.ledger_context.on(conn))) == []

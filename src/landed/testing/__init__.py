@@ -7,14 +7,14 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from landed.testing.boundaries import Boundary, BoundaryError, crash_at_every_boundary
+    from landed.testing.app_harness import Harness, Published, harness
+    from landed.testing.boundaries import Boundary, BoundaryError, crash_test
     from landed.testing.checks import invariants, no_sockets
     from landed.testing.clock import ManualClock
     from landed.testing.crash import Crash, crash_at
     from landed.testing.deciding import explore
     from landed.testing.faulty_recipient import FaultyRecipient, RecipientFault
-    from landed.testing.program import settle
-    from landed.testing.world import World, offline
+    from landed.testing.program import deliver, settle
 
 _WHERE = {
     "Boundary": "boundaries",
@@ -24,12 +24,14 @@ _WHERE = {
     "RecipientFault": "faulty_recipient",
     "FaultyRecipient": "faulty_recipient",
     "crash_at": "crash",
-    "crash_at_every_boundary": "boundaries",
+    "crash_test": "boundaries",
     "explore": "deciding",
     "invariants": "checks",
     "no_sockets": "checks",
-    "World": "world",
-    "offline": "world",
+    "Harness": "app_harness",
+    "Published": "app_harness",
+    "harness": "app_harness",
+    "deliver": "program",
     "settle": "program",
 }
 
@@ -38,15 +40,17 @@ __all__ = [
     "BoundaryError",
     "Crash",
     "FaultyRecipient",
+    "Harness",
     "ManualClock",
+    "Published",
     "RecipientFault",
-    "World",
     "crash_at",
-    "crash_at_every_boundary",
+    "crash_test",
+    "deliver",
     "explore",
+    "harness",
     "invariants",
     "no_sockets",
-    "offline",
     "settle",
 ]
 

@@ -9,36 +9,45 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import re
-import socket
 import sys
 import threading
 from collections.abc import Awaitable, Callable, Generator, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial, wraps
+from inspect import isawaitable
 from pathlib import Path
 from types import CoroutineType, FrameType
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, TypeVar
 from unittest.mock import patch
 
 import sqlalchemy
-from sqlalchemy import Engine, event
+from sqlalchemy import URL, Engine, event, select
 from sqlalchemy.engine.default import DefaultDialect
 
-import landed
-from landed.shared.instrumentation import forget
+import landed as package
+from landed.app import Landed
+from landed.effects.database.session import LedgerConnection
+from landed.effects.database.tables import outbox
 from landed.testing.crash import Crash
-from landed.testing.program import Open, ProgramStep, is_time_passing, settle, take
-from landed.webhooks import Ledger
+from landed.testing.network import is_database_port, watch_network
+from landed.testing.program import is_time_passing, settle
+from landed.webhooks.handling.jobs import Job
 from landed.webhooks.operations.invariants import check as broken_invariants
 
+App = TypeVar("App")
+Step = Callable[[App], Awaitable[object] | object]
+
 _WRITES: Final = re.compile(
-    r"\s*(?:INSERT INTO|UPDATE|DELETE FROM)\s+(?:\"?\w+\"?\.)?\"?(\w+)", re.IGNORECASE
+    r"\b(?:INSERT INTO|(?<!FOR )(?<!DO )UPDATE|DELETE FROM)\s+(?:\"?\w+\"?\.)?\"?(\w+)",
+    re.IGNORECASE,
 )
+_BOOKKEEPING: Final = frozenset({"meta", "ingest_clock", "forms"})
+"""Commits to only these tables are no steps of the application's work."""
 _NOT_THE_USERS: Final = tuple(
     str(Path(folder).resolve())
     for folder in (
-        Path(landed.__file__).parent,
+        Path(package.__file__).parent,
         Path(sqlalchemy.__file__).parent.parent,
         Path(threading.__file__).parent,
     )
@@ -50,7 +59,7 @@ _current_run: contextvars.ContextVar[_ProgramRun | None] = contextvars.ContextVa
     "landed_run", default=None
 )
 _runs: Final[dict[int, _ProgramRun]] = {}
-"""By the dialect of a ledger's engine: a commit there belongs to this run, on every thread."""
+"""By the dialects of the application's engines: a commit there belongs to this run, on every thread."""
 _handler: contextvars.ContextVar[str | None] = contextvars.ContextVar(
     "landed_handler", default=None
 )
@@ -76,10 +85,10 @@ class BoundaryError(AssertionError):
         what = "without any crash" if boundary is None else str(boundary)
         count = "" if boundary is None else f" (boundary {boundary.number} of {of})"
         super().__init__(
-            f"a crash breaks this program\n  boundary:  {what}{count}\n"
+            f"a crash breaks this application\n  boundary:  {what}{count}\n"
             f"  invariant: {invariant}\n  seen:      {seen}"
             if boundary is not None
-            else f"this program is broken {what}\n  invariant: {invariant}\n  seen:      {seen}"
+            else f"this application is broken {what}\n  invariant: {invariant}\n  seen:      {seen}"
         )
         self.boundary = boundary
         self.invariant = invariant
@@ -105,50 +114,52 @@ def _keep_quiet_about_crashes() -> None:
     loop.set_exception_handler(tell)
 
 
-async def crash_at_every_boundary(
-    open: Open, begin: ProgramStep, check: ProgramStep
+async def crash_test(
+    make_app: Callable[[int], Awaitable[App] | App], scenario: Step[App], check: Step[App]
 ) -> list[Boundary]:
-    """Run a program once whole, then once for each boundary it passed with a crash there.
+    """Run an application once to its end, then once for each boundary that it passed, crashing there.
 
-    Boundaries are: before and after each commit that changed anything, yours and Landed's; and each
-    await that suspends a sender, a look-up, a seal, a sink, or ``begin``. Each crash has a database
-    of its own, and is followed by a run that must bring everything to its end. Then the invariants
-    of the ledger must hold, no handler may have opened a connection, and ``check`` must pass.
+    The boundaries are before and after each commit that changed anything, yours or Landed's, and each line
+    at which an effect, a sink or ``scenario`` awaits. After a crash, a new instance of the application must
+    finish the work. Then Landed's invariants must hold, no handler may have used the network, ``check``
+    must pass, and every handler and job must have committed. Each function may be ``def`` or ``async def``.
 
     Args:
-        open: declares and prepares a ledger: ``open(note, number)``; the same number is the same
-            database, and comes twice.
-        begin: what sets the work off, for example ``ledger.receive``. It is repeated after a crash
-            that it did not return before, as a producer repeats what was not answered.
-        check: what must hold in the end, with ``assert``; above all what the recipient did.
+        make_app: Takes a run number and returns a new ``Landed`` with a new engine, or an object that has
+            it as ``landed``, such as a module. Each number needs its own empty database. After a crash it
+            is called again with the same number, and must return to that database.
+        scenario: Takes the result of ``make_app`` and starts the work. If the crash interrupts it, it is
+            called again, as a client retries a request.
+        check: Takes the result of ``make_app`` and asserts the final state, including that of your fakes.
 
     Returns:
         The boundaries at which a crash was survived, in order.
 
     Raises:
-        BoundaryError: the first after which something did not hold.
+        BoundaryError: At the first crash after which something did not hold.
     """
     _keep_quiet_about_crashes()
     with _watched():
-        whole = _ProgramRun(crashes_at=None)
-        ledger = open(forget, 0)
-        await _run_program(ledger, whole, begin)
+        whole = await _run_program(make_app, 0, scenario, crashes_at=None)
         passed = whole.passed
-        await _examine(ledger, whole, None, len(passed), check)
+        await _examine(whole, None, len(passed), check)
         survived = []
         for boundary in passed:
-            run = _ProgramRun(crashes_at=boundary.number)
-            first = open(forget, boundary.number)
-            await _run_program(first, run, begin)
+            number = boundary.number
+            run = await _run_program(make_app, number, scenario, crashes_at=number)
             if not run.has_crashed:  # this time it was not passed
-                await first.aclose()
+                await _close(run.landed)
                 continue
-            second = open(forget, boundary.number)
-            again = _ProgramRun(crashes_at=None)
-            await _run_program(second, again, None if run.has_begun else begin)
-            await _examine(second, again, boundary, len(passed), check)
+            retry = None if run.has_begun else scenario
+            again = await _run_program(make_app, number, retry, crashes_at=None)
+            await _examine(again, boundary, len(passed), check)
             survived.append(boundary)
         return survived
+
+
+async def _call(function: Callable[[Any], Any], argument: Any) -> Any:
+    result = function(argument)
+    return await result if isawaitable(result) else result
 
 
 # --- A run --------------------------------------------------------------------------------------
@@ -157,7 +168,10 @@ async def crash_at_every_boundary(
 class _ProgramRun:
     """One run of the program, until its end or its crash. After a crash none of its commits succeeds."""
 
-    def __init__(self, *, crashes_at: int | None) -> None:
+    def __init__(self, app: Any, *, crashes_at: int | None) -> None:
+        self.app = app
+        self.landed: Landed = app if isinstance(app, Landed) else app.landed
+        self.url: URL = self.landed.background.sessions.kw["bind"].url
         self.passed: list[Boundary] = []
         self.sent_within: list[str] = []
         self.has_begun = False
@@ -167,7 +181,7 @@ class _ProgramRun:
         self._loop = asyncio.get_running_loop()
         self._lock = threading.Lock()
         self._written: dict[int, set[str]] = {}
-        self._changes: dict[int, tuple[object, int | None]] = {}
+        self._changes: dict[int, tuple[object, int]] = {}
 
     def passes(self, what: str, where: str) -> None:
         """Pass a boundary, or crash there.
@@ -193,30 +207,44 @@ class _ProgramRun:
         tables = self._written.pop(id(connection), set())
         return sorted(table.removeprefix("landed_") for table in tables)
 
-    def has_changed(self, connection: Any) -> bool:
+    def has_changed(self, connection: Any, dialect: str) -> bool:
         """Whether a transaction changed a row; a search for work that finds none does not."""
-        if hasattr(connection, "pgconn"):  # psycopg
-            asked = connection.execute("SELECT pg_current_xact_id_if_assigned()")
-            return asked.fetchone()[0] is not None
-        changes = getattr(connection, "total_changes", None)  # sqlite3
-        seen = (connection, changes)
-        has_changed = changes is None or self._changes.get(id(connection)) != seen
-        self._changes[id(connection)] = seen
-        return has_changed
+        is_sqlite = dialect == "sqlite"
+        cursor = connection.cursor()
+        cursor.execute(
+            "SELECT total_changes()" if is_sqlite else "SELECT txid_current_if_assigned()"
+        )
+        (value,) = cursor.fetchall()[0]
+        cursor.close()
+        if not is_sqlite:
+            return value is not None
+        _, before = self._changes.get(id(connection), (None, 0))
+        self._changes[id(connection)] = connection, value  # the reference keeps the id unique
+        return bool(value != before)
 
 
-async def _run_program(ledger: Ledger, run: _ProgramRun, begin: ProgramStep | None) -> None:
-    """Run until everything is done, or until the crash; then end all that it started."""
+async def _run_program(
+    make_app: Callable[[int], Any],
+    number: int,
+    scenario: Step[Any] | None,
+    *,
+    crashes_at: int | None,
+) -> _ProgramRun:
+    """Start the application and run it to its end, or to the crash, which ends all its tasks."""
+    _runs.clear()
+    run = _ProgramRun(await _call(make_app, number), crashes_at=crashes_at)
+    landed = run.landed
 
     async def _program() -> None:
-        if begin is not None:
-            await _stepping(partial(take, begin), "begin")(ledger)
+        if scenario is not None:
+            await _stepping(partial(_call, scenario), "scenario")(run.app)
             run.has_begun = True
-        await settle(ledger)
+        await settle(landed)
 
-    _instrument(ledger)
-    _runs.clear()
-    _runs[id(ledger.engine.dialect)] = run
+    started = await landed.start()
+    _instrument(landed)
+    for engine in (started.engine, landed.background.sessions.kw["bind"]):
+        _runs[id(engine.dialect)] = run
     others = asyncio.all_tasks()
     token = _current_run.set(run)
     try:
@@ -234,32 +262,55 @@ async def _run_program(ledger: Ledger, run: _ProgramRun, begin: ProgramStep | No
             if task.done() and not task.cancelled():
                 task.exception()  # the crash, in whatever it met
         with suppress(Crash, asyncio.CancelledError):
-            await ledger.aclose()
-        return
+            await _close(landed)
+        return run
     crashed.cancel()
     try:
         await program
     except BaseException:
-        await ledger.aclose()
+        await _close(landed)
         raise
+    return run
 
 
-async def _examine(
-    ledger: Ledger, run: _ProgramRun, boundary: Boundary | None, of: int, check: ProgramStep
-) -> None:
-    """Ask whether everything holds after a run, and close the ledger."""
+async def _close(landed: Landed) -> None:
+    _runs.clear()
+    try:
+        await landed.close()
+    finally:
+        for topic in landed.background.topics.values():
+            if topic.sink is not None:
+                await topic.sink.close()
+        await _call(lambda engine: engine.dispose(), landed.background.sessions.kw["bind"])
+
+
+def _unfinished(db: LedgerConnection) -> str | None:
+    """Describe a handler, job or ``done`` function that never committed, if there is one."""
+    row = db.conn.execute(
+        select(outbox.c.destination, outbox.c.last_error).where(
+            outbox.c.kind.in_(["handle", "job", "settled"]),
+            outbox.c.state.in_(["queued", "parked"]),
+            outbox.c.not_before.is_(None),
+        )
+    ).first()
+    return None if row is None else f"{row.destination}: {row.last_error or 'it did not run'}"
+
+
+async def _examine(run: _ProgramRun, boundary: Boundary | None, of: int, check: Step[Any]) -> None:
+    """Check the state after a run, and close the application."""
+    _runs.clear()  # what `check` commits is no boundary
+    background = run.landed.background
     try:
         if run.sent_within:
-            raise BoundaryError(boundary, of, "a handler sends nothing", "; ".join(run.sent_within))
-        with ledger.engine.connect() as conn:
-            broken = broken_invariants(ledger.ledger_context.on(conn))
+            raise BoundaryError(boundary, of, "a handler sends nothing", run.sent_within[0])
+        broken = await background.query(broken_invariants)
         if broken:
             first = broken[0]
             more = f", and {len(broken) - 1} more" if len(broken) > 1 else ""
             seen = f"{first.detail} ({first.subject}){more}"
             raise BoundaryError(boundary, of, first.rule, seen)
         try:
-            await take(check, ledger)
+            await _call(check, run.app)
         except BoundaryError:
             raise
         except AssertionError as failed:
@@ -268,63 +319,56 @@ async def _examine(
         except Exception as error:
             error.add_note(f"after a crash at: {boundary}" if boundary else "without any crash")
             raise
+        if unfinished := await background.query(_unfinished):
+            raise BoundaryError(boundary, of, "every handler and job commits", unfinished)
     finally:
-        await ledger.aclose()
+        await _close(run.landed)
 
 
 # --- Where it can crash -------------------------------------------------------------------------
 
 
-def _instrument(ledger: Ledger) -> None:
-    """Have a ledger's own code pass boundaries at its awaits, and its handlers watched for sends."""
-    registry = ledger.registry
+def _instrument(landed: Landed) -> None:
+    """Make the application's effects and sinks pass boundaries where they await."""
+    started = landed.background.ledger
+    registry = started.registry
     for effect_type in registry.effect_types.values():
-        for name in ("sender", "looker", "sealer"):
-            function = getattr(effect_type, name)
+        for role in ("sender", "looker", "sealer"):
+            function = getattr(effect_type, role)
             if function is not None:
-                setattr(effect_type, name, _stepping(function, function.__name__))
-        for name, function in effect_type.settled_handlers.items():
-            effect_type.settled_handlers[name] = _as_handler(function, name)
-    for name, handler in registry.handlers.items():
-        function = _as_handler(handler.function, name)
-        registry.handlers[name] = replace(handler, function=function)
+                setattr(effect_type, role, _stepping(function, effect_type.name))
     for name, destination in registry.destinations.items():
-        registry.destinations[name] = replace(destination, sink=_Sink(destination.sink))
+        registry.destinations[name] = replace(destination, sink=_Sink(destination.sink, name))
+    wait = started.wait
+
+    async def work_then_wait(*args: Any, **kwargs: Any) -> Any:
+        await started.worker().run_until_idle()  # `effect.now` needs a worker
+        return await wait(*args, **kwargs)
+
+    vars(started)["wait"] = work_then_wait
 
 
 class _Sink:
-    """A sink whose hand-on passes boundaries."""
+    """A sink whose ``send`` passes boundaries."""
 
-    def __init__(self, sink: Any) -> None:
+    def __init__(self, sink: Any, name: str) -> None:
         self._sink = sink
-        self.send = _stepping(sink.send, "hand_on")
+        self.send = _stepping(sink.send, name)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._sink, name)
-
-
-def _as_handler(function: Callable[..., object], name: str) -> Callable[..., object]:
-    @wraps(function)
-    def _call(*arguments: Any) -> object:
-        token = _handler.set(name)
-        try:
-            return function(*arguments)
-        finally:
-            _handler.reset(token)
-
-    return _call
 
 
 def _stepping(function: Callable[..., Awaitable[Any]], name: str) -> Callable[..., Any]:
     """Have an async function pass a boundary whenever it is suspended."""
 
     @wraps(function)
-    async def _call(*arguments: Any) -> Any:
+    async def _stepped(*arguments: Any) -> Any:
         run = _current_run.get()
         awaited = function(*arguments)
         return await (awaited if run is None else _Steps(awaited, run, name))
 
-    return _call
+    return _stepped
 
 
 class _Steps:
@@ -340,34 +384,45 @@ class _Steps:
         steps = self._awaited.__await__()
         send: Callable[[Any], Any] = steps.send
         value: Any = None
+        previous = ""
         while True:
             try:
                 waits_for = send(value)
             except StopIteration as end:
                 return end.value
             try:
-                if not self._run.has_crashed:
-                    self._run.passes(f"awaiting in {self._name}", self._line())
+                # One boundary for each line: a single request suspends its caller many times.
+                line = self._line()
+                if line and line != previous and not self._run.has_crashed:
+                    previous = line
+                    self._run.passes(f"awaiting in {self._name}", line)
                 value, send = (yield waits_for), steps.send
             except BaseException as thrown:  # noqa: BLE001  # the program's own to handle
                 value, send = thrown, steps.throw
 
     def _line(self) -> str:
-        frame = self._awaited.cr_frame if isinstance(self._awaited, CoroutineType) else None
-        return "" if frame is None else _line_of(frame)
+        """Return the innermost line of the application's code that awaits, or an empty string."""
+        line = ""
+        awaited: Any = self._awaited
+        while isinstance(awaited, CoroutineType):
+            frame = awaited.cr_frame
+            if frame is not None and not frame.f_code.co_filename.startswith(_NOT_THE_USERS):
+                line = _line_of(frame)
+            awaited = awaited.cr_await
+        return line
 
 
 @contextmanager
 def _watched() -> Iterator[None]:
     """See every commit, every table written, and every connection opened within the block."""
     commit: Callable[..., None] = DefaultDialect.do_commit
-    connect = socket.socket.connect
+    traced = Job.traced
 
     def _commit(self: DefaultDialect, dbapi_connection: Any) -> None:
         run = _run_on(self)
         raw = getattr(dbapi_connection, "dbapi_connection", dbapi_connection)
         tables = [] if run is None else run.written(raw)
-        if run is None or not tables or not run.has_changed(raw):
+        if run is None or set(tables) <= _BOOKKEEPING or not run.has_changed(raw, self.name):
             commit(self, dbapi_connection)
             return
         what, where = f"the commit of {', '.join(tables)}", _users_line()
@@ -377,20 +432,18 @@ def _watched() -> Iterator[None]:
 
     def _wrote(conn: Any, _cursor: object, statement: str, *_rest: object) -> None:
         run = _run_on(conn.dialect)
-        found = None if run is None else _WRITES.match(statement)
+        found = None if run is None else _WRITES.search(statement)
         if run is not None and found is not None:
             run.wrote(conn.connection.dbapi_connection, found.group(1))
 
-    def _connect(self: socket.socket, address: Any) -> None:
-        run, handler = _current_run.get(), _handler.get()
-        is_network = self.family in (socket.AF_INET, socket.AF_INET6)
-        if run is not None and run.has_crashed:
-            raise Crash("connecting")
-        if run is not None and handler is not None and is_network:
-            told = f"handler {handler} opened a connection to {address} within its transaction"
-            run.sent_within.append(told)
-            raise PermissionError(told)
-        connect(self, address)
+    @contextmanager
+    def _in_handler(job: Job) -> Iterator[Any]:
+        token = _handler.set(job.handler.name)
+        try:
+            with traced(job) as tell:
+                yield tell
+        finally:
+            _handler.reset(token)
 
     def _rolled_back(conn: Any) -> None:
         run = _run_on(conn.dialect)
@@ -402,13 +455,26 @@ def _watched() -> Iterator[None]:
     try:
         with (
             patch.object(DefaultDialect, "do_commit", _commit),
-            patch.object(socket.socket, "connect", _connect),
+            patch.object(Job, "traced", _in_handler),  # surrounds sync and async handlers alike
+            watch_network(_check_network),
         ):
             yield
     finally:
         event.remove(Engine, "after_cursor_execute", _wrote)
         event.remove(Engine, "rollback", _rolled_back)
         _runs.clear()
+
+
+def _check_network(host: str, port: int, is_open: bool) -> None:
+    run, handler = _current_run.get(), _handler.get()
+    if run is None or is_database_port(run.url, port):
+        return
+    if run.has_crashed and not is_open:
+        raise Crash("connecting")
+    if handler is not None:
+        problem = f"handler {handler} opened a connection to {(host, port)} within its transaction"
+        run.sent_within.append(problem)
+        raise PermissionError(problem)
 
 
 def _run_on(dialect: object) -> _ProgramRun | None:

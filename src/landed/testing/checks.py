@@ -1,4 +1,4 @@
-"""What must hold after anything: the invariants of a ledger, and that a piece of code sends nothing."""
+"""What must hold after anything: Landed's invariants, and that a piece of code sends nothing."""
 
 from __future__ import annotations
 
@@ -8,21 +8,20 @@ from contextlib import contextmanager
 from typing import Any
 from unittest.mock import patch
 
-from landed.webhooks import Ledger
+from landed.app import Landed
 from landed.webhooks.operations.invariants import check
 
 
-def invariants(ledger: Ledger) -> None:
-    """Fail, in words, if an invariant of the ledger's records is broken. Reads only.
+def invariants(landed: Landed) -> None:
+    """Check that Landed's records are consistent. This only reads.
 
     Raises:
-        AssertionError: with one line for each breach.
+        AssertionError: With one line for each violation.
     """
-    with ledger.engine.connect() as conn:
-        broken = check(ledger.ledger_context.on(conn))
+    broken = landed.background.query_sync(check)
     if broken:
         lines = "\n".join(f"  {found.rule}: {found.detail} ({found.subject})" for found in broken)
-        raise AssertionError(f"broken invariants of ledger {ledger.name!r}:\n{lines}")
+        raise AssertionError(f"Broken invariants of {landed.name!r}:\n{lines}")
 
 
 @contextmanager

@@ -8,7 +8,7 @@ from landed.shared.clock import MonotonicMs, SystemClock, WallMs
 class ManualClock:
     """Stands still until it is turned; both of its times then move together.
 
-    Hand it to ``Ledger(clock=...)``. A PostgreSQL database keeps to its own clock all the same.
+    Pass it wherever a ``Clock`` is accepted. PostgreSQL still uses its own clock.
 
     Args:
         wall_ms: where it starts, milliseconds since 1970; None: now.

@@ -20,7 +20,7 @@ class Crash(BaseException):  # no error: the end of a process, in a process that
 
 
 def crash_at(point: str, *, passes: int = 0, kill: bool = True) -> Note:
-    """Make a ``note`` that ends the process at a crash point: ``Ledger(note=crash_at("crash-16"))``.
+    """Return a listener for log events that ends the process at a crash point.
 
     Args:
         point: ``crash-n``.

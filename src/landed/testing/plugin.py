@@ -1,47 +1,37 @@
-"""The pytest plugin: ``landed_crashes``, a crash at every boundary of your own program.
+"""The pytest plugin: the ``crash_test`` fixture for synchronous tests.
 
-Installed with Landed and always there; it costs an unused run nothing and imports nothing.
+pytest loads this module in every run, so it imports nothing until the fixture is called.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
 if TYPE_CHECKING:
     from landed.testing.boundaries import Boundary
-    from landed.testing.program import Open, ProgramStep
-
-
-class Crashes(Protocol):
-    """What ``landed_crashes`` is."""
-
-    def __call__(self, open: Open, begin: ProgramStep, check: ProgramStep) -> list[Boundary]: ...
 
 
 @pytest.fixture
-def landed_crashes() -> Crashes:
-    """Run a program with a crash at every boundary; the test fails with the first that breaks it.
+def crash_test() -> Callable[..., list[Boundary]]:
+    """Return ``landed.testing.crash_test`` as a synchronous function that fails without a traceback."""
 
-    ``landed_crashes(open, begin, check)`` for a test that is a plain function, on an event loop of
-    its own; an async test awaits ``landed.testing.crash_at_every_boundary`` instead.
-    """
-
-    def _crash(open: Open, begin: ProgramStep, check: ProgramStep) -> list[Boundary]:
+    def run(make_app: Any, scenario: Any, check: Any) -> list[Boundary]:
         import asyncio  # noqa: PLC0415  # see above
 
-        from landed.testing.boundaries import BoundaryError, crash_at_every_boundary  # noqa: PLC0415
+        from landed.testing import boundaries  # noqa: PLC0415
 
         if asyncio._get_running_loop() is not None:
             pytest.fail(
-                "an event loop is running: await landed.testing.crash_at_every_boundary(...) instead",
+                "An event loop is running. Use `await landed.testing.crash_test(...)` instead.",
                 pytrace=False,
             )
         try:
-            return asyncio.run(crash_at_every_boundary(open, begin, check))
-        except BoundaryError as broken:
+            return asyncio.run(boundaries.crash_test(make_app, scenario, check))
+        except boundaries.BoundaryError as broken:
             message = str(broken)
         pytest.fail(message, pytrace=False)
 
-    return _crash
+    return run

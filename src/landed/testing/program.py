@@ -1,53 +1,84 @@
-"""A user's program in a test: the functions that describe it, and work until nothing is left to do."""
+"""Drives an application on its real database: delivers a webhook, and works until nothing is left."""
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+import asyncio
 from contextvars import ContextVar
-from inspect import isawaitable
-from typing import Final
+from typing import Any, Final
 
-from sqlalchemy import Connection, update
+import httpx
+from sqlalchemy import Connection, func, select, union_all, update
 
+from landed.app import Landed
 from landed.effects.database.session import transact
-from landed.effects.database.tables import effects, schedule
-from landed.shared.instrumentation import Note
-from landed.webhooks import Ledger
+from landed.effects.database.tables import effects, outbox, schedule
 
 _ROUNDS: Final = 6
+_DELAYS_MAX: Final = 20
 
 is_time_passing: Final[ContextVar[bool]] = ContextVar("landed_time", default=False)
-"""While it is set, commits stand for time that passes: they are no step of the program."""
-
-Open = Callable[[Note, int], Ledger]
-"""``open(note, number)``: declares and prepares a ledger on database ``number``."""
-ProgramStep = Callable[[Ledger], Awaitable[None] | None]
-"""A function of the test, plain or async."""
+"""While it is set, commits simulate passing time and are not steps of the application."""
 
 
-async def settle(ledger: Ledger, *, rounds: int = _ROUNDS) -> None:
-    """Let the ledger's workers do everything, as if delays, leases and send deadlines were over.
+async def deliver(landed: Landed, source: str, type: str, data: Any, *, id: str = "evt_1") -> None:
+    """Send a signed webhook to the application, as the provider named ``source`` would.
 
-    Call it only where no other worker uses the ledger: an attempt that is really open would count
-    as abandoned.
+    Raises:
+        AssertionError: The application did not acknowledge it.
     """
-    for _ in range(rounds):
+    await landed.start()
+    headers, body = landed.background.sources[source].vendor.sign(type, data, id)
+    transport = httpx.ASGITransport(landed.app(only="webhooks"))
+    async with httpx.AsyncClient(transport=transport, base_url="http://test") as client:
+        response = await client.post(f"/{source}", content=body, headers=headers)
+    assert response.is_success, f"The webhook got {response.status_code}: {response.text}"
+
+
+async def settle(landed: Landed) -> None:
+    """Run the worker as if all leases, retry delays and send deadlines were over.
+
+    Work that was enqueued with ``after=`` runs last, earliest first. No other worker may use the database,
+    because its attempts would count as abandoned.
+    """
+    started = await landed.start()
+
+    async def pass_time(work: Any) -> Any:
         token = is_time_passing.set(True)
         try:
-            transact(ledger.engine, _pass_time)
+            return await asyncio.to_thread(transact, started.engine, work)
         finally:
             is_time_passing.reset(token)
-        if await ledger.worker().run_until_idle() == 0:
+
+    for _ in range(_DELAYS_MAX):
+        for _ in range(_ROUNDS):
+            await pass_time(_expire_leases)
+            if await started.worker().run_until_idle() == 0:
+                break
+        if not await pass_time(_end_next_delay):
             break
 
 
-def _pass_time(conn: Connection) -> None:
-    conn.execute(update(schedule).values(lease_until=1, ready_at=1))
+def _expire_leases(conn: Connection) -> None:
+    delayed = union_all(
+        select(outbox.c.outbox_id).where(outbox.c.not_before.is_not(None)),
+        select(effects.c.effect_id).where(
+            effects.c.not_before.is_not(None), effects.c.state == "pending"
+        ),
+    )
+    waiting = update(schedule).where(
+        schedule.c.ready_at.is_not(None), schedule.c.subject_id.not_in(delayed)
+    )
+    conn.execute(waiting.values(lease_until=1, ready_at=1))
     conn.execute(update(effects).where(effects.c.state == "sending").values(send_deadline=1))
 
 
-async def take(step: ProgramStep, ledger: Ledger) -> None:
-    """Call a function of the test, and wait for it if it is async."""
-    awaited = step(ledger)
-    if isawaitable(awaited):
-        await awaited
+def _end_next_delay(conn: Connection) -> bool:
+    waiting = ((outbox, outbox.c.state == "queued"), (effects, effects.c.state == "pending"))
+    times = [conn.scalar(select(func.min(t.c.not_before)).where(is_open)) for t, is_open in waiting]
+    next_us = min((time for time in times if time is not None), default=None)
+    if next_us is not None:
+        for table, is_open in waiting:
+            # Delays that end within the same second end together.
+            due = update(table).where(is_open, table.c.not_before <= next_us + 1_000_000)
+            conn.execute(due.values(not_before=None))
+    return next_us is not None

@@ -91,6 +91,10 @@ class World(Protocol):
         order: Order | None,
     ) -> Settlement: ...
 
+    async def query(self, work: Callable[[LedgerConnection], R]) -> R: ...
+
+    def query_sync(self, work: Callable[[LedgerConnection], R]) -> R: ...
+
 
 class Feed(Protocol):
     """The handlers of aggregates' events. This package cannot import the log that they follow."""
@@ -383,10 +387,14 @@ class Background:
 
     async def query(self, work: Callable[[LedgerConnection], R]) -> R:
         """Read committed data in a transaction of its own."""
-        return await asyncio.to_thread(self.query_sync, work)
+        if self.world is not None:
+            return await self.world.query(work)
+        return await self.off_loop(partial(self.query_sync, work))
 
     def query_sync(self, work: Callable[[LedgerConnection], R]) -> R:
         """Run ``query`` without an event loop."""
+        if self.world is not None:
+            return self.world.query_sync(work)
         self.prepare()
         return read(self.ledger.engine, lambda conn: work(self.ledger.ledger_context.on(conn)))
 

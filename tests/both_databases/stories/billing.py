@@ -24,12 +24,13 @@ from landed.effects.rules.ordering import OrderPolicy
 from landed.effects.sending import HttpOut
 from landed.effects.sending.context import WorkerContext, WorkerSettings
 from landed.shared.instrumentation import Note, forget
-from landed.testing import FaultyRecipient, invariants
+from landed.testing import FaultyRecipient
 from landed.webhooks import Ledger, Order, Ordering, StandardScheme
 from landed.webhooks.deliveries.events import IdentityRule
 from landed.webhooks.worker import Worker, agents_of
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.delivering import KEY, TYPE, Door, door
+from tests.both_databases.worker_lives import invariants
 
 TERMS = "terms.changed"
 _AT_ONCE = WorkerSettings(retry_us=0, retry_max_us=0, question_us=0, question_max_us=0)

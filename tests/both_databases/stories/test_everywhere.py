@@ -2,97 +2,102 @@
 
 from __future__ import annotations
 
-import json
 import shutil
-from dataclasses import dataclass
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
 import pytest
+from sqlalchemy import create_engine, literal, select
+from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 
-from landed.effects.sending import HttpOut
-from landed.testing import FaultyRecipient, crash_at_every_boundary
-from landed.webhooks import Ledger, StandardScheme
-from landed.webhooks.deliveries.events import IdentityRule
+from landed import Landed, ReceivedEvent
+from landed.testing import BoundaryError, FaultyRecipient, crash_test, deliver
+from landed.webhooks import Api, Stripe
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER
-from tests.both_databases.delivering import KEY, SECRET, TYPE, sign
+from tests.both_databases.programs import SECRET, Program, note, notes
+from tests.support.async_drivers import async_url
 
 pytestmark = pytest.mark.real_loop
 
 
-@dataclass(frozen=True)
-class Invoice:
-    id: str
+class Shop:
+    """An async application: a handler enqueues an effect and a delayed job."""
+
+    def __init__(self, url: str, bank: FaultyRecipient, number: int) -> None:
+        self.number = number
+        self.engine = create_async_engine(url)
+        self.landed = landed = Landed(LEDGER, async_sessionmaker(self.engine))
+
+        @landed.effect(Api("bank", bank.url, idempotency_ttl=timedelta(days=1)))
+        async def collect(api: Any, invoice: str) -> None:
+            await api.post("/effects", json={"invoice": invoice})
+
+        @landed.job
+        async def remind(db: AsyncSession, invoice: str) -> None:
+            await db.execute(note("reminded"))
+
+        @landed.webhooks(Stripe(SECRET)).on("invoice.finalized")
+        async def bill(event: ReceivedEvent, db: AsyncSession) -> None:
+            await db.execute(note("billed"))
+            await collect.later(db, event.object["id"])
+            await remind.later(db, event.object["id"], after=timedelta(days=3))
 
 
-class Program:
-    """A ledger with one handler, which requests one effect of the recipient."""
-
-    def __init__(self, folder: Path, prepared: Path, bank: FaultyRecipient) -> None:
-        self.folder, self.prepared, self.bank = folder, prepared, bank
-        self.before = self.number = 0
-
-    def open(self, note: Any, number: int) -> Ledger:
-        path, self.number = self.folder / f"{number}.db", number
-        if not path.exists():
-            shutil.copy(self.prepared, path)  # to make the tables takes half of a run
-        ledger = Ledger(LEDGER, path, digest_key=DIGEST_KEY, note=note)
-        self.shop = ledger.producer(
-            "shop",
-            authentication=StandardScheme(keys=(KEY,)),
-            types={TYPE: Invoice},
-            owner="team",
-            identity=IdentityRule.CLOUDEVENTS,
-            accepts_unsigned_attributes=True,
-        )
-        collect = ledger.recipient("bank", self.bank.contract()).effect("collect", Invoice)
-
-        @collect.send
-        async def send(call: Any) -> Any:
-            async with HttpOut(verify=False) as out:
-                return await out.send(call, f"{self.bank.url}/effects")
-
-        @collect.lookup
-        async def look(ask: Any) -> Any:
-            return ask.absent()
-
-        collect.seal(look)
-
-        @ledger.on(self.shop, TYPE)
-        def bill(tx: Any, event: Any) -> None:
-            tx.request(collect, f"invoice/{event.data.id}", event.data)
-
-        ledger.prepare()
-        return ledger
-
-    async def begin(self, ledger: Ledger) -> None:
-        self.before = self.bank.effects
-        body = json.dumps({"id": str(self.number)}).encode()
-        at_s = ledger.ledger_context.now_us() // 1_000_000
-        headers = {
-            "content-type": "application/json",
-            "ce-specversion": "1.0",
-            "ce-id": "e1",
-            "ce-source": "/shop",
-            "ce-type": TYPE,
-            "webhook-id": "m1",
-            "webhook-timestamp": str(at_s),
-            "webhook-signature": sign(body, id="m1", at_s=at_s, key=SECRET),
-        }
-        await ledger.receive(self.shop, headers=headers, body=body)
-
-    async def check(self, _ledger: Ledger) -> None:
-        made = self.bank.effects - self.before
-        assert made == 1, f"the bank made {made} charges"
-
-
+@pytest.mark.long
+@pytest.mark.parametrize("driver", ["sqlite+aiosqlite", "postgresql+asyncpg"])
 async def test_a_program_that_asks_for_its_effects_survives_every_crash(
-    tmp_path: Path, sqlite_template: Path
+    tmp_path: Path, driver: str, request, monkeypatch
 ):
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+    urls: dict[int, str] = {}
+    charges_before = 0
+
+    def create_database(number: int) -> str:
+        if "sqlite" in driver:
+            path = shutil.copy(
+                request.getfixturevalue("sqlite_template"), tmp_path / f"{number}.db"
+            )
+            return f"sqlite:///{path}"
+        cluster = request.getfixturevalue("postgres_cluster")
+        return cluster.url(cluster.create(request.getfixturevalue("postgres_template")))
+
+    def make_app(number: int) -> Shop:
+        nonlocal charges_before
+        if number not in urls:
+            charges_before, urls[number] = bank.effects, create_database(number)
+            engine = create_engine(urls[number])
+            notes.create(engine)
+            engine.dispose()
+        return Shop(async_url(urls[number], driver), bank, number)
+
+    async def scenario(shop: Shop) -> None:
+        await deliver(shop.landed, "stripe", "invoice.finalized", {"id": str(shop.number)})
+
+    async def check(shop: Shop) -> None:
+        made = bank.effects - charges_before
+        assert made == 1, f"the bank made {made} charges"
+        async with shop.engine.connect() as conn:
+            rows = await conn.execute(notes.select().order_by(notes.c.id))
+        assert [row.text for row in rows] == ["billed", "reminded"]
+
     with FaultyRecipient() as bank:
-        program = Program(tmp_path, sqlite_template, bank)
-        survived = await crash_at_every_boundary(program.open, program.begin, program.check)
+        survived = await crash_test(make_app, scenario, check)
     what = " ".join(boundary.what for boundary in survived)
     assert "before the commit of outbox, payloads, receipts" in what, what
+    assert "before the commit of effect_causes, effects, notes, outbox" in what, what
     assert "after the commit of attempts, effects" in what, what
-    assert "awaiting in send" in what, what
+    assert "awaiting in collect" in what, what
+
+
+@pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+async def test_an_async_handler_really_runs(ledger_db, monkeypatch):
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+    app = Program(ledger_db, "sqlite+aiosqlite")
+
+    @app.stripe.on("x")
+    async def bill(event: ReceivedEvent, db: AsyncSession) -> None:
+        raise ValueError(await db.scalar(select("it ran" + literal(" in its session"))))
+
+    with pytest.raises(BoundaryError, match="ValueError: it ran in its session"):
+        await crash_test(lambda _: app, lambda _: deliver(app.landed, "stripe", "x", {}), print)

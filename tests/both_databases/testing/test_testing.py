@@ -9,13 +9,14 @@ import sys
 import httpx
 import pytest
 from sqlalchemy import delete
+from sqlalchemy.orm import sessionmaker
 
+from landed import Landed
 from landed.effects.database.tables import schedule
 from landed.effects.records import effects
 from landed.effects.rules.contract import check_contract
 from landed.shared.errors import ConfigurationError
 from landed.testing import Crash, FaultyRecipient, ManualClock, crash_at, invariants, no_sockets
-from landed.webhooks import Ledger
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER
 
@@ -138,14 +139,15 @@ def test_a_kill_is_a_kill():
     assert subprocess.run([sys.executable, "-c", code], timeout=120, check=False).returncode == -9
 
 
-def test_broken_invariants_are_told_in_words(ledger_db):
-    ledger = Ledger(LEDGER, ledger_db.url, digest_key=DIGEST_KEY)
+def test_broken_invariants_are_told_in_words(ledger_db, monkeypatch):
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+    landed = Landed(LEDGER, sessionmaker(ledger_db.engine))
     ledger_db.transact(lambda conn: effects.request(ledger_db.on(conn), worker_lives.intent("k")))
-    invariants(ledger)
+    invariants(landed)
     ledger_db.transact(lambda conn: conn.execute(delete(schedule)))
     with pytest.raises(AssertionError, match=r"E36"):
-        invariants(ledger)
-    ledger.close()
+        invariants(landed)
+    landed.ledger.close()
 
 
 def test_a_connection_where_none_may_be_is_found(far, client):

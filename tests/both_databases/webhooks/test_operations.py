@@ -26,7 +26,7 @@ from landed.effects.records import effects as records
 from landed.effects.rules.states import EffectState
 from landed.idempotency import Promises, contract_from, describe
 from landed.shared.clock import SystemClock
-from landed.testing import FaultyRecipient, invariants
+from landed.testing import FaultyRecipient
 from landed.webhooks import Ledger
 from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
 from landed.webhooks.operations.housekeeping import Housekeeper
@@ -35,6 +35,7 @@ from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.stories.billing import billing
 from tests.both_databases.stories.test_essential import bank, bus
+from tests.both_databases.worker_lives import invariants
 from tests.support import forked
 from tests.support.lines import next_line
 

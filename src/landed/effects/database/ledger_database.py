@@ -24,6 +24,9 @@ class LedgerDatabase:
     so ours wait for each other here. On PostgreSQL none waits.
     """
 
+    runs_inline = False
+    """Whether synchronous handlers run on the event loop's thread, as in the test harness."""
+
     def __init__(self, engine: Engine, context: LedgerContext) -> None:
         self.engine = engine
         self.context = context
@@ -52,8 +55,12 @@ class LedgerDatabase:
         def on_connection(conn: Connection) -> T:
             return work(self.context.on(conn))
 
-        run = partial(transact, self.engine, on_connection, is_durable=is_durable)
+        run = partial(self.transact_blocking, on_connection, is_durable=is_durable)
         async with self.turn:
             return await asyncio.get_running_loop().run_in_executor(
                 self._threads, contextvars.copy_context().run, run
             )
+
+    def transact_blocking(self, work: Callable[[Connection], T], *, is_durable: bool = True) -> T:
+        """Run one transaction on this thread, and commit it. The caller holds ``turn``."""
+        return transact(self.engine, work, is_durable=is_durable)

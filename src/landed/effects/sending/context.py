@@ -53,10 +53,11 @@ class WorkerContext:
     note: Note = forget
     chance: random.Random = field(default_factory=random.Random)
     worker_settings: WorkerSettings = field(default_factory=WorkerSettings)
+    make_database: Callable[[Engine, LedgerContext], LedgerDatabase] = LedgerDatabase
     database: LedgerDatabase = field(init=False, repr=False)
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "database", LedgerDatabase(self.engine, self.ledger_context))
+        object.__setattr__(self, "database", self.make_database(self.engine, self.ledger_context))
 
     async def transact(
         self, work: Callable[[LedgerConnection], T], *, is_durable: bool = True

@@ -15,6 +15,7 @@ from sqlalchemy import Connection, delete, false
 from sqlalchemy.exc import DBAPIError, SQLAlchemyError
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session
+from sqlalchemy.util import await_only
 
 from landed.effects.database.session import LedgerContext, as_retry, failure_of
 from landed.effects.database.tables import schedule
@@ -113,6 +114,42 @@ async def try_in_session(
         begun = await session.run_sync(start)
         await _call(handler, begun.conn, session, argument)
         await session.run_sync(lambda _: look(begun.conn))
+    finally:
+        await asyncio.shield(asyncio.ensure_future(_close(session, lambda: under)))
+
+
+async def run_discarded(
+    sessions: async_sessionmaker[AsyncSession],
+    work: Callable[[Connection, Callable[[Any, Tx, Any], None]], None],
+) -> None:
+    """Run synchronous ``work`` in a transaction of the application's async sessions, and roll it back.
+
+    ``work`` gets the connection, and a function ``(handler, tx, argument)`` that runs an async handler on it.
+    """
+    session = sessions()
+    under: UnderSession | None = None
+
+    def start(sync: Session) -> None:
+        nonlocal under
+        under = UnderSession(sync)
+        conn = under.conn
+        # Python's SQLite driver begins a transaction at the first write. An earlier savepoint would commit.
+        conn.execute(delete(schedule).where(false()))
+
+        def call(handler: InSession, tx: Tx, argument: Any) -> None:
+            lend(sync, tx)
+            try:
+                await_only(_call(handler, conn, session, argument))
+            except HandlerError as e:
+                raise e.cause from None
+            finally:
+                sync.rollback()
+                sync.expunge_all()
+
+        work(conn, call)
+
+    try:
+        await session.run_sync(start)
     finally:
         await asyncio.shield(asyncio.ensure_future(_close(session, lambda: under)))
 

@@ -14,7 +14,7 @@ from sqlalchemy import Connection, event
 from sqlalchemy.exc import SQLAlchemyError
 
 from landed.effects.database.ledger_database import LedgerDatabase
-from landed.effects.database.session import is_postgres, transact
+from landed.effects.database.session import is_postgres
 from landed.effects.errors import RetryTransactionError
 from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
@@ -64,10 +64,12 @@ class HandlerRunner:
     async def _run_on_thread(self, job: Job, timeout_s: float) -> bool:
         cancellation = _Cancellation()
         handle = functools.partial(self._handle, job, timeout_s, cancellation)
+        if self._database.runs_inline:
+            return self._database.transact_blocking(handle)
         work = asyncio.ensure_future(
             on_thread(
                 # HandlerTransaction makes the commit durable.
-                lambda: transact(self._database.engine, handle, is_durable=False),
+                lambda: self._database.transact_blocking(handle, is_durable=False),
                 name=f"handler {job.handler.name}",
             )
         )

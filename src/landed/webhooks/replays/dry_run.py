@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import asyncio
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import partial
-from typing import NamedTuple
+from typing import Any, NamedTuple
 from uuid import UUID
 
 from sqlalchemy import exists, select
@@ -18,11 +20,14 @@ from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
 from landed.webhooks.deliveries.events import RejectedDelivery
 from landed.webhooks.handling.events import event_of, stored_rows
+from landed.webhooks.handling.in_session import InSession, run_discarded
 from landed.webhooks.receiving.admission import AdmittedDelivery, RefusedDelivery
 from landed.webhooks.records import runs
 from landed.webhooks.records.receipts import KeptReceipt, NewReceipt, ReceiptResult
 from landed.webhooks.replays.backfill import RunContext, keep_judged
 from landed.webhooks.replays.sources import DeliveryFile
+
+_CallHandler = Callable[[Any, Tx, Any], None]
 
 
 class RunPreview(NamedTuple):
@@ -55,7 +60,11 @@ def preview(run_context: RunContext, plan: runs.RunPlan, source: DeliveryFile) -
     Handlers run, up to the end of their transaction, which is rolled back. What they do outside it
     they should not do anyway.
     """
-    verifier = run_context.verifier()
+    return asyncio.run(_preview(run_context, plan, source))
+
+
+async def _preview(run_context: RunContext, plan: runs.RunPlan, source: DeliveryFile) -> RunPreview:
+    verifier = await asyncio.to_thread(run_context.verifier)
     tally = _Tally()
     for start in range(0, source.total, run_context.batch):
         for item in source.read(start, run_context.batch):
@@ -68,22 +77,43 @@ def preview(run_context: RunContext, plan: runs.RunPlan, source: DeliveryFile) -
             if isinstance(judged, RefusedDelivery):
                 tally.counts["rejected"] += 1
                 continue
-            try:
-                run_context.transact(partial(_try, run_context, tally, judged), is_durable=False)
-            except _TakenBackError:
-                continue
+            with suppress(_TakenBackError):
+                await _in_transaction(run_context, partial(_try, run_context, tally, judged))
     return RunPreview(tally.counts, tuple(tally.keys), tuple(tally.failures))
 
 
+async def _in_transaction(
+    run_context: RunContext, work: Callable[[LedgerConnection, _CallHandler], None]
+) -> None:
+    """Run ``work`` on the kind of connection that the application's handlers need."""
+    context = run_context.ledger_context
+    for handler in run_context.registry.handlers.values():
+        if isinstance(handler.function, InSession):
+            sessions = handler.function.sessions
+            await run_discarded(sessions, lambda conn, call: work(context.on(conn), call))
+            return
+    await asyncio.to_thread(run_context.transact, lambda db: work(db, _call_sync), is_durable=False)
+
+
+def _call_sync(function: Any, tx: Tx, event: Any) -> None:
+    with KeptOpen(tx.conn):
+        function(tx, event)
+        tx.flush()
+
+
 def _try(
-    run_context: RunContext, tally: _Tally, judged: AdmittedDelivery, db: LedgerConnection
+    run_context: RunContext,
+    tally: _Tally,
+    judged: AdmittedDelivery,
+    db: LedgerConnection,
+    call: _CallHandler,
 ) -> None:
     taken, rejected = keep_judged(run_context, db, judged)
     tally.counts["rejected"] += len(rejected)
     arrivals = [arrival for arrival in judged.arrivals if not isinstance(arrival, RejectedDelivery)]
     if len(arrivals) == len(taken):
         for arrival, item in zip(arrivals, taken, strict=True):
-            _count(run_context, tally, db, arrival, item)
+            _count(run_context, tally, db, call, arrival, item)
     raise _TakenBackError
 
 
@@ -91,6 +121,7 @@ def _count(
     run_context: RunContext,
     tally: _Tally,
     db: LedgerConnection,
+    call: _CallHandler,
     arrival: NewReceipt,
     item: ReceiptResult,
 ) -> None:
@@ -104,7 +135,7 @@ def _count(
         # An earlier item of the file is the same event: a real run would have kept that one.
         word = "duplicates" if first == arrival.fingerprint.digest else "conflicts"
     elif isinstance(item, KeptReceipt) and item.disposition == "accepted":
-        _handle(run_context, tally, db, item.receipt_id, arrival)
+        _handle(run_context, tally, db, call, item.receipt_id, arrival)
     tally.counts[word] += 1
 
 
@@ -112,6 +143,7 @@ def _handle(
     run_context: RunContext,
     tally: _Tally,
     db: LedgerConnection,
+    call: _CallHandler,
     receipt_id: UUID,
     arrival: NewReceipt,
 ) -> None:
@@ -122,9 +154,7 @@ def _handle(
         try:
             event = event_of(row, run_context.registry, run_context.registry.handlers[name])
             tx = Tx(db, run_context.registry, cause=cause, event=event)
-            with KeptOpen(db.conn):
-                run_context.registry.handlers[name].function(tx, event)
-                tx.flush()
+            call(run_context.registry.handlers[name].function, tx, event)
             nested.commit()
         except Exception as e:  # noqa: BLE001  # a user's handler; what it raises is the finding
             nested.rollback()

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
-from datetime import timedelta
+import socket
+import urllib.request
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
+from select import select as wait_readable
 from typing import Annotated
 
 import httpx
@@ -12,7 +16,7 @@ from sqlalchemy import create_engine, inspect, select
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session
 
-from landed.testing import offline
+from landed.testing import harness
 from landed.webhooks import ReceivedEvent, Result
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.programs import Program, note, notes
@@ -61,7 +65,7 @@ async def test_a_program_is_tested_in_one_transaction_that_leaves_nothing(
     engine = create_async_engine(async_url(ledger_db.url, driver))
     async with engine.connect() as conn:
         transaction = await conn.begin()
-        async with offline(landed, conn) as world:
+        async with harness(landed, conn) as world:
             await world.receive(stripe, "charge.refunded", {"order": 1})
             world.answer(refund, httpx.Response(402, json={}))
             await world.settle()
@@ -99,7 +103,7 @@ async def test_a_plain_program_is_tested_likewise_and_a_handlers_error_is_the_te
 
     engine = create_engine(ledger_db.url)
     with engine.connect() as conn, conn.begin() as transaction:
-        async with offline(program.landed, conn) as world:
+        async with harness(program.landed, conn) as world:
             await world.receive(program.stripe, "charge.refunded", {"order": 1})
             await world.settle()
             assert conn.execute(select(notes.c.text)).scalars().all() == ["refunded"]
@@ -111,3 +115,71 @@ async def test_a_plain_program_is_tested_likewise_and_a_handlers_error_is_the_te
     engine.dispose()
     program.sessions.kw["bind"].dispose()
     assert inspect(ledger_db.engine).has_table("notes")
+
+
+async def test_time_passes_for_cron_ticks_delays_and_publications_in_order(ledger_db: LedgerDb):
+    program = Program(ledger_db)
+    reports = program.landed.outbox("reports")  # without a URL or a secret
+
+    @program.landed.job(cron="30 2 * * *", timezone="Europe/Berlin")
+    def nightly(db: Session, tick: datetime) -> None:
+        reports.publish(db, "closed", tick, key="k")
+        archive.later(db, tick.day, after=timedelta(hours=30))
+
+    @program.landed.job
+    def archive(db: Session, day: int) -> None:
+        reports.publish(db, "archived", day, key="k")
+
+    with program.sessions.kw["bind"].connect() as conn, conn.begin() as transaction:
+        async with harness(program.landed, conn, now=datetime(2027, 3, 27, tzinfo=UTC)) as world:
+            await world.settle()
+            assert world.published(reports) == []
+            for _ in range(2):
+                await world.settle(after=timedelta(days=1))
+            assert world.published(reports) == [
+                ("closed", "2027-03-27T02:30:00+01:00", "k"),
+                ("closed", "2027-03-28T03:00:00+02:00", "k"),
+                ("archived", 27, "k"),
+            ]
+            states = (await archive.get(27)).state, archive.get_sync(28).state
+            assert states == ("done", "pending")
+        transaction.rollback()
+    program.sessions.kw["bind"].dispose()
+
+
+@pytest.mark.real_loop
+@pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+@pytest.mark.parametrize("client", ["urllib", "httpx", "open connection", "allowed"])
+async def test_an_effect_that_uses_the_network_fails_the_test_and_sends_nothing(ledger_db, client):
+    """The effect swallows the error, as an SDK with its own retries might."""
+    program = Program(ledger_db)
+    with socket.create_server(("127.0.0.1", 0)) as server, socket.socket() as pooled:
+        url = f"http://127.0.0.1:{server.getsockname()[1]}"
+        pooled.connect(server.getsockname())
+        peer = server.accept()[0]
+
+        def call_sync(api, order: int) -> None:
+            with suppress(Exception):
+                urllib.request.urlopen(url, timeout=1) if client == "urllib" else pooled.sendall(
+                    b"x"
+                )
+
+        async def call_async(api, order: int) -> None:
+            async with httpx.AsyncClient(verify=False) as own:
+                with suppress(Exception):
+                    await own.get(url, timeout=1)
+
+        refund = program.landed.effect(program.api)(call_async if client == "httpx" else call_sync)
+        allowed = ["localhost"] if client == "allowed" else []
+        with peer, program.sessions.kw["bind"].connect() as conn, conn.begin():
+            async with harness(program.landed, conn, allow_hosts=allowed) as world:
+                with program.sessions.begin() as db:
+                    refund.later(db, 1)
+                if allowed:
+                    await world.settle()
+                    assert peer.recv(1) == b"x"
+                else:
+                    with pytest.raises(AssertionError, match=r"tried to reach 127\.0\.0\.1"):
+                        await world.settle()
+            assert wait_readable([server, peer], [], [], 0)[0] == []
+    program.sessions.kw["bind"].dispose()

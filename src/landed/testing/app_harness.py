@@ -1,0 +1,417 @@
+"""``harness``: the real worker on one test connection, with a simulated clock and no network."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import random
+import secrets
+import socket
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
+from contextlib import ExitStack, asynccontextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from functools import partial
+from itertools import islice
+from typing import Any, Final, NamedTuple, TypeVar, cast
+from unittest.mock import patch
+
+import httpx
+from sqlalchemy import Connection, delete, event, false, func, select
+from sqlalchemy.ext.asyncio import AsyncConnection
+
+from landed.app import Landed
+from landed.effects.database import metadata, migrations
+from landed.effects.database.ledger_database import LedgerDatabase
+from landed.effects.database.session import DATABASE_CLOCK, LedgerConnection, LedgerContext
+from landed.effects.database.tables import schedule
+from landed.effects.database.tables.sending import DIGEST_KEY
+from landed.effects.declaring.effect_type import EffectType
+from landed.effects.declaring.events import Settlement
+from landed.effects.effect import Effect
+from landed.effects.publishing.sink import Delivered, OutgoingMessage
+from landed.effects.queue import subscriptions
+from landed.effects.queue.agent import Agent, shielded
+from landed.effects.queue.reviews import ALERT_QUEUE
+from landed.effects.records import contracts, settle
+from landed.effects.records.effect_view import view_by_key
+from landed.effects.records.effects import Cause, effect_queue
+from landed.effects.rules.answers import Success
+from landed.effects.sending.api import Smtp
+from landed.effects.sending.context import WorkerContext
+from landed.effects.topic import Topic
+from landed.effects.transactions.tx import Tx
+from landed.shared.clock import MonotonicMs, SystemClock, WallMs
+from landed.shared.errors import ConfigurationError
+from landed.testing.network import is_database_port, watch_network
+from landed.webhooks.deliveries.events import RejectedDelivery
+from landed.webhooks.handling.events import settlement_of
+from landed.webhooks.handling.failures import FailedHandling
+from landed.webhooks.receiving.in_transaction import receive_within
+from landed.webhooks.replays.agent import ReplayAgent
+from landed.webhooks.source import Source
+from landed.webhooks.worker import agents_of
+
+R = TypeVar("R")
+Answer = httpx.Response | Exception | Callable[[httpx.Request], httpx.Response]
+
+_MICROSECOND: Final = timedelta(microseconds=1)
+_STEP_US: Final = 1_000_000
+_ROUNDS_MAX: Final = 10_000
+_running_effect: Final[ContextVar[str | None]] = ContextVar("landed_effect", default=None)
+
+
+class Published(NamedTuple):
+    """A message that an outbox has sent. ``data`` is parsed JSON, and ``key`` is a string or ``None``."""
+
+    type: str
+    data: Any
+    key: str | None
+
+
+@asynccontextmanager
+async def harness(
+    landed: Landed,
+    conn: AsyncConnection | Connection,
+    *,
+    now: datetime | None = None,
+    allow_hosts: Iterable[str] = (),
+) -> AsyncIterator[Harness]:
+    """Run an application and its worker on one connection, whose transaction your test rolls back.
+
+    The application's sessions use that connection too, and their ``commit()`` releases a savepoint. An
+    effect's ``api`` responds with 200 unless you call :meth:`Harness.answer`. Effects without an HTTP API
+    are not called and count as succeeded. Any other network access from an effect fails the test.
+
+    Args:
+        landed: The application.
+        conn: In a transaction that you began. Asynchronous if the application's sessions are.
+        now: An aware datetime at which Landed's clock starts. Only :meth:`Harness.settle` advances it.
+        allow_hosts: Hosts that effects may really connect to, such as a local fake of a provider.
+    """
+    background, sessions = landed.background, landed.background.sessions
+    configuration = dict(sessions.kw)
+    with ExitStack() as stack:
+        stack.callback(sessions.kw.update, configuration)
+        stack.callback(sessions.kw.clear)
+        stack.callback(background.forget_ledger)
+        sessions.configure(bind=conn, join_transaction_mode="create_savepoint")
+        background.ledger_on(str(configuration["bind"].url))
+        made = Harness(landed, conn, now=now, allow_hosts=allow_hosts)
+        await made._start(stack)
+        stack.enter_context(patch.object(background, "world", made))
+        yield made
+
+
+class Harness:
+    """Drives an application in a test and records what it sends. Create it with :func:`harness`."""
+
+    def __init__(
+        self,
+        landed: Landed,
+        conn: AsyncConnection | Connection,
+        *,
+        now: datetime | None,
+        allow_hosts: Iterable[str],
+    ) -> None:
+        self._background = landed.background
+        self._name = landed.name
+        self._registry = landed.background.ledger.registry
+        self._conn = conn
+        start_s = SystemClock().wall_ms() / 1000 if now is None else now.timestamp()
+        self._clock = _Clock(int(start_s * 1_000_000))
+        self._allowed = {
+            address
+            for host in allow_hosts
+            for address in (host, *(str(info[4][0]) for info in socket.getaddrinfo(host, None)))
+        }
+        self._sent: list[tuple[str, Mapping[str, Any]]] = []
+        self._sinks = {name: _RecordingSink() for name in self._background.topics}
+        self._answers: dict[str, Answer] = {}
+        self._errors: list[BaseException] = []
+        self._working = asyncio.Lock()
+        self.requests: list[httpx.Request] = []
+        """The requests that effects have sent through ``api``, oldest first."""
+
+    @property
+    def now(self) -> datetime:
+        """The time on Landed's clock, in UTC."""
+        return datetime.fromtimestamp(self._clock.us / 1_000_000, UTC)
+
+    def sent(self, effect: Effect[Any]) -> list[Mapping[str, Any]]:
+        """Return the arguments of each attempt of an effect, oldest first."""
+        return [arguments for name, arguments in self._sent if name == effect.name]
+
+    def published(self, topic: Topic) -> list[Published]:
+        """Return the messages that an outbox has sent, oldest first."""
+        return list(self._sinks[topic.name].messages)
+
+    def answer(self, effect: Effect[Any], answer: Answer) -> None:
+        """Set how an effect's API responds: a response, an httpx error, or a function of the request."""
+        if _is_stubbed(effect):
+            raise ConfigurationError(
+                f"Effect {effect.name} has no HTTP API, so the harness does not call it. To test its "
+                "function, call it directly."
+            )
+        self._answers[effect.name] = answer
+
+    async def receive(self, source: Source, type: str, data: Any, *, id: str | None = None) -> None:
+        """Store an event as if its provider had delivered it. :meth:`settle` runs the handlers."""
+        vendor = source.vendor
+        vendor.load(vendor.made_up())
+        event_id = id or f"evt_{secrets.token_hex(8)}"
+        headers, body = vendor.sign(type, data, event_id, now_s=self._clock.us // 1_000_000)
+        lines = {name.lower(): [value] for name, value in headers.items()}
+        receipt = await self._database.transact(
+            lambda db: receive_within(db, self._registry, source.name, lines, body, note=self._note)
+        )
+        assert not isinstance(receipt, RejectedDelivery), receipt.detail
+
+    async def settle(self, *, after: timedelta = timedelta(0)) -> None:
+        """Run all work that is due, then advance the clock by ``after``, running work as it becomes due.
+
+        That includes delayed jobs, retries and cron ticks. An exception in a handler or job is raised here.
+
+        Raises:
+            AssertionError: An effect tried to use the network.
+        """
+        end_us, step_us = self._clock.us + after // _MICROSECOND, _STEP_US
+        await self._work(self._agents)
+        while self._clock.us < end_us:
+            next_us = await self._database.transact(partial(self._next_us, end_us, step_us))
+            self._clock.us = max(self._clock.us, next_us)
+            step_us = _STEP_US if await self._work(self._agents) else step_us * 2
+
+    # --- Called by the application, in place of its own connections ---------------------------------
+
+    async def settled(
+        self,
+        effect_type: EffectType[Any],
+        key: str,
+        arguments: Any,
+        *,
+        wait_s: float,
+        **options: Any,
+    ) -> Settlement:
+        """Implement ``effect.now``: enqueue the effect, and run its recipient's queue."""
+        del wait_s  # the clock does not advance
+
+        def enqueue(db: LedgerConnection) -> None:
+            tx = Tx(db, self._registry, cause=Cause(kind=settle.CALL, id=str(db.new_id())))
+            tx.request(effect_type, key, arguments, **options)
+
+        await self._database.transact(enqueue)
+        queue = effect_queue(effect_type.recipient)
+        await self._work([agent for agent in self._agents if agent.name == queue])
+        return cast("Settlement", await self._find(effect_type, key))
+
+    async def _find(self, effect_type: EffectType[Any], key: str) -> Settlement | None:
+        """Read the state of an effect."""
+        found = await self.query(
+            lambda db: view_by_key(db, effect_type.recipient, effect_type.name, key)
+        )
+        return None if found is None else settlement_of(found)
+
+    async def query(self, work: Callable[[LedgerConnection], R]) -> R:
+        """Read on the test's connection."""
+        return await _run(self._conn, lambda conn: work(self._database.context.on(conn)))
+
+    def query_sync(self, work: Callable[[LedgerConnection], R]) -> R:
+        """Run ``query`` without awaiting. The test's connection must be synchronous."""
+        return work(self._database.context.on(_sync(self._conn)))
+
+    # --- Setup ------------------------------------------------------------------------------------
+
+    async def _start(self, stack: ExitStack) -> None:
+        """Create the tables, replace the clock and the network, and build the worker's loops."""
+        conn = _sync(self._conn)
+        event.listen(conn, "before_cursor_execute", self._clock.rewrite, retval=True)
+        stack.callback(event.remove, conn, "before_cursor_execute", self._clock.rewrite)
+        context = self._background.ledger.ledger_context = await _run(self._conn, self._prepare)
+        self._database = _SavepointDatabase(self._conn, context)
+        for name, topic in self._background.topics.items():
+            stack.enter_context(patch.object(topic, "sink", self._sinks[name]))
+        for effect in self._background.effects.values():
+            if effect.api is not None:
+                transport = httpx.MockTransport(self._respond)
+                stack.enter_context(patch.object(effect.api, "transport", transport))
+            for role in ("sender", "looker", "sealer"):
+                if (function := getattr(effect.type, role)) is not None:
+                    setattr(effect.type, role, partial(self._call_effect, effect, role, function))
+        worker_context = WorkerContext(
+            engine=conn.engine,
+            ledger_context=context,
+            registry=self._registry,
+            worker="harness",
+            note=self._note,
+            chance=random.Random(0),  # noqa: S311  # the same jitter in every run
+            make_database=lambda *_: self._database,
+        )
+        # One attempt at a time, since effects may read from the one connection. Replays and alerts need
+        # connections of their own.
+        self._agents = [
+            agent
+            for agent in agents_of(worker_context, slots=1)
+            if agent.name != ALERT_QUEUE and not isinstance(agent, ReplayAgent)
+        ]
+
+    def _prepare(self, conn: Connection) -> LedgerContext:
+        migrations.migrate_within(conn, migrations.LEDGER)
+        # Python's SQLite driver begins a transaction at the first write. An earlier savepoint would commit.
+        conn.execute(delete(schedule).where(false()))
+        key = metadata.read(conn, DIGEST_KEY)
+        assert key is not None, "created with the tables"
+        context = _SimulatedContext(self._name, key.encode(), self._clock)
+        for kind in self._registry.effect_types.values():
+            contracts.register(context.on(conn), kind.recipient, kind.contract)
+        subscriptions.register(conn, self._background._subscriptions())
+        return context
+
+    # --- Working ----------------------------------------------------------------------------------
+
+    async def _work(self, agents: Sequence[Agent]) -> bool:
+        """Run the loops until none has due work. Return whether there was any."""
+        async with self._working:
+            for rounds in range(_ROUNDS_MAX):
+                count = 0
+                for agent in agents:
+                    count += await agent.run_once()
+                    if self._errors:
+                        error, self._errors = self._errors[0], []
+                        raise error
+                if not count:
+                    return rounds > 0
+        raise AssertionError(f"The application still creates work after {_ROUNDS_MAX} rounds.")
+
+    def _next_us(self, end_us: int, step_us: int, db: LedgerConnection) -> int:
+        """Return the next time at which something may become due."""
+        now_us = self._clock.us
+        ready = select(func.min(schedule.c.ready_at)).where(schedule.c.queue != ALERT_QUEUE)
+        times = [end_us, db.conn.scalar(ready.where(schedule.c.ready_at > now_us)) or end_us]
+        if db.conn.scalar(ready.where(schedule.c.ready_at <= now_us)) is not None:
+            times.append(now_us + step_us)  # held back in memory, as by a circuit breaker
+        for cron in self._registry.schedules.values():
+            times += [int(t.timestamp()) * 1_000_000 for t in islice(cron.ticks_after(self.now), 1)]
+        return min(times)
+
+    def _note(self, name: str, fields: Mapping[str, object]) -> None:
+        if name == "handling.failed":
+            failed = cast("FailedHandling", fields["error"])
+            self._errors.append(failed.cause or AssertionError(f"{failed.about}: {failed.error}"))
+        elif name in ("agent.failed", "agent.storage_failed"):
+            self._errors.append(AssertionError(f"The worker failed: {dict(fields)}"))
+
+    async def _call_effect(
+        self, effect: Effect[Any], role: str, function: Callable[[Any], Awaitable[Any]], call: Any
+    ) -> Any:
+        if role == "sender":
+            self._sent.append((effect.name, effect.arguments(call.body)))
+            if _is_stubbed(effect):
+                return Success(b"null")
+        token = _running_effect.set(effect.name)
+        try:
+            with watch_network(partial(self._block, effect.name)):
+                return await function(call)
+        finally:
+            _running_effect.reset(token)
+
+    def _block(self, effect: str, host: str, port: int, is_open: bool) -> None:
+        is_bystander = is_open and _running_effect.get() is None  # such as a debugger's thread
+        if is_bystander or host in self._allowed or is_database_port(self._conn.engine.url, port):
+            return
+        error = AssertionError(
+            f"Effect {effect} tried to reach {host}:{port}, and the harness blocked it. Send the request "
+            f"through `api`, mock the SDK, or pass allow_hosts=[{host!r}]."
+        )
+        self._errors.append(error)  # the SDK may swallow the exception
+        raise error
+
+    def _respond(self, request: httpx.Request) -> httpx.Response:
+        self.requests.append(request)
+        default = httpx.Response(200, json={"id": "offline"})
+        answer = self._answers.get(_running_effect.get() or "", default)
+        if isinstance(answer, Exception):
+            raise answer
+        return answer if isinstance(answer, httpx.Response) else answer(request)
+
+
+class _RecordingSink:
+    def __init__(self) -> None:
+        self.messages: list[Published] = []
+
+    async def send(self, message: OutgoingMessage) -> Delivered:
+        self.messages.append(Published(message.type, json.loads(message.data), message.order_key))
+        return Delivered()
+
+    async def close(self) -> None:
+        return
+
+
+@dataclass
+class _Clock:
+    """Simulated time, in microseconds since 1970. Each reading adds one, so that rows keep their order."""
+
+    us: int
+
+    def read_us(self) -> int:
+        self.us += 1
+        return self.us
+
+    def wall_ms(self) -> WallMs:
+        return WallMs(self.us // 1000)
+
+    def monotonic_ms(self) -> MonotonicMs:
+        return MonotonicMs(self.us / 1000)
+
+    def rewrite(
+        self, _conn: object, _cursor: object, statement: str, parameters: Any, *_: object
+    ) -> tuple[str, Any]:
+        """Replace PostgreSQL's clock in Landed's statements."""
+        return statement.replace(str(DATABASE_CLOCK), f"{self.read_us()}::bigint"), parameters
+
+
+class _SimulatedContext(LedgerContext):
+    def now_us(self) -> int:
+        return cast("_Clock", self.clock).read_us()
+
+
+class _SavepointDatabase(LedgerDatabase):
+    """Runs each of the worker's transactions as a savepoint on the test's connection."""
+
+    runs_inline = True
+
+    def __init__(self, conn: AsyncConnection | Connection, context: LedgerContext) -> None:
+        super().__init__(_sync(conn).engine, context)
+        self._conn = conn
+        self._lock = asyncio.Lock()
+
+    def transact_blocking(self, work: Callable[[Connection], R], *, is_durable: bool = True) -> R:
+        del is_durable  # nothing is committed
+        conn = _sync(self._conn)
+        with conn.begin_nested():
+            return work(conn)
+
+    async def transact(
+        self, work: Callable[[LedgerConnection], R], *, is_durable: bool = True
+    ) -> R:
+        del is_durable
+
+        def run(_: Connection) -> R:
+            return self.transact_blocking(lambda conn: work(self.context.on(conn)))
+
+        async with self.turn:
+            # Cancelling a statement, such as a lease renewal, would invalidate the connection.
+            return await shielded(_run(self._conn, run))
+
+
+def _is_stubbed(effect: Effect[Any]) -> bool:
+    return effect.api is None or isinstance(effect.api, Smtp)
+
+
+def _sync(conn: AsyncConnection | Connection) -> Connection:
+    return conn if isinstance(conn, Connection) else cast("Connection", conn.sync_connection)
+
+
+async def _run(conn: AsyncConnection | Connection, work: Callable[[Connection], R]) -> R:
+    return work(conn) if isinstance(conn, Connection) else await conn.run_sync(work)

@@ -1,0 +1,68 @@
+"""A backfill's dry run calls the application's handlers, sync or async, and keeps nothing."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+
+import pytest
+from sqlalchemy import func, select
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
+
+from landed import ReceivedEvent
+from landed.effects.database.tables import effects, receipts
+from landed.webhooks.records import runs
+from landed.webhooks.replays.backfill import RunContext
+from landed.webhooks.replays.dry_run import preview
+from landed.webhooks.replays.sources import DeliveryFile
+from tests.both_databases.conftest import DIGEST_KEY
+from tests.both_databases.programs import Program, note
+
+
+@pytest.mark.parametrize(
+    ("ledger_db", "driver"),
+    [("sqlite", None), ("sqlite", "sqlite+aiosqlite"), ("postgres", "postgresql+asyncpg")],
+    indirect=["ledger_db"],
+)
+async def test_a_dry_run_reports_effects_and_failures(ledger_db, driver, tmp_path, monkeypatch):
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+    app = Program(ledger_db, driver)
+
+    @app.landed.effect(app.api)
+    async def refund(api, order: int) -> None: ...
+
+    def handle(event: ReceivedEvent, db: Session) -> None:
+        db.execute(note("handled"))
+        refund.later(db, event.object["order"])
+        db.commit()
+        if event.object["order"] == 2:
+            raise ValueError("no order 2")
+
+    async def handle_async(event: ReceivedEvent, db: AsyncSession) -> None:
+        await db.run_sync(lambda session: handle(event, session))
+
+    app.stripe.on("x", name="handle")(handle_async if driver else handle)
+    async with app:
+        deliveries = [app.stripe.vendor.sign("x", {"order": n}, f"evt_{n}") for n in (1, 2, 3)]
+        file = tmp_path / "deliveries.jsonl"
+        file.write_text(
+            "\n".join(json.dumps({"headers": h, "body": b.decode()}) for h, b in deliveries)
+        )
+        ledger = app.landed.ledger
+        context = RunContext(
+            engine=ledger.engine, ledger_context=ledger.ledger_context, registry=ledger.registry
+        )
+        plan = runs.RunPlan(
+            kind="backfill",
+            label="test",
+            namespace="stripe",
+            source="file",
+            ceilings=runs.Ceilings(effects=9),
+        )
+        found = await asyncio.to_thread(preview, context, plan, DeliveryFile(file))
+    assert found.effect_keys == ("acme.refund 1", "acme.refund 3")
+    assert found.failures == ("evt_2: stripe.handle/x: ValueError: no order 2",)
+    with ledger_db.engine.connect() as conn:
+        counts = [conn.scalar(select(func.count()).select_from(t)) for t in (receipts, effects)]
+    assert (app.notes(), counts) == ([], [0, 0])
