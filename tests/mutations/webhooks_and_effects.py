@@ -28,7 +28,7 @@ from landed.shared.fingerprint import keyed_digest
 from landed.webhooks.deliveries import signatures
 from landed.webhooks.deliveries.classify import IgnoredEvent, QuarantinedEvent
 from landed.webhooks.operations import invariants, rebuild
-from landed.webhooks.receiving import admission, group_commit
+from landed.webhooks.receiving import group_commit
 from landed.webhooks.receiving.group_commit import ReceiptGroups, keep_all
 from landed.webhooks.records import receipts
 from tests.mutations.hunt_in_shops import SHOP
@@ -148,13 +148,13 @@ def repeats_not_compared(swap: Swap) -> None:
     caught_by="what_is_not_understood_is_set_aside",
 )
 def unsupported_is_ignored(swap: Swap) -> None:
-    classify = swap.sound(admission, "classify")
+    classify = swap.sound(receipts, "classify")
 
     def ignoring(*args: Any, **rest: Any) -> Any:
         found = classify(*args, **rest)
         return IgnoredEvent("not ours") if isinstance(found, QuarantinedEvent) else found
 
-    swap(admission, "classify", ignoring)
+    swap(receipts, "classify", ignoring)
 
 
 @_rule(
