@@ -565,7 +565,7 @@ class Landed:
         return handlers
 
     def on_todo(self, function: F) -> F:
-        """Call a function when something needs a person: ``(entry)``, as ``landed todo --json`` prints it.
+        """Call a function when something needs a person: ``(entry)``, as ``landed incidents list --json`` prints it.
 
         It may send a message or call a pager. It is called by a worker, at the first, tenth, hundredth …
         of one cause; if it raises it is called again.

@@ -42,6 +42,7 @@ def test_of_two_people_who_decide_at_once_the_first_counts_and_the_other_is_told
         press(card(page, "order/77 charge got no answer"), name)
         page.keyboard.type(why)
         page.keyboard.press("Enter")  # as pasted lines end: it sends nothing
+        page.get_by_label("Second approver").fill("cy")
     press(card(ann, "order/77"), "It happened")
     expect(card(ann, "order/77")).to_contain_text("ann said that it happened: “is in Acme's list”")
     press(card(bob, "order/77"), "It did not: charge 49.00 EUR now")
@@ -70,6 +71,7 @@ def test_a_press_whose_answer_is_lost_counts_once(shop: Shop, visit: Visit) -> N
     matter = card(page, "order/78")
     press(matter, "It happened")
     page.keyboard.type("seen in the portal")
+    page.get_by_label("Decide without an approver").check()
     press(matter, "It happened")
     expect(matter).to_contain_text("No answer yet. Press again: it counts once.")
     press(matter, "It happened")
@@ -87,8 +89,8 @@ def test_everything_can_be_done_by_keyboard(shop: Shop, visit: Visit) -> None:
     page.keyboard.press("Escape")
     expect(matter.get_by_role("button", name="It happened")).to_be_focused()
     page.keyboard.press("Enter")
-    page.keyboard.press("Tab")
-    page.keyboard.press("Enter")
+    for key in ("Tab", "Tab", "Space", "Tab", "Enter"):  # without an approver
+        page.keyboard.press(key)
     expect(matter).to_contain_text("Say why, in a few words")
     expect(matter.get_by_role("textbox")).to_be_focused()
     page.keyboard.type("seen in the portal")

@@ -43,19 +43,17 @@ ODD = (
 )
 """What readers stumble over."""
 MODULE = """
-from landed.webhooks import IdentityRule, Ledger, SigningKey, StandardScheme
+import base64
+from sqlalchemy import create_engine
+from sqlalchemy.orm import Session
+from landed import Landed
+from landed.webhooks import ReceivedEvent, StandardWebhooks
 
-ledger = Ledger("fuzzed", "sqlite:///{path}", digest_key=bytes(32))
-keys = (SigningKey(id="k1", secret=bytes(range(32))),)
-shop = ledger.producer(
-    "shop",
-    authentication=StandardScheme(keys=keys),
-    types={{"paid": None}},
-    identity=IdentityRule.WEBHOOK_ID,
-)
+landed = Landed("fuzzed", create_engine("sqlite:///{path}"))
+secret = "whsec_" + base64.b64encode(bytes(range(32))).decode()
 
-@ledger.on(shop, "paid")
-def paid(tx, event): pass
+@landed.webhooks(StandardWebhooks(secret), name="shop").on("paid")
+def paid(event: ReceivedEvent, db: Session): pass
 """
 
 
@@ -149,7 +147,7 @@ def doors(folder: Path) -> Iterator[list[Door]]:
         )
         receive = stack.enter_context(
             Process(
-                *("receive", "fuzzed:ledger", "--listen", "127.0.0.1:0"),
+                *("receive", "fuzzed:landed", "--listen", "127.0.0.1:0"),
                 ready="landed receive: listening on ",
                 cwd=folder,
             )

@@ -30,16 +30,14 @@ COMMANDS: Final = {
         "demo": ("demo.demo", "Try it on this machine, with a bank that loses answers."),
         "dev": ("dev", "Run your program on this machine, without accounts or secrets."),
         "receive": ("webhooks.receive", "Receive webhooks, and keep each event once."),
-        "work": ("webhooks.work", "Handle received events, and carry out effects."),
+        "worker": ("webhooks.worker", "Run handlers, jobs and effects."),
         "serve": ("log.serve", "Serve an event log on a port."),
         "key": ("log.key", "Make a key for a caller of landed serve."),
         "accounts": ("demo.accounts", "Serve the example of an account service."),
         "migrate": ("webhooks.migrate", "Create or update the tables in a database."),
     },
-    "Look and decide": {
-        "todo": ("todo", "What needs a person, and the command that ends each."),
-        "unknown": ("webhooks.unknown", "Effects of unknown outcome: list, ask again, or decide."),
-        "quarantine": ("webhooks.quarantine", "Events set aside: list, show, release or reject."),
+    "Operate": {
+        "incidents": ("incidents", "List, show and resolve what requires manual review."),
         "explain": (
             "webhooks.explain",
             "Tell what happened to an event or effect, and what is next.",
@@ -49,13 +47,8 @@ COMMANDS: Final = {
             "Handle events that were missed or set aside, after approval.",
         ),
         "erase": ("webhooks.erase", "Erase what is kept of a person or a thing."),
-        "payloads": (
-            "webhooks.payloads",
-            "Encrypt stored contents, and see who looked at one.",
-        ),
-        "schedule": ("webhooks.schedule", "Rebuild the table of what is due."),
+        "admin": ("webhooks.admin", "Encrypt, audit, rebuild the queue, remove a handler."),
         "retention": ("webhooks.retention", "Compute how long receipts and effects must be kept."),
-        "retire": ("webhooks.retire", "Let a program start without a function it had before."),
         "doctor": ("webhooks.doctor", "Check a database and its settings."),
         "version": ("version", "Print the version."),
     },
@@ -83,7 +76,7 @@ FROM_ENVIRONMENT: Final = {
         *("--tls-cert", "--tls-key", "--tls-client-ca", *_LOGGING),
     ),
     "receive": ("--listen", *_LOGGING),
-    "work": ("--queues", "--concurrency", "--admin", *_LOGGING),
+    "worker": ("--queues", "--concurrency", "--admin", *_LOGGING),
     "accounts": ("--listen", "--verbose"),
 }
 """The deployment settings of each server. Confirmations, approvals and the name of the actor are never

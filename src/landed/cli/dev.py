@@ -36,6 +36,8 @@ def dev(
     if send is not None:
         _send(port, send, data)
         return
+    if data != "{}":
+        raise typer.BadParameter("it applies only with --send", param_hint="--data")
     import uvicorn
 
     os.environ["LANDED_DEV"] = "1"

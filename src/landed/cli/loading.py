@@ -1,49 +1,45 @@
-"""Finding a user's ledger by its import path: ``module:name``."""
+"""Import of the user's application by its path, ``module:attribute``."""
 
 from __future__ import annotations
 
 import importlib
-import os
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Annotated, Final
+
+import typer
 
 from landed.shared.errors import ConfigurationError
 
 if TYPE_CHECKING:
-    from types import ModuleType
-
     from landed.app import Landed
-    from landed.webhooks import Ledger
+
+_FRAMEWORKS: Final = ("fastapi", "starlette", "flask")
+
+AppArgument = Annotated[
+    str,
+    typer.Argument(
+        metavar="MODULE:APP", envvar="LANDED_APP", help="Your Landed object, such as shop:landed."
+    ),
+]
 
 
-def load_ledger(
-    target: str,
-    database: str | None = None,
-    *,
-    is_working: bool = False,
-    is_migrating: bool = True,
-    calls_apis: bool = True,
-) -> Ledger:
-    """Import a ledger, or call the function that makes it.
+def load_app(target: str) -> Landed:
+    """Import an application. Opens no connection and needs no secret.
 
     Args:
-        target: ``package.module:name``, of a ledger, of ``Landed``, or of an app beside one; the current
-            folder is looked into first.
-        database: in place of the one that was declared.
-        is_working: it will call the program's functions, so their secrets and names are checked.
-        is_migrating: make missing tables before that.
-        calls_apis: ``False`` for a process that only receives, and needs no API keys.
+        target: ``package.module:attribute`` of a ``Landed``, of a function that returns one, or of a web
+            application in the same module as one. The current directory is searched first.
 
     Raises:
-        ConfigurationError: there is none; the message says what was found instead.
+        ConfigurationError: The target does not exist or is something else.
     """
-    from landed.webhooks import Ledger
+    from landed.app import Landed
 
     module_name, colon, name = target.partition(":")
     if not colon or not module_name or not name:
         raise ConfigurationError(
-            f"a ledger is named module:name, such as app:ledger, not {target!r}"
+            f"Name the application as module:attribute, such as shop:landed, not {target!r}."
         )
     here = str(Path.cwd())
     if here not in sys.path:
@@ -52,41 +48,24 @@ def load_ledger(
         module = importlib.import_module(module_name)
     except ModuleNotFoundError as e:
         if e.name is None or not (module_name + ".").startswith(e.name + "."):
-            raise ConfigurationError(f"{module_name} imports {e.name}, which is not there") from e
+            raise ConfigurationError(
+                f"{module_name} imports {e.name}, which is not installed."
+            ) from e
         raise ConfigurationError(
-            f"there is no module {module_name} in {here} or among what is installed"
+            f"There is no module {module_name} in {here} or in the installed packages."
         ) from None
     found = getattr(module, name, None)
-    program = _program(module, found)
-    if program is not None:
-        if is_working:
-            program.background.load(os.environ, calls_apis=calls_apis)
-        found = program.ledger
-    if callable(found) and not isinstance(found, Ledger):
+    if found is None:
+        raise ConfigurationError(f"{module_name} has no attribute {name}.")
+    if any(base.__module__.partition(".")[0] in _FRAMEWORKS for base in type(found).__mro__):
+        beside = {id(one): one for one in vars(module).values() if isinstance(one, Landed)}
+        if len(beside) != 1:
+            raise ConfigurationError(
+                f"{module_name} has {len(beside)} Landed objects. Name yours: {module_name}:landed."
+            )
+        (found,) = beside.values()
+    elif callable(found):
         found = found()
-    if not isinstance(found, Ledger):
-        raise ConfigurationError(
-            f"{target} is {type(found).__name__}, not a Ledger"
-            if found is not None
-            else f"{module_name} has no {name}"
-        )
-    if database is not None:
-        found.use_database(database)
-    if program is not None and is_working:
-        program.background.prepare(is_migrating=is_migrating)
+    if not isinstance(found, Landed):
+        raise ConfigurationError(f"{target} is a {type(found).__name__}, not a Landed application.")
     return found
-
-
-def _program(module: ModuleType, found: object) -> Landed | None:
-    """The ``Landed`` that was named, or the one beside an application of a web framework."""
-    app = sys.modules.get("landed.app")
-    if app is None:
-        return None
-    named = found if isinstance(found, app.Landed) else None
-    if named is None and type(found).__module__.partition(".")[0] in (
-        "fastapi",
-        "starlette",
-        "flask",
-    ):
-        named = next((one for one in vars(module).values() if isinstance(one, app.Landed)), None)
-    return named

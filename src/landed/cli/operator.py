@@ -16,45 +16,46 @@ from uuid import UUID, uuid4
 
 import typer
 
+from landed.shared.errors import ConfigurationError
+
 if TYPE_CHECKING:
     from sqlalchemy import Connection, Engine
 
+    from landed.app import Landed
     from landed.effects.database.session import LedgerContext
     from landed.shared.ids import AggregateKey
-    from landed.webhooks import Ledger
+    from landed.webhooks.declaring.registry import Registry
     from landed.webhooks.operations.actions import Action, ActionResult
 
 T = TypeVar("T")
 
-_DATABASE: Final = {
-    "database": Annotated[
-        str | None,
-        typer.Option(
-            "--database",
-            metavar="URL",
-            envvar="LANDED_DATABASE",
-            help="sqlite:///PATH or postgresql://…",
-        ),
-    ],
-    "ledger": Annotated[
-        str | None,
-        typer.Option(
-            "--ledger",
-            metavar="MODULE:LEDGER",
-            envvar="LANDED_LEDGER",
-            help="Where the ledger is declared.",
-        ),
-    ],
-}
-ByOption = Annotated[
-    str | None, typer.Option("--by", metavar="NAME", help="Who acts; this user by default.")
+DatabaseOption = Annotated[
+    str | None,
+    typer.Option(
+        "--database",
+        metavar="URL",
+        help="sqlite:///PATH or postgresql://…, instead of --app. Default: $LANDED_DATABASE_URL.",
+    ),
 ]
-WhyOption = Annotated[str, typer.Option("--why", metavar="TEXT", help="Kept with the act.")]
+AppOption = Annotated[
+    str | None,
+    typer.Option("--app", metavar="MODULE:APP", help="Your Landed object. Default: $LANDED_APP."),
+]
+ByOption = Annotated[
+    str | None,
+    typer.Option(
+        "--actor", metavar="NAME", help="Your name for the audit log. Default: this user."
+    ),
+]
+WhyOption = Annotated[
+    str, typer.Option("--reason", metavar="TEXT", help="The reason, stored in the audit log.")
+]
+_DATABASE: Final = {"app": AppOption, "database": DatabaseOption}
 _ACTION: Final = {
     "by": ByOption,
     "action_id": Annotated[
         str | None,
-        typer.Option("--action-id", metavar="UUID", help="Repeats with one id are one act."),
+        typer.Option("--action-id", metavar="UUID", help="An idempotency key for this command."),
     ],
 }
 _JSON: Final = {"as_json": Annotated[bool, typer.Option("--json", help="Print JSON.")]}
@@ -88,7 +89,7 @@ def command(
     Args:
         group: where it belongs.
         name: of the command; the function's unless given.
-        why: a reason to note where none is said; without it ``--why`` must be given.
+        why: a reason to note where none is said; without it ``--reason`` must be given.
     """
 
     def add(function: Callable[..., Answer]) -> Callable[..., Answer]:
@@ -111,7 +112,7 @@ def with_options(function: Callable[..., Answer], *, why: str | None = None) -> 
             if has_action:
                 given["action"] = action_of(*map(given.pop, ("by", "why", "action_id")))
             if has_database:
-                place = given.pop("database"), given.pop("ledger")
+                place = target_of(given.pop("database"), given.pop("app"))
                 is_named = any(place) or not is_optional
                 given["db"] = stack.enter_context(opened(*place)) if is_named else None
             answer = function(**given)
@@ -147,11 +148,11 @@ def _option(name: str, kind: Any, default: Any) -> inspect.Parameter:
 
 
 class OpenedDatabase(NamedTuple):
-    """An opened database. ``ledger`` is there only where it was named."""
+    """An opened database. ``app`` is ``None`` if it was named by its URL."""
 
     engine: Engine
     ledger_context: LedgerContext
-    ledger: Ledger | None
+    app: Landed | None
 
     def transact(self, work: Callable[[Connection], T], *, is_durable: bool = True) -> T:
         """Run one transaction."""
@@ -169,81 +170,104 @@ class OpenedDatabase(NamedTuple):
         """Call an operator's action in a transaction of its own."""
         return self.transact(lambda conn: act(self.ledger_context.on(conn), *arguments, **named))
 
-    def declared(self) -> Ledger:
-        """The ledger's declarations.
+    @property
+    def registry(self) -> Registry:
+        """The application's sources, handlers and effects.
 
         Raises:
-            ConfigurationError: it was not named.
+            ConfigurationError: The database was opened by its URL.
         """
-        from landed.shared.errors import ConfigurationError
+        if self.app is None:
+            raise ConfigurationError("This command needs your application. Pass --app MODULE:APP.")
+        return self.app.ledger.registry
 
-        if self.ledger is None:
-            raise ConfigurationError(
-                "this needs the program's declarations as well: say --ledger module:ledger"
-            )
-        return self.ledger
+
+def target_of(database: str | None, app: str | None) -> tuple[str | None, str | None]:
+    """Return the database URL or the application, of which at most one is set. Options beat variables.
+
+    Raises:
+        ConfigurationError: Both options were passed.
+    """
+    if database is not None and app is not None:
+        raise ConfigurationError(
+            "Pass --app or --database, not both. An application has its database."
+        )
+    if database is None and app is None:
+        app = os.environ.get("LANDED_APP") or None
+        database = None if app else os.environ.get("LANDED_DATABASE_URL") or None
+    return database, app
 
 
 @contextmanager
-def opened(database: str | None, ledger: str | None = None) -> Iterator[OpenedDatabase]:
-    """Open a ledger's database for looking and deciding; migrates nothing.
+def connected(database: str | None, app: str | None) -> Iterator[tuple[Engine, Landed | None]]:
+    """Yield the engine of an application, with its connection settings, or an engine for a URL.
 
     Raises:
-        ConfigurationError: neither is named, there is none, or it holds no ledger.
-        StorageError: it cannot be reached.
+        ConfigurationError: Neither or both are named.
     """
-    from landed.shared.errors import ConfigurationError
+    from landed.cli.loading import load_app
+    from landed.effects.database.session import close_engine, open_engine
 
-    if ledger is not None:
-        from landed.cli.loading import load_ledger
+    database, app = target_of(database, app)
+    loaded = None if app is None else load_app(app)
+    if loaded is not None:
+        engine = loaded.ledger.engine
+    elif database is not None:
+        engine = open_engine(database)
+    else:
+        raise ConfigurationError("Pass --app MODULE:APP or --database URL.")
+    try:
+        yield engine, loaded
+    finally:
+        close_engine(engine)
 
-        declared = load_ledger(ledger, database)
-        _refuse_missing(declared.engine.url.render_as_string(hide_password=False))
-        _name_of(declared.engine)
-        declared.prepare(is_migrating=False)
-        try:
-            yield OpenedDatabase(declared.engine, declared.ledger_context, declared)
-        finally:
-            declared.close()
-        return
-    if database is None:
-        raise ConfigurationError("say which database: --database URL, or --ledger module:ledger")
+
+@contextmanager
+def opened(database: str | None, app: str | None = None) -> Iterator[OpenedDatabase]:
+    """Open the database of an application that has started before. Applies no migrations.
+
+    Raises:
+        ConfigurationError: It is not named, does not exist, or does not have Landed's tables.
+        StorageError: It cannot be reached.
+    """
     from landed.effects.database.metadata import digest_key
-    from landed.effects.database.session import LedgerContext, open_engine
+    from landed.effects.database.session import LedgerContext
     from landed.webhooks.declaring.digest_key import given_digest_key
 
-    _refuse_missing(database)
-    engine = open_engine(database)
-    try:
+    with connected(database, app) as (engine, loaded):
+        refuse_missing(engine)
         name = _name_of(engine)
-        key = given_digest_key(None) or digest_key(engine)
-        yield OpenedDatabase(engine, LedgerContext(name, key), None)
-    finally:
-        engine.dispose()
+        if loaded is None:
+            context = LedgerContext(name, given_digest_key(None) or digest_key(engine))
+        else:
+            loaded.ledger.prepare(is_migrating=False)
+            context = loaded.ledger.ledger_context
+        yield OpenedDatabase(engine, context, loaded)
 
 
-def _refuse_missing(url: str) -> None:
-    """SQLite would make an empty file of a mistyped path."""
-    from landed.shared.errors import ConfigurationError
-
-    path = url.partition("///")[2].partition("?")[0]
-    if url.startswith("sqlite") and path and not Path(path).exists():
+def refuse_missing(engine: Engine) -> None:
+    """Reject a mistyped path, for which SQLite would create an empty file."""
+    path = engine.url.database
+    is_plain_path = engine.dialect.name == "sqlite" and "uri" not in engine.url.query
+    if is_plain_path and path and not Path(path).exists():
         raise ConfigurationError(f"there is no database {path}")
 
 
 def _name_of(engine: Engine) -> str:
     from landed.effects.database import metadata, migrations
     from landed.effects.database.session import ping, transact
-    from landed.shared.errors import ConfigurationError, StorageError
+    from landed.shared.errors import StorageError
 
     ping(engine)
     try:
         transact(engine, migrations.check_version, is_durable=False)
         name = transact(engine, lambda conn: metadata.read(conn, metadata.LEDGER), is_durable=False)
     except StorageError as e:
-        raise ConfigurationError(f"this database holds no ledger of this version: {e}") from None
+        raise ConfigurationError(
+            f"This database does not have the tables of this version of Landed: {e}"
+        ) from None
     if name is None:
-        raise ConfigurationError("no ledger has started on this database yet")
+        raise ConfigurationError("No application has started on this database yet.")
     return name
 
 
@@ -276,8 +300,6 @@ def id_of(text: str, what: str = "ID") -> UUID:
     Raises:
         ConfigurationError: it is none.
     """
-    from landed.shared.errors import ConfigurationError
-
     try:
         return UUID(text)
     except ValueError:
@@ -292,7 +314,6 @@ def key_of(text: str) -> AggregateKey:
     Raises:
         ConfigurationError: it is none.
     """
-    from landed.shared.errors import ConfigurationError
     from landed.shared.ids import AggregateKey
 
     try:
@@ -307,8 +328,6 @@ def digest_in(text: str, flag: str) -> bytes:
     Raises:
         ConfigurationError: it is none.
     """
-    from landed.shared.errors import ConfigurationError
-
     try:
         return bytes.fromhex(text)
     except ValueError:

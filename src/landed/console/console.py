@@ -143,6 +143,8 @@ class Console:
                         who=who,
                         key=key,
                         seen_us=int(wish["version"]),
+                        approver=wish.get("approver", "").strip() or None,
+                        no_approver=wish.get("no_approver") is True,
                     )
                     status, told = await self._decided(id, press)
                 case ["api", "handled", id]:

@@ -329,8 +329,8 @@ class Background:
             raise ConfigurationError(
                 f"this program no longer has {', '.join(gone)}, and has for the first time "
                 f"{', '.join(new)}. If one is the other under a new name, everything would be done again: "
-                f'keep its name, with name="{_last_word(gone[0])}". If it is gone for good: landed retire '
-                f'"{gone[0]}" --database URL'
+                f'keep its name, with name="{_last_word(gone[0])}". If it was removed: landed admin '
+                f'remove-handler "{gone[0]}" --app MODULE:APP'
             )
         if gone:
             # Perhaps the release before, which must be able to start: it does nothing twice.
@@ -345,7 +345,7 @@ class Background:
         if declared and not self._is_started and metadata.read(conn, stored_time.NEWEST) is None:
             _LOG.warning(
                 "what is asked for here waits, since no worker has ever run: write "
-                "FastAPI(lifespan=landed.lifespan), or start `landed work MODULE:APP` beside this process"
+                "FastAPI(lifespan=landed.lifespan), or start `landed worker MODULE:APP` beside this process"
             )
 
     def _subscriptions(self) -> list[Subscription]:
@@ -426,6 +426,16 @@ class Background:
         if missing:
             without = "on your own machine `landed dev MODULE:APP` runs it without any of these"
             raise ConfigurationError("\n".join([*missing, without]))
+
+    def load_sources(self, environ: Mapping[str, str]) -> None:
+        """Load only the secrets that verify webhooks, for a process that sends no effects.
+
+        Raises:
+            ConfigurationError: A secret is missing.
+        """
+        self._is_started = True
+        for source in self.sources.values():
+            source.vendor.load(environ)
 
     async def start(self) -> Ledger:
         """Check everything, and make the tables."""

@@ -361,7 +361,7 @@ class Ledger(Declarations):
     async def work(
         self, *, queues: Iterable[str] | None = None, concurrency: int | None = None
     ) -> None:
-        """Work until cancelled. ``landed work module:ledger`` does so in a process of its own."""
+        """Work until cancelled. ``landed worker MODULE:APP`` does so in a process of its own."""
         await self.worker(queues=queues, concurrency=concurrency).run()
 
     async def aclose(self) -> None:

@@ -22,6 +22,7 @@ from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.declaring.retention import check_retention
 from landed.webhooks.handling.handlers import HandlerAgent
 from landed.webhooks.handling.scheduler import Scheduler
+from landed.webhooks.handling.settings import HandlingSettings
 from landed.webhooks.operations.housekeeping import Housekeeper
 from landed.webhooks.replays.agent import ReplayAgent
 
@@ -34,7 +35,7 @@ def agents_of(
     Args:
         worker_context: the ledger's.
         queues: which ones; None: all. A name takes every queue that begins with it.
-        slots: how many items of one recipient's queue at once, at most; None: as its contract says.
+        slots: The slots that handlers and jobs share, and an upper bound on the attempts per recipient.
 
     Raises:
         ConfigurationError: a queue that does not exist, or limits that forget too early.
@@ -48,6 +49,9 @@ def agents_of(
             owner=worker_context.worker,
             note=worker_context.note,
             chance=worker_context.chance,
+            settings=None
+            if slots is None
+            else HandlingSettings(concurrency=slots, batch=2 * slots),
         ),
         *publishers(
             worker_context.database,

@@ -100,7 +100,7 @@ def test_a_receipt_tells_of_its_quarantine_and_what_came_of_it(ledger_db):
 
     first, second, effect_id = ledger_db.transact(work)
     told = story(ledger_db, first)
-    assert told.waits_for == "a person: landed todo"
+    assert told.waits_for == "a person: landed incidents list"
     assert "set aside" in [line.what for line in told.lines]
     assert story(ledger_db, second).related == (("effect", str(effect_id)),)
     assert story(ledger_db, uuid4()) is None

@@ -37,9 +37,9 @@ def page_of(program: Program, who: str = "ann") -> httpx.AsyncClient:
 
 
 async def press(
-    page: httpx.AsyncClient, matter: Any, do: str, why: str = "", key: str = "k"
+    page: httpx.AsyncClient, matter: Any, do: str, why: str = "", key: str = "k", **approval: Any
 ) -> Any:
-    wish = {"do": do, "why": why, "version": matter["version"]}
+    wish = {"do": do, "why": why, "version": matter["version"], **approval}
     return await page.post(f"/api/todo/{matter['id']}", json=wish, headers={"idempotency-key": key})
 
 
@@ -62,9 +62,16 @@ async def test_a_doubt_is_decided_once_by_the_first_person(ledger_db: LedgerDb) 
         await program.work()
         (matter,) = (await ann.get("/api/todo")).json()["matters"]
         assert (matter["about"], matter["what"]) == ("order/77", "charge got no answer")
-        assert (await press(ann, matter, "happened")).status_code == 422, "a reason is missing"
+        assert (await press(ann, matter, "happened", approver="bob")).status_code == 422, (
+            "no reason"
+        )
+        for approval in ({}, {"approver": "ann"}, {"no_approver": "false"}):
+            rejected = await press(ann, matter, "happened", "in its list", **approval)
+            assert (rejected.status_code, "approver" in rejected.text) == (422, True)
         for _ in range(2):
-            assert (await press(ann, matter, "happened", "in its list")).status_code == 200
+            assert (
+                await press(ann, matter, "happened", "in its list", approver="cy")
+            ).status_code == 200
         late = await press(bob, matter, "redo", "not in its list", key="b")
         assert late.status_code == 409
         assert late.json()["title"] == "ann was faster. Yours was not taken."

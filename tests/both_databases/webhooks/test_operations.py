@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib
 import json
 import signal
 import subprocess
@@ -9,22 +10,20 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 from uuid import UUID
 
 import pytest
 from sqlalchemy import func, select, update
+from sqlalchemy.orm import Session
 
 from landed.cli import app as door_of_cli
 from landed.cli import log_lines
 from landed.effects.database.tables import attempts, effects, outbox, quarantine, reviews, schedule
 from landed.effects.database.tables import receipts as receipt_rows
 from landed.effects.publishing.sink import Delivered, NotDelivered, OutgoingMessage
-from landed.effects.records import effects as records
 from landed.effects.rules.states import EffectState
-from landed.idempotency import Promises, contract_from, describe
 from landed.shared.clock import SystemClock
 from landed.testing import FaultyRecipient
 from landed.webhooks import Ledger
@@ -160,31 +159,21 @@ async def test_no_log_line_holds_a_key_a_subject_or_a_payload(
 
 APP = """
 import os
-from landed.webhooks import Call, Ledger
-from landed.effects.sending import HttpOut
-from landed.idempotency import Promises, contract_from, describe
-
-ledger = Ledger("tests", os.environ["TEST_DATABASE"], digest_key=b"the tests' own digest key")
-promises = describe(Promises(key_retention_s=86_400.0, success=(200,)))
 from dataclasses import replace
-bank = ledger.recipient("acme", replace(contract_from(promises, source="test"), concurrency=20))
-collect = bank.effect("collect", dict)
+from sqlalchemy import create_engine
+from landed import Landed
+from landed.idempotency import Promises, contract_from, describe
+from landed.webhooks import Api
+
+engine = create_engine(os.environ["TEST_DATABASE"])
+landed = Landed("tests", engine)
+promises = describe(Promises(key_retention_s=86_400.0, success=(200,)))
+contract = replace(contract_from(promises, source="test"), concurrency=20, lookup=None, seal=None)
 
 
-@collect.send
-async def send(call: Call):
-    async with HttpOut() as out:
-        return await out.send(call, os.environ["TEST_BANK"] + "/effects")
-
-
-@collect.lookup
-async def lookup(ask):
-    return ask.inconclusive()
-
-
-@collect.seal
-async def seal(ask):
-    return ask.inconclusive()
+@landed.effect(Api("acme", os.environ["TEST_BANK"], contract=contract))
+async def collect(api, key: str):
+    return await api.post("/effects", json={"key": key})
 """
 
 
@@ -211,17 +200,15 @@ def test_a_worker_that_is_stopped_with_twenty_open_sends_sends_none_of_them_agai
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("TEST_DATABASE", ledger_db.url)
     monkeypatch.setenv("TEST_BANK", bank.url)
-    command = ["work", f"{name}:ledger", "--log-format", "none"]
-    promises = describe(Promises(key_retention_s=86_400.0, success=(200,)))
-    contract = replace(contract_from(promises, source="test"), concurrency=20)
-    ids = ledger_db.transact(
-        lambda conn: [
-            records.request(
-                ledger_db.on(conn), worker_lives.intent(f"k{n}", contract=contract)
-            ).effect_id
-            for n in range(20)
-        ]
-    )
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+    monkeypatch.syspath_prepend(tmp_path)
+    command = ["worker", f"{name}:landed", "--log-format", "none"]
+    app = importlib.import_module(name)
+    with Session(app.engine) as db, db.begin():
+        for n in range(20):
+            app.collect.later(db, f"k{n}")
+    app.engine.dispose()
+    ids = ledger_db.transact(lambda conn: list(conn.scalars(select(effects.c.effect_id))))
     bank.next("hang", times=20)
     with (
         forked.Popen(
@@ -232,7 +219,7 @@ def test_a_worker_that_is_stopped_with_twenty_open_sends_sends_none_of_them_agai
         killed_in_the_end(worker),
     ):
         assert worker.stdout is not None
-        assert next_line(worker).startswith("landed work: working")
+        assert next_line(worker).startswith("landed worker: working")
         wait_until(lambda: len(bank.requests) == 20)
         worker.send_signal(signal.SIGTERM)
         assert worker.wait(60) == 0
@@ -250,7 +237,7 @@ def test_a_worker_that_is_stopped_with_twenty_open_sends_sends_none_of_them_agai
         )
         assert door_of_cli.run([*command, "--once", "--queues", queues]) == 0
     capsys.readouterr()
-    sys.modules.pop(name).ledger.close()
+    del sys.modules[name]
     assert states(ledger_db, ids) == {EffectState.CONFIRMED.value}
     assert (bank.effects, set(bank.acted.values())) == (20, {1})
     assert count(ledger_db, attempts, attempts.c.outcome == "abandoned") == 20

@@ -239,7 +239,7 @@ async def test_what_is_stored_is_written_anew_under_the_newest_key_while_the_pro
         return {"placed_for": email}
 
     def protected() -> str:
-        assert run(["payloads", "protect", ledger_db.url]) == 0
+        assert run(["admin", "encrypt", "--database", ledger_db.url]) == 0
         return capsys.readouterr().out
 
     hold()
@@ -249,7 +249,7 @@ async def test_what_is_stored_is_written_anew_under_the_newest_key_while_the_pro
         assert await program.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
         await program.work()
         program.landed.do_sync(order, key="o", email=PERSON)
-        assert run(["payloads", "protect", ledger_db.url]) == 2
+        assert run(["admin", "encrypt", "--database", ledger_db.url]) == 2
         assert "LANDED_PAYLOAD_KEYS" in capsys.readouterr().err
         one, two = (next(iter(payload_keys.PayloadKeys([k])._ciphers)).hex() for k in (ONE, TWO))
         for keys, newest in (([ONE], one), ([TWO, ONE], two)):
@@ -265,7 +265,7 @@ async def test_what_is_stored_is_written_anew_under_the_newest_key_while_the_pro
         assert program.landed.do_sync(order, key="o", email=PERSON) == {"placed_for": PERSON}
         hold(ONE)
         before = stored(ledger_db)
-        assert run(["payloads", "protect", ledger_db.url]) == 1
+        assert run(["admin", "encrypt", "--database", ledger_db.url]) == 1
         assert stored(ledger_db) == before, "what cannot be read is left as it is"
         assert f"need key {two}, which is missing here" in capsys.readouterr().out
 
@@ -302,7 +302,7 @@ async def test_a_persons_data_is_erased_everywhere_and_nothing_is_done_twice_for
         assert "backups" in shown
         assert any(b"ann.smith" in value for kept in stored(ledger_db).values() for value in kept)
         assert "erased what was kept in 2 events, 2 effects, 2 jobs" in erase(
-            "--yes", "--why", "asked to"
+            "--yes", "--reason", "asked to"
         )
         left = stored(ledger_db)
         assert [name for name, kept in left.items() if b"ann.smith" in b" ".join(kept)] == []
@@ -460,9 +460,9 @@ async def test_looks_at_contents_are_written_down_and_listed(
     async with program:
         assert await program.deliver("charge.refunded", refund("ch_bad"), "evt_1") == 200
         await program.work()
-        assert run(["explain", "evt_1", *place, "--by", "bob"]) == 0
+        assert run(["explain", "evt_1", *place, "--actor", "bob"]) == 0
         assert PERSON in capsys.readouterr().out
-        command = ["explain", "evt_1", *place, "--reveal", "--by", "ann", "--why", "ticket 7"]
+        command = ["explain", "evt_1", *place, "--reveal", "--actor", "ann", "--reason", "ticket 7"]
         assert run(command) == 0
         assert f'"email":"{PERSON}"' in capsys.readouterr().out.replace('": "', '":"')
         transport = httpx.ASGITransport(app)
@@ -471,7 +471,7 @@ async def test_looks_at_contents_are_written_down_and_listed(
             transport=transport, base_url="http://t", headers=staff
         ) as page:
             assert PERSON in (await page.get("/api/find", params={"q": "evt_1"})).text
-        assert run(["payloads", "looks", "evt_1", *place]) == 0
+        assert run(["admin", "audit", "evt_1", *place]) == 0
         lines = capsys.readouterr().out.splitlines()
         told = [(line.split("  ")[1], line.split("  ")[3]) for line in lines]
         assert told == [
@@ -535,15 +535,15 @@ def test_the_secret_that_contents_are_compared_with_can_be_taken_out_of_a_databa
     )
     start(ledger_db)
     place = ["--database", ledger_db.url]
-    assert run(["payloads", "digest-key", *place]) == 0
-    assert run(["payloads", "digest-key", *place, "--take-out"]) == 0
+    assert run(["admin", "digest-key", *place]) == 0
+    assert run(["admin", "digest-key", *place, "--export"]) == 0
     secret = capsys.readouterr().out.strip().rpartition("LANDED_DIGEST_KEY=")[2]
     assert secret.encode() not in stored(ledger_db)["landed_meta.value"]
     with pytest.raises(ConfigurationError, match="set LANDED_DIGEST_KEY"):
         start(ledger_db)
     monkeypatch.setenv("LANDED_DIGEST_KEY", secret)
     start(ledger_db)
-    assert run(["payloads", "digest-key", *place, "--take-out"]) == 0
+    assert run(["admin", "digest-key", *place, "--export"]) == 0
     assert "not in this database" in capsys.readouterr().out
 
 

@@ -18,8 +18,7 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import ConfigurationError, Landed
-from landed.cli.app import run
-from landed.cli.loading import load_ledger
+from landed.cli.app import app, run
 from landed.effects.database.tables import effects, outbox, schedule
 from landed.effects.errors import PayloadMismatchError
 from landed.webhooks import Api, EvidenceEvent, GitHub, ReceivedEvent, Result, Slack, Stripe
@@ -365,7 +364,7 @@ async def test_what_an_effect_raises_is_logged_if_nothing_left(
     assert "pay_out 8 fails" in caplog.text
 
 
-@pytest.mark.parametrize("by", ["the program", "landed work"])
+@pytest.mark.parametrize("by", ["the program", "landed worker"])
 def test_a_renamed_function_stops_the_start_with_the_two_ways_out(
     ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch, by: str
 ) -> None:
@@ -381,8 +380,8 @@ def test_a_renamed_function_stops_the_start_with_the_two_ways_out(
             program.landed.effect(program.api, **options)(refund)
         monkeypatch.setitem(sys.modules, "renamed_shop", cast("Any", program))
         try:
-            if by == "landed work":
-                load_ledger("renamed_shop:landed", is_working=True)
+            if by == "landed worker":
+                app.main(["worker", "renamed_shop:landed", "--once"], standalone_mode=False)
             else:
                 program.landed.background.prepare()
         finally:
@@ -390,12 +389,12 @@ def test_a_renamed_function_stops_the_start_with_the_two_ways_out(
             program.sessions.kw["bind"].dispose()
 
     start("refund")
-    with pytest.raises(ConfigurationError, match=r"refund.*give_back.*name=.*landed retire"):
+    with pytest.raises(ConfigurationError, match=r"refund.*give_back.*name=.*remove-handler"):
         start("give_back")
     start("give_back", name="refund")
     start("refund", "remind")
     start("refund")  # the release before comes back
-    assert run(["retire", "effect refund", "--database", ledger_db.url]) == 0
+    assert run(["admin", "remove-handler", "effect refund", "--database", ledger_db.url]) == 0
     start("remind", "give_back")
 
 

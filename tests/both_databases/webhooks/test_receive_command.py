@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import json
 import os
 import random
@@ -10,7 +11,6 @@ import signal
 import subprocess
 import sys
 import time
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -24,43 +24,29 @@ from landed.effects.database.tables import effects as effect_rows
 from landed.effects.database.tables import quarantine as quarantined
 from landed.effects.queue import stopped_queues
 from landed.effects.records import contracts, effects
-from landed.webhooks import Ledger
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import LEDGER, LedgerDb
+from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.delivering import SECRET, TYPE, sign
+from tests.both_databases.webhooks.test_todo import doubt
 from tests.support import forked
+from tests.support.async_drivers import async_url
 from tests.support.lines import next_line
 
 pytestmark = pytest.mark.real_loop
 
 MODULE = """
-from dataclasses import dataclass
-from landed.webhooks import (
-    Answers, Contract, IdentityRule, Key, Ledger, Lookup, SigningKey, StandardScheme,
-)
-from tests.both_databases.conftest import DIGEST_KEY
-from tests.both_databases.worker_lives import REPLAYS
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+from landed import Landed
+from landed.webhooks import Api, ReceivedEvent, StandardWebhooks
 
-ledger = Ledger("{name}", "{url}", digest_key=DIGEST_KEY)
-shop = ledger.producer(
-    "shop",
-    authentication=StandardScheme(keys=(SigningKey(id="k1", secret={secret!r}),)),
-    types={{"invoice.finalized": None, {more}}},
-    identity=IdentityRule.WEBHOOK_ID,
-    retry_s=3 * 86400.0,
-)
-acme = ledger.recipient("acme", REPLAYS)
-collect = acme.effect("collect", dict)
+landed = Landed("{name}", create_async_engine("{url}"))
+shop = landed.webhooks(StandardWebhooks(), name="shop")
 
-@collect.send
-async def send(call): raise AssertionError
+@shop.on("invoice.finalized", {more}aliases=("its old name",))
+async def handle(event: ReceivedEvent, db: AsyncSession): pass
 
-@collect.lookup
-async def lookup(ask): raise AssertionError
-
-for event_type in shop.types:
-    @ledger.on(shop, event_type, name="on " + event_type)
-    def handle(tx, event): pass
+@landed.effect(Api("acme", "https://acme.example"))
+async def collect(api, key: str): raise AssertionError
 """
 
 
@@ -70,7 +56,7 @@ class Cli:
     def __init__(self, capsys, db: LedgerDb, module: str) -> None:
         self._capsys = capsys
         self.url = db.url
-        self.target = f"{module}:ledger"
+        self.target = f"{module}:landed"
 
     def __call__(self, *arguments: str) -> tuple[int, str, str]:
         code = door_of_cli.run([str(argument) for argument in arguments])
@@ -85,7 +71,8 @@ class Cli:
 
 
 def write_module(tmp_path: Path, db: LedgerDb, name: str, *, more: str = "") -> None:
-    made = MODULE.format(name=LEDGER, url=db.url, secret=SECRET, more=more)
+    driver = "postgresql+asyncpg" if db.is_postgres else "sqlite+aiosqlite"
+    made = MODULE.format(name=LEDGER, url=async_url(db.url, driver), more=more)
     (tmp_path / f"{name}.py").write_text(made)
 
 
@@ -93,13 +80,13 @@ def write_module(tmp_path: Path, db: LedgerDb, name: str, *, more: str = "") -> 
 def cli(capsys, ledger_db: LedgerDb, tmp_path: Path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+    monkeypatch.setenv("SHOP_WEBHOOK_SECRET", "whsec_" + base64.b64encode(SECRET).decode())
     name = f"shop_{random.randrange(10**12)}"
     write_module(tmp_path, ledger_db, name)
     yield Cli(capsys, ledger_db, name)
     for made in [module for module in sys.modules if module.startswith("shop_")]:
-        found = getattr(sys.modules.pop(made), "ledger", None)
-        if isinstance(found, Ledger):
-            found.close()
+        del sys.modules[made]
 
 
 def stored(id: str, event_type: str = TYPE, cents: int = 1200) -> str:
@@ -118,15 +105,15 @@ def backfilled(cli: Cli, path: Path, *lines: str, **options: str) -> dict[str, A
     path.write_text("\n".join(lines))
     more = [word for name, value in options.items() for word in (f"--{name}", value)]
     made = cli.json(
-        *["replay", "create", "shop", "--ledger", cli.target, "--source", str(path)],
-        *["--why", "an outage", "--by", "bob", *more],
+        *["replay", "create", "shop", "--app", cli.target, "--source", str(path)],
+        *["--reason", "an outage", "--actor", "bob", *more],
     )
     run_id, digest = made["run_id"], made["plan_digest"]
     code, out, _ = cli(
-        *["replay", "approve", run_id, "--plan", digest, "--database", cli.url, "--by", "ann"]
+        *["replay", "approve", run_id, "--plan", digest, "--database", cli.url, "--actor", "ann"]
     )
     assert (code, out.startswith(f"replay {run_id} is approved; start it")) == (0, True)
-    return cli.json("replay", "start", run_id, "--ledger", cli.target)
+    return cli.json("replay", "start", run_id, "--app", cli.target)
 
 
 def test_a_run_is_planned_approved_done_and_reported_with_its_gap(cli: Cli, tmp_path: Path):
@@ -148,52 +135,49 @@ def test_a_run_is_planned_approved_done_and_reported_with_its_gap(cli: Cli, tmp_
 def test_another_file_than_the_one_that_was_approved_is_refused(cli: Cli, tmp_path: Path):
     path = tmp_path / "a.jsonl"
     path.write_text(stored("i1"))
-    words = ["replay", "create", "shop", "--ledger", cli.target, "--source", str(path)]
-    made = cli.json(*words, "--why", "x", "--by", "bob", "--sensitive")
+    words = ["replay", "create", "shop", "--app", cli.target, "--source", str(path)]
+    made = cli.json(*words, "--reason", "x", "--actor", "bob", "--sensitive")
     run_id, plan = made["run_id"], made["plan_digest"]
     approve = ["replay", "approve", run_id, "--database", cli.url]
-    assert cli(*approve, "--plan", plan, "--by", "bob")[0] == 1
-    assert cli(*approve, "--plan", "00" * 32, "--by", "ann")[0] == 1
-    assert cli(*approve, "--plan", "zz", "--by", "ann")[0] == 2
-    assert cli(*approve, "--plan", plan, "--by", "ann")[0] == 0
+    assert cli(*approve, "--plan", plan, "--actor", "bob")[0] == 1
+    assert cli(*approve, "--plan", "00" * 32, "--actor", "ann")[0] == 1
+    assert cli(*approve, "--plan", "zz", "--actor", "ann")[0] == 2
+    assert cli(*approve, "--plan", plan, "--actor", "ann")[0] == 0
     path.write_text(stored("i2"))
-    code, _, err = cli("replay", "start", run_id, "--ledger", cli.target)
+    code, _, err = cli("replay", "start", run_id, "--app", cli.target)
     assert (code, "not the file that was planned" in err) == (1, True)
 
 
-def test_an_event_that_was_set_aside_is_shown_released_and_explained(
+def test_a_quarantined_event_is_shown_retried_and_explained(
     cli: Cli, ledger_db: LedgerDb, tmp_path: Path
 ):
     backfilled(cli, tmp_path / "a.jsonl", stored("i1", "new.type"), stored("i2", "odd.type"))
-    waiting = cli.json("quarantine", "list", "--database", cli.url)
-    assert [row["reason"] for row in waiting] == ["unsupported_type"] * 2
-    first, second = (row["receipt_id"] for row in waiting)
-    code, out, _ = cli("quarantine", "show", first, "--database", cli.url)
-    assert (code, "unsupported_type" in out, "payload" in out) == (0, True, False)
-    reveal = ["quarantine", "show", first, "--database", cli.url, "--reveal"]
-    assert cli(*reveal)[0] == 1, "why?"
-    assert '"id": "i1"' in cli.json(*reveal, "--why", "ticket 7")["payload"]
-    early = ["quarantine", "release", first, "--why", "x", "--ledger"]
+    database = ("--database", cli.url)
+    assert cli.json("incidents", "list", *database)["total"] == 2
+    code, out, _ = cli("incidents", "show", "i1", *database)
+    assert (code, "unsupported_type" in out, "payload" in out) == (1, True, False)
+    reveal = ["incidents", "show", "i1", *database, "--reveal"]
+    assert cli(*reveal)[:2] == (1, ""), "the reason is missing"
+    assert '"id": "i1"' in cli.json(*reveal, "--reason", "ticket 7")[0]["payloads"][0]
+    early = ["incidents", "resolve", "i1", "retry", "--reason", "x", "--app"]
     code, _, err = cli(*early, cli.target)
     assert (code, "still not acceptable" in err) == (1, True)
-    write_module(tmp_path, ledger_db, "shop_newer", more='"new.type": None')
-    act = "00000000-0000-4000-8000-000000000001"
-    newer = [*early, "shop_newer:ledger", "--action-id", act]
+    write_module(tmp_path, ledger_db, "shop_newer", more='"new.type", ')
+    newer = [*early, "shop_newer:landed", "--action-id", "00000000-0000-4000-8000-000000000001"]
     assert cli.json(*newer)["is_repeat"] is False
     assert cli.json(*newer)["is_repeat"] is True
-    rejected = cli("quarantine", "reject", second, "--database", cli.url, "--why", "a test")
-    assert rejected[0] == 0
-    code, _, err = cli("quarantine", "reject", first, "--database", cli.url, "--why", "late")
-    assert (code, "a decision stands" in err) == (1, True)
-    (story,) = cli.json("explain", first, "--database", cli.url)
+    assert cli("incidents", "resolve", "i2", "discard", *database, "--reason", "a test")[0] == 0
+    code, _, err = cli("incidents", "resolve", "i1", "discard", *database, "--reason", "late")
+    assert (code, "no open incident" in err) == (2, True)
+    (story,) = cli.json("explain", "i1", *database)
     words = [line["what"] for line in story["lines"]]
     assert words[1] == "set aside"
     assert {"released", "quarantine release", "needs nobody any more"} <= set(words)
-    assert cli("quarantine", "list", "--database", cli.url)[1] == "nothing waits\n"
+    assert cli("incidents", "list", *database)[:2] == (0, "No open incidents\n")
 
 
-def test_doubt_is_listed_asked_about_and_decided(cli: Cli, ledger_db: LedgerDb):
-    def doubt(conn):
+def test_an_unknown_outcome_is_listed_and_looked_up(cli: Cli, ledger_db: LedgerDb):
+    def make_unknown(conn):
         contracts.register(ledger_db.on(conn), worker_lives.RECIPIENT, worker_lives.REPLAYS)
         made = effects.request(ledger_db.on(conn), worker_lives.intent("k1")).effect_id
         conn.execute(
@@ -203,21 +187,47 @@ def test_doubt_is_listed_asked_about_and_decided(cli: Cli, ledger_db: LedgerDb):
         )
         return str(made)
 
-    effect_id = ledger_db.transact(doubt)
-    listed = cli.json("unknown", "list", "--database", cli.url)
+    database = ("--database", cli.url)
+    assert cli.json("incidents", "list", "--unknown", *database) == []
+    effect_id = ledger_db.transact(make_unknown)
+    listed = cli.json("incidents", "list", "--unknown", *database)
     assert [(row["effect"], row["state"]) for row in listed] == [(effect_id, "unknown")]
-    assert cli("unknown", "list", "--database", cli.url, "--recipient", "b")[1] == (
-        "no effect has an unknown outcome\n"
-    )
-    assert cli("unknown", "ask", effect_id, "--database", cli.url)[0] == 0
-    (told,) = cli.json("explain", effect_id, "--database", cli.url)
+    assert cli("incidents", "resolve", effect_id, "lookup", *database)[0] == 0
+    (told,) = cli.json("explain", effect_id, *database)
     assert any("look-up" in way for way in told["would_settle"])
-    decide = ["unknown", "decide", effect_id, "--ledger", cli.target, "--acted", "--why", "x"]
-    decide += ["--evidence", "statement 12", "--by", "bob"]
-    assert cli(*decide)[0] == 1, "a second person"
-    assert cli(*decide, "--approved-by", "bob")[0] == 1, "another one"
-    assert cli.json(*decide, "--approved-by", "ann")["state"] == "confirmed"
-    assert cli("unknown", "ask", effect_id, "--database", cli.url)[0] == 1
+    assert "effect reconcile" in [line["what"] for line in told["lines"]]
+
+
+@pytest.mark.parametrize(
+    ("resolution", "approval", "state"),
+    [
+        (["mark-succeeded"], ["--approver", "ann"], "confirmed"),
+        (["mark-failed", "--retry"], ["--no-approver"], "retry"),
+        (["discard"], ["--approver", "ann"], "cancelled"),
+    ],
+)
+def test_a_decision_about_an_unknown_outcome_needs_a_reason_and_an_approver_or_none(
+    cli: Cli, ledger_db: LedgerDb, resolution: list[str], approval: list[str], state: str
+):
+    ledger_db.transact(lambda conn: doubt(conn, ledger_db))
+    resolve = ["incidents", "resolve", "collect/k", *resolution, "--app", cli.target]
+    resolve += ["--actor", "bob"]
+    reason = ["--reason", "statement 12"]
+    for incomplete in (
+        approval,
+        reason,
+        [*reason, "--approver", "Bob"],
+        [*reason, "--approver", "ann", "--no-approver"],
+    ):
+        assert cli(*resolve, *incomplete)[0] == 1, incomplete
+    assert cli(*resolve, *reason, *approval)[0] == 0
+    with ledger_db.engine.connect() as conn:
+        assert conn.scalars(select(effect_rows.c.state)).one() == state
+        audit = conn.execute(select(actions).where(actions.c.verb == "effect.decide")).one()
+    approver = "ann" if "ann" in approval else None
+    assert (audit.actor, audit.reason) == ("bob", "statement 12")
+    assert json.loads(audit.after)["approved_by"] == approver
+    assert cli("incidents", "resolve", "collect/k", "lookup", "--app", cli.target)[0] == 1
 
 
 def test_doctor_finds_what_is_broken_and_changes_nothing(
@@ -228,33 +238,26 @@ def test_doctor_finds_what_is_broken_and_changes_nothing(
     assert (code, out.splitlines()[-1]) == (0, "every invariant holds")
     with ledger_db.engine.begin() as conn:
         conn.execute(delete(schedule))
-    found = cli.json("doctor", "--ledger", cli.target)
+    found = cli.json("doctor", "--app", cli.target)
     assert {item["rule"] for item in found["broken"]} == {"E36"}
     assert cli("doctor", "--database", cli.url)[0] == 1
-    assert cli.json("schedule", "rebuild", "--database", cli.url)["put"] == 1
+    assert cli.json("admin", "rebuild-queue", "--database", cli.url)["put"] == 1
     assert cli("doctor", "--database", cli.url)[0] == 0
     with ledger_db.engine.begin() as conn:
         conn.execute(update(outbox).values(destination="handler:gone"))
-    assert cli.json("doctor", "--ledger", cli.target)["stranded"] == ["gone"]
+    assert cli.json("doctor", "--app", cli.target)["stranded"] == ["gone"]
 
 
-def test_doctor_knows_a_handler_by_the_names_it_had(
-    cli: Cli, ledger_db: LedgerDb, tmp_path: Path, monkeypatch
-):
+def test_doctor_knows_a_handler_by_the_names_it_had(cli: Cli, ledger_db: LedgerDb, tmp_path: Path):
     backfilled(cli, tmp_path / "a.jsonl", stored("i1"))
     with ledger_db.engine.begin() as conn:
-        conn.execute(update(outbox).values(destination="handler:its old name"))
-    assert cli.json("doctor", "--ledger", cli.target)["stranded"] == ["its old name"]
-    module = sys.modules[cli.target.partition(":")[0]]
-    handler = next(iter(module.ledger.registry.handlers.values()))
-    renamed = replace(handler, aliases=("its old name",))
-    monkeypatch.setitem(module.ledger.registry.handlers, handler.name, renamed)
-    assert cli.json("doctor", "--ledger", cli.target)["stranded"] == []
+        conn.execute(update(outbox).values(destination=f"handler:shop.its old name/{TYPE}"))
+    assert cli.json("doctor", "--app", cli.target)["stranded"] == []
 
 
 @pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
 def test_doctor_names_a_session_whose_transaction_stays_open(cli: Cli, ledger_db: LedgerDb):
-    cli("schedule", "rebuild", "--ledger", cli.target)  # the ledger has started
+    cli("admin", "rebuild-queue", "--app", cli.target)  # the ledger has started
     with ledger_db.engine.connect() as held:
         pid = held.execute(text("SELECT pg_backend_pid()")).scalar_one()
         (told,) = cli.json("doctor", "--database", cli.url, "--open-seconds", "0")["settings"]
@@ -271,10 +274,10 @@ def test_a_paused_run_is_resumed_with_a_reason_and_goes_on(cli: Cli, tmp_path: P
     lines = [stored("i1", cents=7), stored("i2")]
     paused = backfilled(cli, path, *lines, label="again")
     assert (paused["state"], "another payload" in paused["paused_because"]) == ("paused", True)
-    resume = ["replay", "resume", paused["run_id"], "--ledger", cli.target, "--by", "ann"]
+    resume = ["replay", "resume", paused["run_id"], "--app", cli.target, "--actor", "ann"]
     assert cli(*resume)[0] == 2, "a reason is part of it"
-    assert cli.json(*resume, "--why", "the conflict is looked into")["state"] == "completed"
-    code, _, err = cli(*resume, "--why", "again")
+    assert cli.json(*resume, "--reason", "the conflict is looked into")["state"] == "completed"
+    code, _, err = cli(*resume, "--reason", "again")
     assert (code, "only a paused run is resumed" in err) == (1, True)
     with ledger_db.engine.connect() as conn:
         (kept,) = conn.execute(select(actions).where(actions.c.verb == "run.resume")).all()
@@ -292,42 +295,49 @@ def test_a_set_that_changed_since_it_was_looked_at_is_not_released(
             return sorted(conn.execute(select(quarantined.c.decision)).scalars())
 
     aside("i1", "i2")
-    write_module(tmp_path, ledger_db, "shop_later", more='"later.v1": None')
-    release = ["quarantine", "release-all", "shop", "--ledger", "shop_later:ledger"]
-    seen = cli.json(*release)
-    assert (seen["count"], len(seen["sample"])) == (2, 2)
-    aside("i3")
-    chosen = ["--preview", seen["digest"], "--why", "it is declared now", "--by", "ann"]
-    code, _, err = cli(*release, *chosen)
-    assert (code, "it has 3 events now; look at it again" in err) == (1, True)
-    assert decisions() == ["open"] * 3, "nothing runs"
+    write_module(tmp_path, ledger_db, "shop_later", more='"later.v1", ')
+    (seen,) = cli.json("incidents", "list", "--database", cli.url)["matters"]
+    assert seen["count"] == 2
+    aside("i3", "i4")
+    resolve = ["incidents", "resolve", "--app", "shop_later:landed", "--actor", "ann"]
+    code, _, err = cli(*resolve, seen["id"], "retry", "--expect-count", "2")
+    assert (code, "has 4 subjects now" in err) == (1, True)
+    assert decisions() == ["open"] * 4, "nothing runs"
 
-    again = ["--preview", cli.json(*release)["digest"], "--by", "ann"]
-    assert cli(*release, *again)[0] == 1, "nobody says why"
-    act = ["--why", "it is declared now", "--action-id", "00000000-0000-4000-8000-000000000007"]
-    assert cli.json(*release, *again, *act) == {"is_repeat": False, "released": 3}
-    assert decisions() == ["released"] * 3
-    assert cli.json(*release, *again, *act)["is_repeat"] is True
+    assert cli(*resolve, "i3", "discard", "--reason", "a test event")[0] == 0
+    assert decisions() == ["open"] * 3 + ["rejected"], "a subject is resolved alone"
+    assert cli(*resolve, seen["id"], "retry", "--expect-count", "3")[0] == 0
+    assert decisions() == ["rejected"] + ["released"] * 3
     with ledger_db.engine.connect() as conn:
-        kept = conn.execute(select(actions).where(actions.c.verb.like("quarantine.%"))).all()
-    assert [(row.verb, row.actor) for row in kept] == [("quarantine.release_all", "ann")]
+        kept = conn.execute(select(actions).where(actions.c.verb == "quarantine.release")).all()
+    assert [row.actor for row in kept] == ["ann"] * 3
 
 
 def test_a_stopped_queue_is_listed_and_resumed_once_with_a_reason(cli: Cli, ledger_db: LedgerDb):
-    cli("schedule", "rebuild", "--ledger", cli.target)
+    cli("admin", "rebuild-queue", "--app", cli.target)
     ledger_db.transact(
         lambda conn: stopped_queues.stop(
             ledger_db.on(conn), "effect:acme", by="publish", why="410 Gone"
         )
     )
     database = ("--database", cli.url)
-    code, listed, _ = cli("todo", *database, "--json")
+    code, listed, _ = cli("incidents", "list", *database, "--json")
     (found,) = json.loads(listed)["matters"]
     assert (code, found["about"], "410 Gone" in found["says"]) == (1, "effect:acme", True)
-    resume = ("todo", "effect:acme", "resume", *database, "--by", "ann", "--why", "it is back")
+    resume = (
+        "incidents",
+        "resolve",
+        "effect:acme",
+        "resume",
+        *database,
+        "--actor",
+        "ann",
+        "--reason",
+        "it is back",
+    )
     assert cli(*resume)[0] == 0
     assert cli(*resume)[0] == 2, "it is not stopped any more"
-    assert cli("todo", *database)[0] == 0
+    assert cli("incidents", "list", *database)[0] == 0
     with ledger_db.engine.connect() as conn:
         (kept,) = conn.execute(select(actions).where(actions.c.verb == "queue.resume")).all()
     assert (kept.actor, kept.reason) == ("ann", "it is back")
@@ -337,13 +347,12 @@ def test_a_stopped_queue_is_listed_and_resumed_once_with_a_reason(cli: Cli, ledg
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
 def test_limits_that_forget_too_early_are_refused_with_the_numbers(cli: Cli):
     told = cli.json("retention", "explain", cli.target)
-    assert told["receipts"]["shop"]["binding"] == "backfilled"
-    assert told["effects"]["acme"]["length_s"] >= told["receipts"]["shop"]["length_s"]
+    shop = told["receipts"]["shop"]
+    assert (shop["length_s"], shop["find_out"]) == (None, ["producer retry"])
+    assert told["effects"]["acme"]["length_s"] is None
     code, out, _ = cli("retention", "check", cli.target, "--receipts-days", "2")
-    assert code == 1
-    assert "shop retries for 3.00 days, longer than the 2.00 days" in out
-    assert "'backfilled' needs 44.05 days" in out
-    assert cli("retention", "check", cli.target, "--receipts-days", "45")[:2] == (0, "safe\n")
+    assert (code, "receipts of shop may not be forgotten after 2.00 days" in out) == (1, True)
+    assert cli("retention", "check", cli.target, "--payloads-days", "14")[:2] == (0, "safe\n")
     code, out, _ = cli("retention", "check", cli.target, "--payloads-days", "1")
     assert (code, "14.00 days" in out) == (1, True)
 
@@ -357,8 +366,26 @@ def test_a_users_mistake_is_one_line(cli: Cli, tmp_path: Path):
         (2, "doctor", "--database", "mysql://x"),
         (1, "explain", "not known", "--database", cli.url),
         (1, "explain", "00000000-0000-4000-8000-000000000001", "--database", cli.url),
-        (1, "quarantine", "show", "00000000-0000-4000-8000-000000000001", "--database", cli.url),
-        (2, "retention", "explain", "nothing:ledger"),
+        (2, "incidents", "resolve", "order/7", "retry", "--database", cli.url),
+        (2, "incidents", "resolve", "order/7", "mark-failed", "--database", cli.url),
+        (2, "incidents", "list", "--database", cli.url, "--app", cli.target),
+        (2, "incidents", "list", "--database", cli.url, "--after", "x"),
+        (2, "worker", cli.target, "--once", "--admin", "127.0.0.1:0"),
+        (
+            2,
+            "replay",
+            "create",
+            "shop",
+            "--app",
+            cli.target,
+            "--reason",
+            "x",
+            "--kind",
+            "reprocess",
+            "--type",
+            "a",
+        ),
+        (2, "retention", "explain", "nothing:landed"),
         (2, "receive", cli.target, "--listen", "0.0.0.0:0"),
         (2, "receive", cli.target, "--listen", "here"),
         (1, "replay", "report", "00000000-0000-4000-8000-000000000001", "--database", cli.url),
@@ -367,9 +394,9 @@ def test_a_users_mistake_is_one_line(cli: Cli, tmp_path: Path):
             "replay",
             "create",
             "nobody",
-            "--ledger",
+            "--app",
             cli.target,
-            "--why",
+            "--reason",
             "x",
             "--kind",
             "reprocess",

@@ -9,15 +9,16 @@ import httpx
 import pytest
 from sqlalchemy import Connection, update
 
+from landed import Landed
 from landed.cli import app as door_of_cli
-from landed.cli.webhooks import work
+from landed.cli.webhooks import worker
 from landed.effects.database.session import read
 from landed.effects.database.tables import outbox as outbox_rows
 from landed.effects.database.tables import schedule
 from landed.effects.errors import ActionRefusedError
 from landed.effects.queue import outbox, reviews
 from landed.effects.records import contracts
-from landed.webhooks import Ledger
+from landed.webhooks import Api
 from landed.webhooks.records import receipts, rejections
 from landed.webhooks.todo import Press, ReasonMissingError, Todo, decide
 from tests.both_databases import worker_lives
@@ -26,15 +27,19 @@ from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 NOTHING = worker_lives.NOTHING
 
 
-def declared(db: LedgerDb) -> Ledger:
-    ledger = Ledger(LEDGER, db.engine, digest_key=DIGEST_KEY)
-    acme = ledger.recipient(worker_lives.RECIPIENT, NOTHING)
+def declared(db: LedgerDb) -> Landed:
+    landed = Landed(LEDGER, db.engine)
 
-    @acme.effect("collect", dict).send
-    async def send(_call: Any) -> Any:
+    @landed.effect(Api(worker_lives.RECIPIENT, "https://acme.example"))
+    async def collect(api: Any, key: str) -> None:
         raise AssertionError("nothing is sent here")
 
-    return ledger
+    return landed
+
+
+@pytest.fixture(autouse=True)
+def digest_key(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
 
 
 def listed(db: LedgerDb) -> list[dict[str, Any]]:
@@ -43,8 +48,9 @@ def listed(db: LedgerDb) -> list[dict[str, Any]]:
 
 def pressed(db: LedgerDb, entry: dict[str, Any], do: str, **more: Any) -> dict[str, Any]:
     given = {"why": "it is in their list", "who": "ann", "key": f"{entry['id']} {do}"} | more
+    given["no_approver"] = any(way.get("needs_approver") for way in entry["ways"])
     press = Press(do=do, seen_us=entry["version"], **given)
-    registry = declared(db).registry
+    registry = declared(db).ledger.registry
     return db.transact(lambda conn: decide(db.on(conn), registry, entry["id"], press))
 
 
@@ -153,20 +159,20 @@ def test_doctor_and_todo_leave_with_1_until_nothing_needs_a_person(
         out, err = capsys.readouterr()
         return code, out + err
 
-    assert run("todo") == (0, "Nothing needs you\n")
+    assert run("incidents", "list") == (0, "No open incidents\n")
     assert run("doctor")[0] == 0
     ledger_db.transact(lambda conn: parked_row(conn, ledger_db))
-    code, told = run("todo")
+    code, told = run("incidents", "list")
     assert code == 1
-    assert "One thing needs you" in told
+    assert "1 open incident" in told
     assert "KeyError: 'x'  (paid, in shop.py line 3)" in told
-    assert "landed todo evt_1 again" in told
-    assert json.loads(run("todo", "--json")[1])["total"] == 1
+    assert "landed incidents resolve evt_1 retry" in told
+    assert json.loads(run("incidents", "list", "--json")[1])["total"] == 1
     assert run("doctor")[0] == 1
     assert "fails: KeyError: 'x' (paid, in shop.py line 3)" in run("explain", "evt_1")[1]
-    assert run("todo", "evt_1", "drop")[0] == 1, "a reason is missing"
-    assert run("todo", "evt_1", "drop", "--why", "a test of theirs")[0] == 0
-    assert run("todo")[0] == run("doctor")[0] == 0
+    assert run("incidents", "resolve", "evt_1", "discard")[0] == 1, "a reason is missing"
+    assert run("incidents", "resolve", "evt_1", "discard", "--reason", "a test of theirs")[0] == 0
+    assert run("incidents", "list")[0] == run("doctor")[0] == 0
 
 
 @pytest.mark.real_loop
@@ -175,11 +181,13 @@ async def test_a_worker_tells_a_monitor_how_many_things_need_a_person(
 ) -> None:
     """Guards against a monitor that sees a healthy worker and no failing event."""
     ledger_db.transact(lambda conn: parked_row(conn, ledger_db))
-    ledger = await declared(ledger_db).start()
+    landed = declared(ledger_db)
+    await landed.start()
     async with (
-        work.answering(ledger, ledger.worker(), "127.0.0.1:0"),
+        worker.answering(landed, landed.ledger.worker(), "127.0.0.1:0"),
         httpx.AsyncClient() as client,
     ):
         url = capsys.readouterr().err.split()[-1]
         assert "\nlanded_todo 1\n" in (await client.get(url)).text
         assert (await client.get(url.replace("metrics", "healthz"))).json()["is_healthy"]
+    await landed.close()

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import replace
 from types import ModuleType
 from typing import Any, Final
 
 import pytest
 from sqlalchemy import Connection, func, select, update
+from sqlalchemy.orm import Session
 
 from landed.cli import app as door_of_cli
 from landed.effects.database.session import read
@@ -24,15 +25,15 @@ from landed.effects.queue import outbox, reviews, stopped_queues
 from landed.effects.records import contracts, effects, settle
 from landed.effects.rules.answers import Ambiguous, NotSent, RefusedByRecipient, Success
 from landed.effects.rules.states import HALTING, TERMINAL
+from landed.webhooks import ReceivedEvent, StandardWebhooks
 from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
 from landed.webhooks.operations import actions, effect_actions
 from landed.webhooks.records import receipts, rejections, runs
 from landed.webhooks.todo import Press, Todo, decide
-from landed.webhooks.todo.sentences import KINDS
+from landed.webhooks.todo.sentences import KINDS, RESOLUTIONS
 from landed.webhooks.todo.subjects import KIND_OF
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import LedgerDb
-from tests.both_databases.webhooks.test_ledger import AUTHENTICATION
+from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.webhooks.test_todo import declared, parked_row
 
 NOTHING = worker_lives.NOTHING
@@ -74,6 +75,12 @@ def did_not_happen(conn: Connection, db: LedgerDb) -> Any:
 
 def held(conn: Connection, db: LedgerDb) -> None:
     by_hand(conn, db, effect_after(), effect_actions.hold)
+
+
+def mismatched(conn: Connection, db: LedgerDb) -> None:
+    id = effect_after()(conn, db).effect_id  # type: ignore[attr-defined]
+    subject = {"subject_kind": "effect", "subject_id": str(id), "severity": "warning", "note": "x"}
+    reviews.open_review(db.on(conn), reviews.Review(kind="arguments_mismatch", **subject))
 
 
 def contradicted(make: Make) -> Make:
@@ -179,6 +186,7 @@ MADE: Final[dict[str, tuple[str, Make]]] = {
             effect_after(RefusedByRecipient(b"", "402"), settled_handlers=("collect.done",))
         ),
     ),
+    "effect pending, with other parameters": ("arguments_mismatch", mismatched),
     "effect held": ("held", held),
     "outbox parked": ("failing", parked_row),
     "outbox parked, of an effect": ("unsettled", row_that("handler_poison", "settled", "parked")),
@@ -234,23 +242,24 @@ def test_no_state_is_forgotten() -> None:
     assert not (ENDS_BY_ITSELF | OVER) & set(MADE)
     # A device's queue is no table here: tests of the page have it.
     assert {kind for kind, _ in MADE.values()} == set(KINDS) - {"device"}
+    for kind in KINDS.values():
+        assert len({RESOLUTIONS[way.do] for way in kind.ways}) == len(kind.ways)
     assert {reason.value for reason in QuarantineReason} <= set(KIND_OF)
 
 
 @pytest.fixture
-def program(ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
-    """A program that commands can name: ``ways_out:ledger``."""
+def program(ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch) -> Any:
+    """A program that commands can name: ``ways_out:landed``."""
     module = ModuleType("ways_out")
-    ledger = module.ledger = declared(ledger_db)  # type: ignore[attr-defined]
-    shop = ledger.producer("shop", authentication=AUTHENTICATION, types={"invoice.finalized": None})
+    landed = module.landed = declared(ledger_db)  # type: ignore[attr-defined]
 
-    @ledger.on(shop, "invoice.finalized", name="bill")
-    def bill(_tx: Any, _event: Any) -> None:
+    @landed.webhooks(StandardWebhooks(), name="shop").on("invoice.finalized")
+    def bill(event: ReceivedEvent, db: Session) -> None:
         raise AssertionError("no worker runs here")
 
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
     monkeypatch.setitem(__import__("sys").modules, "ways_out", module)
-    yield ledger
-    ledger.close()
+    return landed
 
 
 @pytest.mark.parametrize("state", sorted(MADE))
@@ -265,7 +274,7 @@ def test_a_state_that_does_not_end_by_itself_is_listed_with_ways_that_end_it(
     command = shlex.split(entry["command"].replace("…", "in their list"))
     assert command[0] == "landed"
     if kind == "no_worker":  # a worker ends it
-        assert (entry["ways"], command[1]) == ([], "work")
+        assert (entry["ways"], command[1]) == ([], "worker")
         return
     assert entry["ways"]
     for way in entry["ways"]:
@@ -273,10 +282,10 @@ def test_a_state_that_does_not_end_by_itself_is_listed_with_ways_that_end_it(
             ledger_db.transact(
                 lambda conn, do=way["do"]: press(conn, ledger_db, program, entry, do)
             )
-    if command[1] != "todo":
+    if command[1] != "incidents":
         assert door_of_cli.run([*command[1:3], "--help"]) == 0
-        command = ["landed", "todo", entry["id"], entry["ways"][0]["do"], "--why", "why not"]
-    assert door_of_cli.run([*command[1:], "--ledger", "ways_out:ledger"]) == 0
+        command = ["landed", "incidents", "resolve", entry["id"], "discard", "--reason", "why not"]
+    assert door_of_cli.run([*command[1:], "--app", "ways_out:landed"]) == 0
     assert all(one.get("progress") for one in entries(ledger_db))
 
 
@@ -290,8 +299,11 @@ class TakenBackError(Exception):
 
 def press(conn: Connection, db: LedgerDb, program: Any, entry: dict[str, Any], do: str) -> None:
     """Press one button. What it was about is over then, or a worker has something to do."""
-    wish = Press(do=do, why="in their list", who="ann", key=do, seen_us=entry["version"])
-    now = decide(db.on(conn), program.registry, entry["id"], wish)
+    approver = "bob" if entry["ways"][0].get("needs_approver") else None
+    wish = Press(
+        approver=approver, do=do, why="in their list", who="ann", key=do, seen_us=entry["version"]
+    )
+    now = decide(db.on(conn), program.ledger.registry, entry["id"], wish)
     if not now.get("ended"):
         assert now["progress"] == {"done": 0, "of": 1, "failed": 0}
         due = select(func.count()).select_from(schedule).where(schedule.c.ready_at.is_not(None))

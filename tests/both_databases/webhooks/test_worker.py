@@ -556,19 +556,22 @@ def test_the_housekeeper_erases_by_the_periods_of_what_is_declared(ledger_db):
 
 APP = """
 import os
-from landed.webhooks import Answers, Call, Contract, Ledger
+from sqlalchemy import create_engine
+from sqlalchemy.orm import Session
+from landed import Landed
 
-ledger = Ledger("tests", os.environ["TEST_DATABASE"], digest_key=b"the tests' own digest key")
-acme = ledger.recipient(
-    "acme",
-    Contract(answers=Answers(success=("200",), is_success_durable=True), ambiguity_reason="test"),
-)
-collect = acme.effect("collect", dict)
+engine = create_engine(os.environ["TEST_DATABASE"])
+landed = Landed("tests", engine)
 
 
-@collect.send
-async def send(call: Call):
-    return call.answer("200", result=b"ok")
+@landed.effect
+async def collect(api, key: str):
+    print("collected", key, flush=True)
+
+"""
+ENQUEUE = """
+with Session(engine) as db, db.begin():
+    collect.later(db, "k1")
 """
 
 
@@ -579,7 +582,7 @@ def landed(*arguments: str, folder: Path, url: str, app: str = APP) -> subproces
     return forked.Popen(
         [sys.executable, "-m", "landed", *arguments],
         cwd=folder,
-        env={**os.environ, "TEST_DATABASE": url},
+        env={**os.environ, "TEST_DATABASE": url, "LANDED_DIGEST_KEY": "the tests' own digest key"},
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
         text=True,
@@ -588,20 +591,12 @@ def landed(*arguments: str, folder: Path, url: str, app: str = APP) -> subproces
 
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
 def test_landed_work_works_until_sigterm_and_leaves_with_0(ledger_db, tmp_path):
-    from landed.effects.records import effects
-
-    worker = landed("work", "shop_app:ledger", folder=tmp_path, url=ledger_db.url)
+    worker = landed(
+        "worker", "shop_app:landed", folder=tmp_path, url=ledger_db.url, app=APP + ENQUEUE
+    )
     try:
-        assert next_line(worker) == "landed work: working for tests\n"
-        intent = worker_lives.intent("k1", contract=_contract_of_app())
-        effect_id = ledger_db.transact(
-            lambda conn: effects.request(ledger_db.on(conn), intent).effect_id
-        )
-
-        async def confirmed() -> None:
-            await until(lambda: _state(ledger_db, effect_id) is EffectState.CONFIRMED)
-
-        asyncio.run(confirmed())
+        assert next_line(worker) == "landed worker: working for tests\n"
+        asyncio.run(until(lambda: _settled(ledger_db) == 1))
         worker.send_signal(signal.SIGTERM)
         assert worker.wait(60) == 0
         assert "worker.stopped" in worker.stderr.read()
@@ -612,48 +607,53 @@ def test_landed_work_works_until_sigterm_and_leaves_with_0(ledger_db, tmp_path):
 
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
 def test_landed_work_once_does_what_is_due_and_says_so(ledger_db, tmp_path):
-    from landed.effects.records import effects
-
-    intent = worker_lives.intent("k1", contract=_contract_of_app())
-    ledger_db.transact(lambda conn: effects.request(ledger_db.on(conn), intent))
-    worker = landed(
-        "work",
-        "shop_app:ledger",
-        "--once",
-        "--json",
-        "--queues",
-        "effect",
-        folder=tmp_path,
-        url=ledger_db.url,
-    )
+    command = ["worker", "shop_app:landed", "--once", "--json", "--queues", "effect"]
+    worker = landed(*command, folder=tmp_path, url=ledger_db.url, app=APP + ENQUEUE)
     out, _ = worker.communicate(timeout=120)
-    assert (worker.returncode, out) == (0, '{"done": 1}\n')
+    assert (worker.returncode, out) == (0, 'collected k1\n{"done": 1}\n')
+
+
+@pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
+def test_concurrency_on_the_command_line_sets_the_slots_of_jobs(ledger_db, tmp_path):
+    """The jobs finish only if twelve run at once; the default is eight."""
+    jobs = """
+import threading
+together = threading.Barrier(12)
+
+@landed.job(retries=0)
+def meet(db: Session, number: int):
+    together.wait(10)
+
+with Session(engine) as db, db.begin():
+    for number in range(12):
+        meet.later(db, number)
+"""
+    command = ["worker", "shop_app:landed", "--once", "--concurrency", "12", "--queues", "handle"]
+    worker = landed(*command, folder=tmp_path, url=ledger_db.url, app=APP + jobs)
+    out, err = worker.communicate(timeout=120)
+    assert (worker.returncode, out, "BrokenBarrier" in err) == (
+        0,
+        "landed worker: 12 done\n",
+        False,
+    )
 
 
 @pytest.mark.parametrize(
     ("target", "says"),
     [
-        ("nothing", "module:name"),
-        ("no_such_module:ledger", "there is no module no_such_module"),
-        ("json:ledger", "json has no ledger"),
-        ("json:JSONDecoder", "not a Ledger"),
+        ("nothing", "module:attribute"),
+        ("no_such_MODULE:APP", "There is no module no_such_module"),
+        ("json:landed", "json has no attribute landed"),
+        ("json:JSONDecoder", "not a Landed application"),
     ],
 )
 def test_a_ledger_that_is_not_there_is_said_in_one_line(target, says, capsys):
     from landed.cli.app import run as run_command
 
-    assert run_command(["work", target]) == 2
+    assert run_command(["worker", target]) == 2
     err = capsys.readouterr().err
     assert says in err
     assert err.count("\n") == 1
-
-
-def _contract_of_app():
-    from landed.webhooks import Answers, Contract
-
-    return Contract(
-        answers=Answers(success=("200",), is_success_durable=True), ambiguity_reason="test"
-    )
 
 
 def _settled(db) -> int:
@@ -669,13 +669,11 @@ def _state(db, effect_id) -> EffectState:
 
 def test_landed_work_says_in_one_line_that_it_would_forget_too_early(ledger_db, tmp_path):
     app = APP + (
-        "\nfrom landed.webhooks import RetentionLimits, SigningKey, StandardScheme\n"
-        "keys = (SigningKey(id='k', secret=b'a secret of the shop'),)\n"
-        "ledger.producer('shop', authentication=StandardScheme(keys=keys), types={}, retry_s=3e5)\n"
-        "ledger.retention(limits=RetentionLimits(receipts_s=86400.0))\n"
+        "\nfrom landed.effects.rules.retention_periods import RetentionLimits\n"
+        "landed.ledger.retention(limits=RetentionLimits(payloads_s=86400.0))\n"
     )
-    worker = landed("work", "shop_app:ledger", folder=tmp_path, url=ledger_db.url, app=app)
+    worker = landed("worker", "shop_app:landed", folder=tmp_path, url=ledger_db.url, app=app)
     out, err = worker.communicate(timeout=120)
     assert (worker.returncode, out) == (2, "")
     assert len(err.splitlines()) == 1
-    assert "shop retries for 3.47 days, longer than the 1.00 days" in err
+    assert "payloads would go after 1.00 days" in err

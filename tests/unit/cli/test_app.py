@@ -103,7 +103,7 @@ def test_only_deployment_settings_are_read_from_the_environment():
     commands = [cli.app.get_command(None, name) for name in cli.app.list_commands(None)]
     read = {one.opts[0] for command in commands for one in options_of(command) if one.envvar}
     assert read == {
-        *("--database", "--ledger", "--engine", "--listen", "--port", "--advertise", "--admin"),
+        *("--engine", "--listen", "--port", "--advertise", "--admin"),
         *("--callers", "--tls-cert", "--tls-key", "--tls-client-ca", "--set", "--loop"),
         *("--queues", "--concurrency", "--log-format", "--verbose"),
     }

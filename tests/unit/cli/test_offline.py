@@ -83,9 +83,9 @@ def test_what_a_device_cannot_send_is_decided_as_printed_while_its_program_runs(
     block(store)
 
     def listed():
-        code = run(["todo", "--queue", str(store)])
+        code = run(["incidents", "list", "--queue", str(store)])
         lines = [line.strip().split("  ")[0] for line in capsys.readouterr().out.splitlines()]
-        return code, [line for line in lines if line.startswith("landed todo")]
+        return code, [line for line in lines if line.startswith("landed incidents")]
 
     with Queue.open(store) as queue:
         code, (again, skip) = listed()

@@ -1,4 +1,4 @@
-"""What an operator does at a ledger's database, command by command, as JSON and as lines."""
+"""What an operator does at an application's database, command by command, as JSON and as lines."""
 
 import base64
 import hashlib
@@ -13,18 +13,15 @@ from landed.shared.clock import SystemClock
 
 SECRET = b"what the shop and we have in common"
 APP = """
-from landed.webhooks import Ledger, SigningKey, StandardScheme
+from sqlalchemy import create_engine
+from sqlalchemy.orm import Session
+from landed import Landed
+from landed.webhooks import CloudEvents, ReceivedEvent
 
-ledger = Ledger("operated", "sqlite:///app.db")
-shop = ledger.producer(
-    "shop",
-    authentication=StandardScheme(keys=(SigningKey(id="k", secret=%r),)),
-    types={"paid": dict},
-    retry_s=3600.0,
-)
+landed = Landed("operated", create_engine("sqlite:///app.db"))
 
-@ledger.on(shop, "paid")
-def paid(tx, event):
+@landed.webhooks(CloudEvents(%r), name="shop").on("paid")
+def paid(event: ReceivedEvent, db: Session):
     pass
 """
 
@@ -33,7 +30,7 @@ def paid(tx, event):
 def landed(tmp_path, monkeypatch, capsys):
     """Run a command with ``--json``; returns its exit code and what it printed."""
     monkeypatch.chdir(tmp_path)
-    (tmp_path / "operated_app.py").write_text(APP % SECRET)
+    (tmp_path / "operated_app.py").write_text(APP % f"whsec_{base64.b64encode(SECRET).decode()}")
     monkeypatch.syspath_prepend(str(tmp_path))
 
     def run(*arguments: str):
@@ -42,8 +39,8 @@ def landed(tmp_path, monkeypatch, capsys):
         out, err = capsys.readouterr()
         return code, json.loads(out) if out else err
 
-    assert run("migrate", "--database", "sqlite:///app.db")[0] == 0
-    assert run("work", "operated_app:ledger", "--once")[0] == 0
+    assert run("migrate", "--app", "operated_app:landed")[0] == 0
+    assert run("worker", "operated_app:landed", "--once")[0] == 0
     yield run
     sys.modules.pop("operated_app", None)
 
@@ -68,15 +65,23 @@ def test_a_run_and_what_it_sets_aside_are_decided_with_commands(landed, tmp_path
     (tmp_path / "old.jsonl").write_text(
         "\n".join([stored(1, "paid"), stored(2, "unheard"), stored(3, "unheard")])
     )
-    declared = ("--ledger", "operated_app:ledger")
-    create = ("replay", "create", "shop", *declared, "--source", "old.jsonl", "--why", "outage")
+    declared = ("--app", "operated_app:landed")
+    create = ("replay", "create", "shop", *declared, "--source", "old.jsonl", "--reason", "outage")
     code, foreseen = landed(*create, "--dry-run")
     assert (code, foreseen["counts"]["accepted"]) == (0, 1)
     code, draft = landed(*create)
     assert (code, draft["state"]) == (0, "draft")
-    approve = ("replay", "approve", draft["run_id"], "--plan", draft["plan_digest"], "--by", "ann")
+    approve = (
+        "replay",
+        "approve",
+        draft["run_id"],
+        "--plan",
+        draft["plan_digest"],
+        "--actor",
+        "ann",
+    )
     # With the variable set as well, a run that was done is told as done.
-    monkeypatch.setenv("LANDED_DATABASE", "sqlite:///app.db")
+    monkeypatch.setenv("LANDED_DATABASE_URL", "sqlite:///app.db")
     assert landed(*approve)[0] == 0
     code, report = landed("replay", "start", draft["run_id"], *declared)
     assert (code, report["state"], report["accepted"], report["quarantined"]) == (
@@ -88,36 +93,56 @@ def test_a_run_and_what_it_sets_aside_are_decided_with_commands(landed, tmp_path
     assert [row["run_id"] for row in landed("replay", "report")[1]] == [draft["run_id"]]
 
     again = ("replay", "create", "shop", *declared, "--kind", "again", "--since", "2020-01-01")
-    again = (*again, "--why", "the function is corrected")
+    again = (*again, "--reason", "the function is corrected")
     foreseen = {"events": 1, "effects": [], "failures": []}
     assert landed(*again, "--dry-run") == (0, foreseen)
     _, draft = landed(*again)
     assert landed("replay", "approve", draft["run_id"], "--plan", draft["plan_digest"])[0] == 0
     assert landed("replay", "start", draft["run_id"], *declared)[1]["accepted"] == 1
 
-    code, waiting = landed("quarantine", "list")
-    assert [row["reason"] for row in waiting] == ["unsupported_type"] * 2
-    one, other = (row["receipt_id"] for row in waiting)
-    code, shown = landed("quarantine", "show", one, "--reveal", "--why", "ticket 7")
-    assert (code, shown["payload"]) == (0, "{}")
-    reject = ("quarantine", "reject", one, "--why", "a test of theirs", "--action-id", "7" * 32)
-    assert [landed(*reject)[1]["is_repeat"] for _ in range(2)] == [False, True]
-    code, said = landed("quarantine", "release", other, *declared, "--why", "now")
+    (incident,) = landed("incidents", "list")[1]["matters"]
+    assert (incident["kind"], incident["count"]) == ("set_aside", 2)
+    (shown,) = landed("incidents", "show", "e2", "--reveal", "--reason", "ticket 7")[1]
+    assert [json.loads(payload)["id"] for payload in shown["payloads"]] == ["e2"]
+    discard = (
+        "incidents",
+        "resolve",
+        "e2",
+        "discard",
+        "--reason",
+        "a test",
+        "--action-id",
+        "7" * 32,
+    )
+    assert [landed(*discard)[1]["is_repeat"] for _ in range(2)] == [False, True]
+    code, said = landed("incidents", "resolve", "e3", "retry", *declared, "--reason", "now")
     assert (code, said.count("\n"), "Traceback" in said) == (1, 1, False)
-    assert len(landed("quarantine", "list")[1]) == 1
+    assert [one["count"] for one in landed("incidents", "list")[1]["matters"]] == [1]
 
-    assert landed("explain", one)[1][0]["kind"] == "receipt"
-    assert landed("unknown", "list") == (0, [])
-    assert landed("schedule", "rebuild")[0] == 0
-    assert landed("retention", "explain", "operated_app:ledger")[0] == 0
+    assert landed("explain", "e2")[1][0]["kind"] == "receipt"
+    assert landed("incidents", "list", "--unknown") == (0, [])
+    assert landed("admin", "rebuild-queue")[0] == 0
+    assert landed("retention", "explain", "operated_app:landed")[0] == 0
 
 
 def test_what_is_missing_or_malformed_is_one_sentence(landed):
     for arguments, says in (
-        (("unknown", "list"), "say which database"),
-        (("unknown", "list", "--database", "sqlite:///none.db"), "there is no database none.db"),
+        (("incidents", "list"), "Pass --app"),
+        (("incidents", "list", "--database", "sqlite:///none.db"), "there is no database none.db"),
         (("explain", "7", "--database", "sqlite:///app.db"), "nothing here is known as 7"),
-        (("quarantine", "release", "0" * 32, "--database", "sqlite:///app.db", "--why", "x"), ""),
+        (
+            (
+                "incidents",
+                "resolve",
+                "0" * 32,
+                "retry",
+                "--database",
+                "sqlite:///app.db",
+                "--reason",
+                "x",
+            ),
+            "",
+        ),
     ):
         code, said = landed(*arguments)
         assert code in (1, 2)

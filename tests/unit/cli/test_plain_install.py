@@ -27,7 +27,7 @@ def test_without_extras_every_command_works_or_names_the_extra_in_one_sentence()
         if code:
             assert said.splitlines()[-1].startswith(("landed: ", "Error: ")), (name, said)
     needing = {name for name, (_, said) in ended.items() if "pip install" in said}
-    assert {"demo", "accounts", "work", "doctor"} <= needing
+    assert {"demo", "accounts", "worker", "doctor"} <= needing
     assert not needing & {"conform", "copy", "explore", "serve", "version", "offline status"}
 
 

@@ -1,11 +1,11 @@
-"""The end of ``landed work`` where its database has gone silent."""
+"""The end of ``landed worker`` where its database has gone silent."""
 
 import subprocess
 import sys
 
 STUCK = """
 import threading
-from landed.cli.webhooks.work import leave_after
+from landed.cli.webhooks.worker import leave_after
 
 threading.Thread(target=threading.Event().wait).start()  # waits for a database that is silent
 leave_after(0.2)

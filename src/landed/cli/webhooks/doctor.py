@@ -30,13 +30,13 @@ def _doctor(
         typer.Option("--open-seconds", min=0, help="Name PostgreSQL transactions open for longer."),
     ] = OPEN_S,
 ) -> Answer:
-    """Check the invariants and the settings of a ledger's database, or of a log on JetStream.
+    """Check the invariants and the settings of an application's database, or of a log on JetStream.
 
     Changes nothing.
 
-    With --ledger also whether work waits for a handler that is no longer declared. On PostgreSQL it
+    With --app also whether work waits for a handler that is no longer declared. On PostgreSQL it
     names sessions whose transaction has been open for long: they keep dead rows from being cleared.
-    Leaves with 1 if anything is broken or needs a person (landed todo).
+    Leaves with 1 if anything is broken or needs a person (landed incidents list).
 
     Of a log it says who writes, how far each node is, and whether each server flushes.
 
@@ -45,7 +45,12 @@ def _doctor(
     Example: landed doctor --log nats://a,b,c/orders
     """
     if log is not None:
-        return _log(log)
+        found = _log(log)
+        if db is None:
+            return found
+        other = _database(db, open_s)
+        is_good = found.is_good and other.is_good
+        return Answer({**other.document, "log": found.document}, other.lines + found.lines, is_good)
     if db is None:
         with opened(None) as never:  # says what to name
             return _database(never, open_s)
@@ -76,7 +81,7 @@ def _log(url: str) -> Answer:
 
 
 def _database(db: OpenedDatabase, open_s: float) -> Answer:
-    from landed.cli.webhooks.payloads import keys_needed, sentences
+    from landed.cli.webhooks.admin import keys_needed, sentences
     from landed.effects.database import migrations
     from landed.effects.database.session import check_durability
     from landed.shared.errors import ConfigurationError
@@ -94,14 +99,14 @@ def _database(db: OpenedDatabase, open_s: float) -> Answer:
     settings += db.read(lambda conn: _long_open(conn, open_s))
     remarks: list[str] = []
     stranded: list[str] = []
-    if db.ledger is not None:
-        registry = db.ledger.registry
+    if db.app is not None:
+        registry = db.registry
         remarks = list(registry.warnings)
         stranded = db.read(lambda conn: _stranded(conn, registry))
     needed = keys_needed(db.engine) if held().newest is not None else Counter()
     total = db.read(lambda conn: Todo(db.ledger_context.on(conn)).total())
     found = {
-        "ledger": db.ledger_context.ledger,
+        "application": db.ledger_context.ledger,
         "schema": schema,
         "broken": [item._asdict() for item in broken],
         "settings": settings,
@@ -110,16 +115,14 @@ def _database(db: OpenedDatabase, open_s: float) -> Answer:
         "keys": dict(needed),
         "todo": total,
     }
-    lines = [f"ledger {db.ledger_context.ledger}, schema {schema}"]
+    lines = [f"application {db.ledger_context.ledger}, schema {schema}"]
     lines += [f"broken {item.rule}: {item.detail}: {item.subject}" for item in broken]
     lines += [f"setting: {text}" for text in settings]
     lines += [f"work waits for handler {name}, which is not declared" for name in stranded]
     if not (broken or stranded or settings):
         lines.append("every invariant holds")
     if total:
-        lines.append(
-            f"{total} {'things need' if total > 1 else 'thing needs'} a person: landed todo"
-        )
+        lines.append(f"{total} open incident{'s' * (total > 1)}: landed incidents list")
     is_sound = not (broken or stranded or settings or total)
     lines += [f"remark: {text}" for text in [*remarks, *sentences(needed)]]
     return Answer(found, lines, is_good=is_sound)

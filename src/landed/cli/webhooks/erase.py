@@ -60,15 +60,17 @@ def _erase(
     All contents are looked through. Identities stay, so that nothing is handled or done twice. What is still to be
     done keeps its content: run it again later.
 
-    Example: landed erase order/77 --database sqlite:///app.db --yes --why "request of May 3"
+    Example: landed erase order/77 --database sqlite:///app.db --yes --reason "request of May 3"
     """
     from landed.shared.errors import ConfigurationError
 
     name = program or (None if db is None else db.ledger_context.ledger)
     if name is None or (db is None and log is None):
         raise ConfigurationError(
-            "say where to look: --database URL, --ledger module:ledger, or --log URL with --program NAME"
+            "say where to look: --database URL, --app MODULE:APP, or --log URL with --program NAME"
         )
+    if db is None and (caller is not None or with_names):
+        raise ConfigurationError("--caller and --names need --app or --database.")
     found = dict.fromkeys(_WORDS, 0)
     remarks: list[str] = []
     lines: list[str] = []
@@ -143,7 +145,7 @@ def _in_database(
     if found["needed"]:
         remarks.append(
             f"still to be done or decided: {found['needed']:,} of these. They keep what they need: run it again "
-            "when they are over (landed todo)"
+            "when they are over (landed incidents list)"
         )
     if unreadable:
         remarks.append(f"not looked through, for their key is missing: {unreadable:,} contents")

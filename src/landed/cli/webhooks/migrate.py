@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import json
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from landed.cli.operator import AppOption, DatabaseOption, connected, target_of
+
+if TYPE_CHECKING:
+    from landed.app import Landed
+
 
 def migrate(
-    database: Annotated[
-        str, typer.Option(help="sqlite:///PATH or postgresql://USER@HOST/DATABASE.")
-    ],
+    app: AppOption = None,
+    database: DatabaseOption = None,
     is_check: Annotated[
         bool, typer.Option("--check", help="Only say what would be applied; 1 if anything.")
     ] = False,
@@ -21,14 +25,13 @@ def migrate(
 
     Safe to run from every replica at once, and again at any time.
 
-    Example: landed migrate --database postgresql://app@db/app
+    Example: landed migrate --app shop:landed
     """
     from landed.effects.database import migrations
-    from landed.effects.database.session import open_engine, ping
+    from landed.effects.database.session import ping
     from landed.idempotency.tables import TABLES, create_tables
 
-    engine = open_engine(database)
-    try:
+    with connected(database, app) as (engine, loaded):
         ping(engine)
         if is_check:
             with engine.connect() as conn:
@@ -37,10 +40,9 @@ def migrate(
             before = migrations.migrate(engine)
             with engine.begin() as conn:
                 create_tables(conn)
-            if engine.dialect.name == "postgresql":
-                _make_log(database)
-    finally:
-        engine.dispose()
+            log = target_of(database, app)[0] if loaded is None else _log_of(loaded)
+            if log is not None and log.startswith("postgres"):
+                _make_log(log)
     newest = migrations.LEDGER.newest
     steps = list(range(before + 1, newest + 1))
     if as_json:
@@ -61,12 +63,18 @@ def migrate(
         raise typer.Exit(1)
 
 
+def _log_of(app: Landed) -> str | None:
+    """Return the URL of the application's log, or ``None`` if it uses no aggregates."""
+    return None if app._log is None else app._log._found()
+
+
 def _make_log(database: str) -> None:
     from landed.log.storage.postgres.schema import PART, STEPS
+    from landed.log.storage.postgres.sessions import OPTIONS
     from landed.shared.postgres.checks import open_connection
     from landed.shared.postgres.dsn import SCHEME, parse_dsn, without_password
     from landed.shared.postgres.migrate import migrate as apply
 
     url, password = without_password(SCHEME + database.partition("://")[2])
-    with open_connection(parse_dsn(url, password=password)) as connection:
+    with open_connection(parse_dsn(url, own=OPTIONS, password=password)) as connection:
         apply(connection, PART, STEPS)

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import os
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
 from landed.cli.addresses import ListenAddress, parse_address
+from landed.cli.loading import AppArgument, load_app
 from landed.cli.log_lines import LogFormat
 
 if TYPE_CHECKING:
+    from landed.app import Landed
     from landed.shared.instrumentation import Note
     from landed.webhooks.receiving import WebhookApp
 
@@ -20,9 +24,7 @@ _CONNECTIONS_MAX: Final = 1000
 
 
 def receive(
-    target: Annotated[
-        str, typer.Argument(metavar="MODULE:LEDGER", help="Where the ledger is declared.")
-    ],
+    target: AppArgument,
     *,
     listen: Annotated[
         str, typer.Option("--listen", metavar="HOST:PORT", help="Port 0 picks one.")
@@ -36,15 +38,12 @@ def receive(
             "trusted.",
         ),
     ] = False,
-    database: Annotated[
-        str | None, typer.Option(metavar="URL", help="In place of the one that is declared.")
-    ] = None,
     group: Annotated[
         bool, typer.Option("--group/--no-group", help="Share a commit between waiting requests.")
     ] = True,
-    migrate: Annotated[
-        bool, typer.Option("--migrate/--no-migrate", help="Apply missing migrations at the start.")
-    ] = True,
+    no_migrate: Annotated[
+        bool, typer.Option("--no-migrate", help="Do not apply missing migrations at startup.")
+    ] = False,
     log_format: Annotated[
         LogFormat, typer.Option("--log-format", help="Form of the log on standard error.")
     ] = LogFormat.TEXT,
@@ -52,27 +51,37 @@ def receive(
 ) -> None:
     """Receive webhooks, and keep each event once, until SIGTERM or Ctrl-C.
 
-    A 202 says that the event is stored. `landed work` handles it. Any number of processes may receive for one ledger.
+    Each source is served at /NAME. A 2xx means that the event is stored; `landed worker` handles it. Any number of
+    processes may receive for one application.
 
-    Example: landed receive app:ledger --listen 127.0.0.1:8080
+    Example: landed receive shop:landed --listen 127.0.0.1:8080
     """
-    from landed.cli.loading import load_ledger
     from landed.cli.log_lines import log_to
     from landed.shared.clock import SystemClock
-    from landed.webhooks.receiving import Receiver, WebhookApp
 
     address = parse_address(listen, "--listen")
     _refuse_open_address(address, is_trusted=insecure)
-    ledger = load_ledger(target, database, is_working=True, is_migrating=migrate, calls_apis=False)
+    app = load_app(target)
     note = _quiet(log_to(log_format, SystemClock(), is_verbose=verbose), is_verbose=verbose)
-    ledger.prepare(is_migrating=migrate)
+    asyncio.run(_receive(app, address, note, is_grouping=group, is_migrating=not no_migrate))
+
+
+async def _receive(
+    app: Landed, address: ListenAddress, note: Note, *, is_grouping: bool, is_migrating: bool
+) -> None:
+    from landed.webhooks.receiving import Receiver, WebhookApp
+
+    background = app.background
+    background.load_sources(os.environ)
     try:
+        await background.off_loop(partial(background.prepare, is_migrating=is_migrating))
+        core = app.ledger
         receiver = Receiver(
-            ledger.engine, ledger.ledger_context, ledger.registry, note=note, is_grouping=group
+            core.engine, core.ledger_context, core.registry, note=note, is_grouping=is_grouping
         )
-        asyncio.run(_serve(WebhookApp(receiver), address))
+        await _serve(WebhookApp(receiver), address)
     finally:
-        ledger.close()
+        await app.close()
 
 
 async def _serve(app: WebhookApp, address: ListenAddress) -> None:

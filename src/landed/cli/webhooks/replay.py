@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -94,7 +95,7 @@ def create(
 ) -> Answer:
     """Plan a replay, for approval.
 
-    Example: landed replay create shop --ledger app:ledger --source old.jsonl --why "outage" --dry-run
+    Example: landed replay create shop --app shop:landed --source old.jsonl --reason "outage" --dry-run
     """
     from landed.shared.errors import ConfigurationError
     from landed.webhooks.records import runs
@@ -104,6 +105,10 @@ def create(
         raise ConfigurationError("a backfill reads --source FILE; others read none")
     if (kind is RunKind.AGAIN) != (since is not None):
         raise ConfigurationError('say since when: --kind again --since "2026-12-13T08:00"')
+    if kind is not RunKind.AGAIN and (until or event_type or handler):
+        raise ConfigurationError("--until, --type and --handler apply only to --kind again.")
+    if kind is not RunKind.BACKFILL and stale:
+        raise ConfigurationError("--stale-signatures applies only to a backfill from --source.")
     again = _selected(db, since, until) | {"type": event_type, "handler": handler} if since else {}
     plan = runs.RunPlan(
         kind=kind.value,
@@ -123,13 +128,14 @@ def create(
         is_stale_approved=stale,
         is_sensitive=sensitive,
     )
-    if namespace not in db.declared().registry.producers:
+    if namespace not in db.registry.producers:
         raise ConfigurationError(f"no producer {namespace} is declared")
     if dry:
         if again:
             return _try_again(db, plan)
         if source is None:
             raise ConfigurationError("--dry-run is for events from a file, or --kind again")
+        _load_secrets(db)
         return _rehearse(db, plan, DeliveryFile(source))
     run_id = db.act(runs.create, plan, by=actor_of(by), why=why)
     digest = plan.digest().hex()
@@ -154,13 +160,13 @@ def approve(
 
     A changed plan has another digest, and needs a new approval.
 
-    Example: landed replay approve 0198… --plan 3f2a… --database sqlite:///app.db --by ann
+    Example: landed replay approve 0198… --plan 3f2a… --database sqlite:///app.db --actor ann
     """
     from landed.webhooks.records import runs
 
     db.act(runs.approve, id, by=actor_of(by), plan_digest=digest_in(plan, "--plan"))
     is_file = db.read(lambda conn: runs.load(conn, id))["kind"] == RunKind.BACKFILL.value
-    where = f"start it where its file is: landed replay start {id} --ledger MODULE:APP"
+    where = f"start it where its file is: landed replay start {id} --app MODULE:APP"
     line = f"replay {id} is approved; {where if is_file else 'a worker carries it out'}"
     return Answer({"run_id": id, "state": "approved"}, [line])
 
@@ -174,7 +180,7 @@ def start(db: OpenedDatabase, id: RunArgument) -> Answer:
     It may be killed and started again at any time, also in several processes at once. Exits with 1 if it
     paused.
 
-    Example: landed replay start 0198… --ledger app:ledger
+    Example: landed replay start 0198… --app shop:landed
     """
     return _go(db, id)
 
@@ -183,24 +189,29 @@ def start(db: OpenedDatabase, id: RunArgument) -> Answer:
 def resume(db: OpenedDatabase, action: Action, id: RunArgument) -> Answer:
     """Continue a replay that was paused, or that paused itself.
 
-    Example: landed replay resume 0198… --ledger app:ledger --why "acme answers again"
+    Example: landed replay resume 0198… --app shop:landed --reason "acme answers again"
     """
     from landed.webhooks.operations import actions
 
-    db.declared()
+    _ = db.registry  # fail before the replay is resumed
     db.act(actions.resume_run, action, id)
     return _go(db, id)
 
 
-@command(replay, why="paused by an operator")
-def pause(db: OpenedDatabase, action: Action, id: RunArgument) -> Answer:
+@command(replay)
+def pause(
+    db: OpenedDatabase,
+    id: RunArgument,
+    why: WhyOption = "paused by an operator",
+    by: ByOption = None,
+) -> Answer:
     """Pause a replay until it is resumed.
 
     Example: landed replay pause 0198… --database sqlite:///app.db
     """
     from landed.webhooks.records import runs
 
-    paused = db.act(runs.pause, id, because=f"{action.actor}: {action.reason}")
+    paused = db.act(runs.pause, id, because=f"{actor_of(by)}: {why}")
     state = db.read(lambda conn: runs.load(conn, id))["state"]
     line = f"replay {id} is paused" if paused else f"replay {id} was not running: it is {state}"
     return Answer({"run_id": id, "state": state}, [line])
@@ -238,13 +249,14 @@ def _go(db: OpenedDatabase, id: UUID) -> Answer:
     from landed.webhooks.replays.backfill import go
 
     row = db.read(lambda conn: runs.load(conn, id))
-    if row["namespace"] not in db.declared().registry.producers:
+    if row["namespace"] not in db.registry.producers:
         raise ActionRefusedError(f"producer {row['namespace']} is not declared any more")
+    assert db.app is not None, "it has a registry"
     if row["state"] in ("approved", "paused", "running"):
         measure(db, row, "before")
     with _bar() as shown:
         progress = asyncio.run(
-            go(_run_context(db, note=db.declared().note), id, _source(db, row), shown=shown)
+            go(_run_context(db, note=db.app.ledger.note), id, _source(db, row), shown=shown)
         )
     if progress.state == "completed":
         measure(db, row, "after")
@@ -257,7 +269,7 @@ def _run_context(db: OpenedDatabase, **options: Any) -> RunContext:
     return RunContext(
         engine=db.engine,
         ledger_context=db.ledger_context,
-        registry=db.declared().registry,
+        registry=db.registry,
         **options,
     )
 
@@ -295,9 +307,16 @@ def _source(db: OpenedDatabase, row: RowMapping) -> RunSource:
 
     if row["kind"] != RunKind.BACKFILL.value:
         return stored_events(db.engine, row)
+    _load_secrets(db)
     path = Path(row["source"])
     check_digest(path, json.loads(row["plan"])["selection"]["source_sha256"])
     return DeliveryFile(path)
+
+
+def _load_secrets(db: OpenedDatabase) -> None:
+    """Load the secrets that verify the deliveries in a file."""
+    assert db.app is not None, "the source was found in its registry"
+    db.app.background.load_sources(os.environ)
 
 
 def _selected(db: OpenedDatabase, since: str, until: str | None) -> dict[str, Any]:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from landed.cli.loading import AppArgument, load_app
 from landed.cli.operator import Answer, command
 
 if TYPE_CHECKING:
@@ -15,9 +16,6 @@ if TYPE_CHECKING:
 DAY_S = 24 * 3600.0
 
 retention = typer.Typer()
-TargetArgument = Annotated[
-    str, typer.Argument(metavar="MODULE:LEDGER", help="Where the ledger is declared.")
-]
 BacklogOption = Annotated[
     float | None, typer.Option("--backlog-days", min=0, help="How far handlers may lag behind.")
 ]
@@ -30,14 +28,12 @@ LookBackOption = Annotated[
 AuditOption = Annotated[
     float | None, typer.Option("--audit-days", min=0, help="Required by an audit.")
 ]
-LegalOption = Annotated[
-    float | None, typer.Option("--legal-days", min=0, help="Required by judge_module.")
-]
+LegalOption = Annotated[float | None, typer.Option("--legal-days", min=0, help="Required by law.")]
 
 
 @command(retention)
 def explain(
-    target: TargetArgument,
+    target: AppArgument,
     backlog: BacklogOption = None,
     operator: OperatorOption = None,
     look_back: LookBackOption = None,
@@ -46,12 +42,11 @@ def explain(
 ) -> Answer:
     """Show how long each thing is kept, and what decides it.
 
-    Example: landed retention explain app:ledger --operator-days 30
+    Example: landed retention explain shop:landed --operator-days 30
     """
-    from landed.cli.loading import load_ledger
     from landed.webhooks.declaring.retention import periods_of
 
-    registry = load_ledger(target).registry
+    registry = load_app(target).ledger.registry
     delays = _delays(registry.installation, backlog, operator, look_back, audit, legal)
     periods = periods_of(registry, delays)
     lines: list[str] = []
@@ -70,7 +65,7 @@ def explain(
 
 @command(retention)
 def check(
-    target: TargetArgument,
+    target: AppArgument,
     receipts: Annotated[
         float | None, typer.Option("--receipts-days", min=0, help="Forget receipts after this.")
     ] = None,
@@ -88,12 +83,11 @@ def check(
 ) -> Answer:
     """Check limits of your own; exits with 1 if one is too short.
 
-    Example: landed retention check app:ledger --receipts-days 60 --effects-days 90
+    Example: landed retention check shop:landed --receipts-days 60 --effects-days 90
     """
-    from landed.cli.loading import load_ledger
     from landed.webhooks.declaring.retention import unsafe
 
-    registry = load_ledger(target).registry
+    registry = load_app(target).ledger.registry
     limits = replace(
         registry.limits,
         **_given(receipts_s=receipts, effects_s=effects, payloads_s=payloads),
@@ -115,7 +109,7 @@ def _delays(
     audit: float | None,
     legal: float | None,
 ) -> InstallationDelays:
-    """The ledger's own delays, replaced by those that were given here."""
+    """The application's delays, replaced by those that were given here."""
     return replace(
         declared,
         **_given(

@@ -244,7 +244,7 @@ class _Stories:
         """What comes next, and when."""
         for id in ids:
             if any(row["state"] == "open" for row in self._of(reviews.c.subject_id, id)):
-                return "a person: landed todo"
+                return "a person: landed incidents list"
         kinds = {"kind": f"{EFFECT} {OUTBOX}"}
         times = [
             row["ready_at"]

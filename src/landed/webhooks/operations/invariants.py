@@ -293,7 +293,7 @@ def _schedule_agrees(conn: Connection) -> list[BrokenInvariant]:
             "E36",
             str(work.subject_id),
             f"{'outbox row' if work.kind == OUTBOX else 'effect'} due in queue {work.queue} is not on "
-            "the schedule: run 'landed schedule rebuild'",
+            "the schedule: run 'landed admin rebuild-queue'",
         )
         for work in missing[:SHOWN_MAX]
     ]

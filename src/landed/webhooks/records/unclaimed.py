@@ -51,7 +51,7 @@ def report_unclaimed(db: LedgerConnection, known: Collection[str], *, limit: int
         name = found.removeprefix("handler:")
         error = (
             f"No running worker has {name}. Deploy a release that has it. If it was deleted on purpose, "
-            f'run `landed retire "{name}"` and discard this work.'
+            f'run `landed admin remove-handler "{name}"` and discard this work.'
         )
         outbox.note_failure(db.conn, outbox_id, error, tries=0)
         report_unrunnable(db, outbox_id, found, error)

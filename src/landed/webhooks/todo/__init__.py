@@ -3,7 +3,7 @@
 ``reading`` lists it, ``deciding`` does what a person says, ``sentences`` holds every text.
 """
 
-from landed.webhooks.todo.deciding import Press, ReasonMissingError, decide
+from landed.webhooks.todo.deciding import Press, ReasonMissingError, decide, find_decision
 from landed.webhooks.todo.reading import Todo, metrics
 
-__all__ = ["Press", "ReasonMissingError", "Todo", "decide", "metrics"]
+__all__ = ["Press", "ReasonMissingError", "Todo", "decide", "find_decision", "metrics"]

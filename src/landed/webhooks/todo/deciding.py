@@ -14,7 +14,8 @@ from uuid import NAMESPACE_URL, UUID, uuid5
 from sqlalchemy import Connection, RowMapping, select
 
 from landed.effects.database.session import LedgerConnection, is_postgres
-from landed.effects.database.tables import receipts, reviews
+from landed.effects.database.tables import actions, receipts, reviews
+from landed.effects.database.tables import outbox as outbox_rows
 from landed.effects.errors import ActionRefusedError
 from landed.effects.queue import outbox
 from landed.effects.queue.reviews import IS_OPEN, close_subjects, regroup, work_again
@@ -35,6 +36,7 @@ from landed.webhooks.operations.actions import (
     resume_queue,
 )
 from landed.webhooks.operations.effect_actions import EffectToChange
+from landed.webhooks.operations.lookup import subjects_named
 from landed.webhooks.records import conflicts, runs
 from landed.webhooks.records.receipts import Routes
 from landed.webhooks.todo.other_entries import Elsewhere
@@ -55,10 +57,18 @@ class Press:
     """Of this press: a repeat under the same key is the same act."""
     seen_us: int
     """The ``version`` that was looked at: nothing that came later is given up with it."""
+    approver: str | None = None
+    """The second operator, for a decision about an unknown outcome."""
+    no_approver: bool = False
+    """The actor explicitly decides about an unknown outcome alone."""
+    subject: str | None = None
+    """Limits the decision to one subject of the incident, such as ``order/77``."""
+    expected_count: int | None = None
+    """The decision is rejected if the incident has another number of subjects."""
 
 
 class ReasonMissingError(ActionRefusedError):
-    """Only a person's knowledge decides this, and is kept."""
+    """The decision lacks a reason, or does not meet the approval rule."""
 
 
 def decide(
@@ -82,7 +92,7 @@ def decide(
         ActionRefusedError: another person was faster, or it cannot be done; the text says why.
         RetryTransactionError: the same press ran at the same time; run the transaction again.
     """
-    action_id = uuid5(NAMESPACE_URL, f"{press.who}/{press.key}")
+    action_id = _action_id(press.who, press.key)
     known = find_same(db.conn, action_id, VERB + press.do, VERB + id)
     if known is not None:
         answered: Json = json.loads(known["after"])["entry"]
@@ -95,7 +105,12 @@ def decide(
     way = next(way for way in entry["ways"] if way["do"] == press.do)
     if way.get("ask") and len(press.why) < WHY_CHARS_MIN:
         raise ReasonMissingError("Say why, in a few words: it is kept with your name")
-    chosen = _chosen(rows, press)
+    _check_approval(press, is_needed=bool(way.get("needs_approver")))
+    if press.expected_count not in (None, entry["count"]):
+        raise ActionRefusedError(
+            f"The incident has {entry['count']} subjects now, not {press.expected_count}. Review it again."
+        )
+    chosen = _chosen(_of_subject(db.conn, rows, press.subject), press)
     if rows and not chosen:  # all of it runs again already
         raise ActionRefusedError(_overtaken(todo, id, press))
     action = Action(action_id=action_id, actor=press.who, reason=press.why or DID[press.do])
@@ -105,16 +120,59 @@ def decide(
         if elsewhere is not None and entry["kind"] == "device":
             elsewhere.decide(id, press.do, action.reason)
         else:
-            _Acting(db, registry, action).act(id, chosen, press.do)
+            _Acting(db, registry, action, press.approver).act(id, chosen, press.do)
         now = _afterwards(Todo(db, elsewhere), id, entry, press)
         # Errors and amounts say what a payload says, and what is written down of an act can never be erased.
         after["entry"] = {**now, "error": None, "facts": []}
         told = {name: entry[name] for name in ("about", "what", "count")}
+        if way.get("needs_approver"):
+            after["approved_by"] = press.approver
         return {**told, "of": max(1, len(chosen))}, after
 
     perform(db, action, VERB + press.do, VERB + id, work)
     result: Json = after["entry"]
     return result
+
+
+def find_decision(conn: Connection, actor: str, key: str) -> tuple[str, Json] | None:
+    """Return the decision that an actor made under a key, and the incident as it was afterwards."""
+    query = select(actions.c.verb, actions.c.after)
+    row = conn.execute(query.where(actions.c.action_id == _action_id(actor, key))).first()
+    return None if row is None else (row.verb.removeprefix(VERB), json.loads(row.after)["entry"])
+
+
+def _action_id(actor: str, key: str) -> UUID:
+    return uuid5(NAMESPACE_URL, f"{actor}/{key}")
+
+
+def _check_approval(press: Press, *, is_needed: bool) -> None:
+    """Apply the approval rule, which is the same for the command line and the dashboard."""
+    given = (press.approver is not None) + press.no_approver
+    if not is_needed:
+        if given:
+            raise ReasonMissingError("Only a decision about an unknown outcome takes an approver.")
+    elif given != 1:
+        raise ReasonMissingError(
+            "The outcome is unknown, so this decision cannot be verified. Either name a second "
+            "approver (--approver NAME), or confirm that there is none (--no-approver)."
+        )
+    elif press.approver is not None and press.approver.strip().casefold() in (
+        "",
+        press.who.casefold(),
+    ):
+        raise ReasonMissingError("The approver must be someone other than you.")
+
+
+def _of_subject(
+    conn: Connection, rows: Sequence[RowMapping], subject: str | None
+) -> Sequence[RowMapping]:
+    """Return the rows about a subject or about its handlers, or all rows if there is no subject."""
+    if subject is None:
+        return rows
+    ids = list(subjects_named(conn, subject))
+    handlers = select(outbox_rows.c.outbox_id).where(outbox_rows.c.cause_id.in_(ids))
+    named = {str(id) for id in (*ids, *conn.scalars(handlers))}
+    return [row for row in rows if row["subject_id"] in named]
 
 
 def _locked(conn: Connection, id: str) -> Sequence[RowMapping]:
@@ -168,7 +226,10 @@ def _afterwards(todo: Todo, id: str, before: Json, press: Press) -> Json:
 class _Acting:
     """One act on the subjects of an entry, each by the rules of its own table."""
 
-    def __init__(self, db: LedgerConnection, registry: Registry | None, action: Action) -> None:
+    def __init__(
+        self, db: LedgerConnection, registry: Registry | None, action: Action, approver: str | None
+    ) -> None:
+        self._approver = approver
         self._db = db
         self._registry = registry
         self._action = action
@@ -224,6 +285,7 @@ class _Acting:
                 target,
                 has_acted=do == "happened",
                 evidence=self._action.reason,
+                approved_by=self._approver,
             )
         if do == "happened":
             return
@@ -243,7 +305,7 @@ class _Acting:
         if contract is None or self._registry is None:
             raise ActionRefusedError(
                 "this needs the program's declarations as well, whose functions hear how it ended: say "
-                "--ledger module:app"
+                "--app MODULE:APP"
             )
         declared = self._registry.effect_types.get((effect.recipient, effect.effect_type))
         listening = () if declared is None else tuple(sorted(declared.settled_handlers))
@@ -283,7 +345,7 @@ class _Acting:
         producer = None if self._registry is None else self._registry.producers.get(namespace)
         if producer is None or self._registry is None:
             raise ActionRefusedError(
-                f"this needs the program that handles {namespace}: say --ledger module:app"
+                f"this needs the program that handles {namespace}: say --app MODULE:APP"
             )
         return producer, self._registry.routes(namespace)
 

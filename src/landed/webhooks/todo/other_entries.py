@@ -73,7 +73,7 @@ def _runs(conn: Connection, now_us: int) -> Iterator[OtherEntry]:
         because = row.paused_because or f"{row.kind} of {row.namespace}: {row.reason}"
         words = {"detail": because}
         if row.state in ("approved", "running"):
-            words["command"] = f"landed replay start {row.run_id} --ledger MODULE:APP"
+            words["command"] = f"landed replay start {row.run_id} --app MODULE:APP"
         told = Told(_RUNS[row.state], f"replay/{row.label}", words)
         yield OtherEntry(f"replay.{row.run_id}", row.changed_at, 1, told)
 

@@ -21,7 +21,7 @@ from landed.webhooks.operations.lookup import subjects_named
 from landed.webhooks.records.receipts import RECEIPT
 from landed.webhooks.todo.other_entries import Elsewhere, OtherEntry, other_entries
 from landed.webhooks.todo.retrying import retrying
-from landed.webhooks.todo.sentences import DID, moment, told
+from landed.webhooks.todo.sentences import DID, RESOLUTIONS, moment, told
 from landed.webhooks.todo.subjects import Subjects, Told
 
 Json = dict[str, Any]
@@ -74,18 +74,25 @@ class Decision(NamedTuple):
         return {**told_, "did": DID[self.do], "why": why}
 
 
+def resolve_command(name: str, way: Json) -> str:
+    """Return the command line that applies one of an incident's resolutions."""
+    reason = ' --reason "…"' if way.get("ask") else ""
+    approver = " --approver NAME" if way.get("needs_approver") else ""
+    return f"landed incidents resolve {name} {RESOLUTIONS[way['do']]}{reason}{approver}"
+
+
 def entry_of(id: str, since: int, count: int, subject: Told, *, now_us: int) -> Json:
     """One entry as pages and programs get it, without its story."""
     sentences = told(subject.kind, count, subject.words)
     first = next(iter(sentences["ways"]), None)
-    why = ' --why "…"' if first and first.get("ask") else ""
     is_named = count == 1 and " " not in subject.about and not subject.words.get("is_unnamed")
     name = shlex.quote(subject.about) if is_named else id
     options = f" {subject.words['options']}" if "options" in subject.words else ""
-    command = f"landed todo {name} {first['do']}{why}" if first else "landed work MODULE:APP"
+    command = resolve_command(name, first) if first else "landed worker MODULE:APP"
     many = subject.words.get("many", "events")
     return {
         "id": id,
+        "name": name,
         "version": now_us,
         "about": subject.about if count == 1 else f"{count:,} {many}",
         "since": moment(since),
@@ -102,7 +109,7 @@ def entry_of(id: str, since: int, count: int, subject: Told, *, now_us: int) -> 
 def metrics(total: int) -> str:
     """The one number for a monitor, in Prometheus' text form."""
     return (
-        "# HELP landed_todo Things that need a person: landed todo.\n"
+        "# HELP landed_todo Things that need a person: landed incidents list.\n"
         f"# TYPE landed_todo gauge\nlanded_todo {total}\n"
     )
 
@@ -121,7 +128,7 @@ class Todo:
         return found if self._elsewhere is None else [*found, *self._elsewhere.entries()]
 
     def document(self, program: str, who: str, after: str = "") -> Json:
-        """Everything that the page shows, and that ``landed todo --json`` prints."""
+        """Everything that the page shows, and that ``landed incidents list --json`` prints."""
         entries, following = self.page(after)
         return {
             "program": program,

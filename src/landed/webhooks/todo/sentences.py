@@ -1,4 +1,4 @@
-"""What needs a person, in sentences: one table for the page and for ``landed todo``.
+"""What needs a person, in sentences: one table for the page and for ``landed incidents list``.
 
 Each text may name what is in braces: ``about`` (``order/77``, or ``300 events``), ``count``, ``function``,
 ``act`` (the effect's function), ``recipient``, ``sum`` (``49.00 EUR``), ``source`` (a vendor), ``detail``.
@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 
 
 class Way(NamedTuple):
-    """One decision that ends it: a button, and a word of ``landed todo``."""
+    """One decision that ends it: a button, and a word of ``landed incidents list``."""
 
     do: str
     label: str
@@ -53,6 +53,23 @@ DID: Final[Mapping[str, str]] = {
     "seen": "has seen it",
 }
 """What a person did, by the word of the decision."""
+
+RESOLUTIONS: Final[Mapping[str, str]] = {
+    "again": "retry",
+    "approve": "approve",
+    "both": "accept-both",
+    "cancel": "discard",
+    "drop": "discard",
+    "happened": "mark-succeeded",
+    "keep": "keep-first",
+    "one": "retry --first",
+    "redo": "mark-failed --retry",
+    "reject": "discard",
+    "release": "retry",
+    "resume": "resume",
+    "seen": "acknowledge",
+}
+"""The words of ``landed incidents resolve`` for each decision."""
 
 _HOW: Final = "How do you know?"
 _WHY: Final = "Why?"
@@ -290,9 +307,9 @@ KINDS: Final[Mapping[str, Kind]] = {
     ),
     "no_worker": Kind(
         "waits, and no worker runs",
-        "Start one: landed work MODULE:APP. It is handled then.",
+        "Start one: landed worker MODULE:APP. It is handled then.",
         what_many="wait, and no worker runs",
-        says_many="Start one: landed work MODULE:APP. They are handled then.",
+        says_many="Start one: landed worker MODULE:APP. They are handled then.",
     ),
     "device": Kind(
         "cannot be sent",
@@ -330,11 +347,13 @@ def told(kind: str, count: int, words: Mapping[str, Any]) -> dict[str, Any]:
     ways = found.ways
     if is_many and ways and ways[0].do == "again":
         ways = (ONE_FIRST, ways[0]._replace(is_main=False), *ways[1:])
+    # Every way out of an unknown outcome declares that outcome without proof.
+    approval = {"needs_approver": True} if any(way.do == "redo" for way in ways) else {}
     return {
         "kind": kind,
         "what": (found.what_many if is_many and found.what_many else found.what).format(**words),
         "says": (found.says_many if is_many and found.says_many else found.says).format(**words),
-        "ways": [_way(way, words, is_many=is_many) for way in ways],
+        "ways": [_way(way, words, is_many=is_many) | approval for way in ways],
     }
 
 

@@ -195,7 +195,7 @@ class Subjects:
 
 def _for_key(review: Review) -> Mapping[str, Any]:
     why = review["note"]
-    return {"detail": why[:1].upper() + why[1:], "command": "landed work MODULE:APP"}
+    return {"detail": why[:1].upper() + why[1:], "command": "landed worker MODULE:APP"}
 
 
 def _known_as(row: Row[Any]) -> Sequence[tuple[str, str]]:

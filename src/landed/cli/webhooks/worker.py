@@ -1,4 +1,4 @@
-"""``landed work``: a worker, until SIGTERM."""
+"""``landed worker``: a worker, until SIGTERM."""
 
 from __future__ import annotations
 
@@ -10,16 +10,18 @@ import socket
 import threading
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final, NamedTuple
 
 import typer
 
+from landed.cli.loading import AppArgument, load_app
 from landed.cli.log_lines import LogFormat
-from landed.shared.errors import LandedError
+from landed.shared.errors import ConfigurationError, LandedError
 
 if TYPE_CHECKING:
+    from landed.app import Landed
     from landed.shared.instrumentation import Note
-    from landed.webhooks import Ledger
     from landed.webhooks.worker import Worker
 
 COUNTED_EVERY_S: Final = 15.0
@@ -39,10 +41,8 @@ class WorkOptions(NamedTuple):
     admin: str | None = None
 
 
-def work(
-    target: Annotated[
-        str, typer.Argument(metavar="MODULE:LEDGER", help="Where the ledger is declared.")
-    ],
+def worker(
+    target: AppArgument,
     *,
     queues: Annotated[
         str | None,
@@ -52,18 +52,20 @@ def work(
         ),
     ] = None,
     concurrency: Annotated[
-        int | None, typer.Option(min=1, help="Attempts at one recipient at once, at most.")
+        int | None,
+        typer.Option(
+            min=1,
+            help="Slots for handlers and jobs without their own concurrency= (default 8; SQLite "
+            "runs one at a time). Also caps the attempts per API, which Api(concurrency=) sets.",
+        ),
     ] = None,
     once: Annotated[bool, typer.Option("--once", help="Do what is due now, and leave.")] = False,
-    database: Annotated[
-        str | None, typer.Option(metavar="URL", help="In place of the one that is declared.")
-    ] = None,
     grace: Annotated[
         float, typer.Option(min=0, help="Seconds that open sends may take after SIGTERM.")
     ] = 10.0,
-    migrate: Annotated[
-        bool, typer.Option("--migrate/--no-migrate", help="Apply missing migrations at the start.")
-    ] = True,
+    no_migrate: Annotated[
+        bool, typer.Option("--no-migrate", help="Do not apply missing migrations at startup.")
+    ] = False,
     admin: Annotated[
         str | None,
         typer.Option(
@@ -76,47 +78,53 @@ def work(
     verbose: Annotated[bool, typer.Option("--verbose", help="Log gauges as well.")] = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,
 ) -> None:
-    """Handle received events and carry out effects, until SIGTERM or Ctrl-C.
+    """Run handlers, jobs and effects until SIGTERM or Ctrl-C.
 
-    Then it starts nothing new, and lets open requests finish within the grace. The outcome of the others is
-    unknown: recipients are asked about them later, and nothing is sent again on a guess. Any number of workers may run.
+    After the signal it starts nothing new, and waits for running work up to --grace. An effect that is interrupted has an
+    unknown outcome, and is reconciled later. Any number of workers may run.
 
-    Example: landed work app:ledger --queues effect,reconcile
+    Example: landed worker shop:landed --queues effect,reconcile
     """
-    from landed.cli.loading import load_ledger
     from landed.cli.log_lines import log_to
     from landed.shared.clock import SystemClock
 
-    ledger = load_ledger(target, database, is_working=True, is_migrating=migrate)
-    note = _both(ledger.note, log_to(log_format, SystemClock(), is_verbose=verbose))
+    if once and admin is not None:
+        raise ConfigurationError(
+            "--admin serves metrics while a worker runs. Omit --once to use it."
+        )
+    app = load_app(target)
+    app.background.load(os.environ)
+    note = _both(app.ledger.note, log_to(log_format, SystemClock(), is_verbose=verbose))
     options = WorkOptions(
         queues=None if queues is None else tuple(filter(None, map(str.strip, queues.split(",")))),
         concurrency=concurrency,
         is_once=once,
         grace_s=grace,
         as_json=as_json,
-        is_migrating=migrate,
+        is_migrating=not no_migrate,
         admin=admin,
     )
     with suppress(asyncio.CancelledError):  # by a second signal
-        asyncio.run(_work(ledger, options, note))
+        asyncio.run(_work(app, options, note))
 
 
-async def _work(ledger: Ledger, options: WorkOptions, note: Note) -> None:
+async def _work(app: Landed, options: WorkOptions, note: Note) -> None:
     from landed.effects.sending.context import WorkerContext
     from landed.webhooks.worker import Worker, agents_of, queue_of
 
     # First of all, so that a signal during the start is handled too.
     ending = _Ending(options.grace_s)
     try:
-        await ledger.start(is_migrating=options.is_migrating)
+        background = app.background
+        await background.off_loop(partial(background.prepare, is_migrating=options.is_migrating))
+        core = app.ledger
         context = WorkerContext(
-            engine=ledger.engine,
-            ledger_context=ledger.ledger_context,
-            registry=ledger.registry,
+            engine=core.engine,
+            ledger_context=core.ledger_context,
+            registry=core.registry,
             worker=f"{socket.gethostname()}/{os.getpid()}",
             note=note,
-            chance=ledger.chance,
+            chance=core.chance,
         )
         agents = agents_of(context, queues=options.queues, slots=options.concurrency)
         worker = Worker(agents, note=note, grace_s=options.grace_s)
@@ -124,23 +132,23 @@ async def _work(ledger: Ledger, options: WorkOptions, note: Note) -> None:
         if options.is_once:
             done = await worker.run_until_idle()
             typer.echo(
-                json.dumps({"done": done}) if options.as_json else f"landed work: {done} done"
+                json.dumps({"done": done}) if options.as_json else f"landed worker: {done} done"
             )
             return
         names = [queue_of(agent) for agent in agents]
         typer.echo(
-            json.dumps({"working": ledger.name, "queues": names})
+            json.dumps({"working": app.name, "queues": names})
             if options.as_json
-            else f"landed work: working for {ledger.name}"
+            else f"landed worker: working for {app.name}"
         )
-        async with answering(ledger, worker, options.admin):
+        async with answering(app, worker, options.admin):
             await worker.run()
     finally:
-        ledger.close()
+        await app.close()
 
 
 @asynccontextmanager
-async def answering(ledger: Ledger, worker: Worker, address: str | None) -> AsyncIterator[None]:
+async def answering(app: Landed, worker: Worker, address: str | None) -> AsyncIterator[None]:
     """Answer an operator's questions while the worker runs."""
     if address is None:
         yield
@@ -151,14 +159,14 @@ async def answering(ledger: Ledger, worker: Worker, address: str | None) -> Asyn
     from landed.log.server.admin import PROMETHEUS, Reply, serve_admin
     from landed.webhooks.todo import metrics
 
-    total = await asyncio.to_thread(count_todo, ledger)
+    total = await asyncio.to_thread(count_todo, app)
 
     async def count() -> None:
         nonlocal total
         while True:
             await asyncio.sleep(COUNTED_EVERY_S)
             with suppress(LandedError):  # the last number stands until the database answers
-                total = await asyncio.to_thread(count_todo, ledger)
+                total = await asyncio.to_thread(count_todo, app)
 
     def healthz() -> Reply:
         is_healthy = bool(worker.health()["is_healthy"])
@@ -171,7 +179,7 @@ async def answering(ledger: Ledger, worker: Worker, address: str | None) -> Asyn
     }
     at = parse_address(address, "--admin")
     server = await serve_admin(pages, host=at.host, port=at.port)
-    typer.echo(f"landed work: metrics at http://{server.host}:{server.port}/metrics", err=True)
+    typer.echo(f"landed worker: metrics at http://{server.host}:{server.port}/metrics", err=True)
     counting = asyncio.create_task(count())
     try:
         yield
@@ -180,12 +188,12 @@ async def answering(ledger: Ledger, worker: Worker, address: str | None) -> Asyn
         await server.close()
 
 
-def count_todo(ledger: Ledger) -> int:
+def count_todo(app: Landed) -> int:
     """How many things need a person."""
     from landed.effects.database.session import read
     from landed.webhooks.todo import Todo
 
-    return read(ledger.engine, lambda conn: Todo(ledger.ledger_context.on(conn)).total())
+    return read(app.ledger.engine, lambda conn: Todo(app.ledger.ledger_context.on(conn)).total())
 
 
 class _Ending:
@@ -224,7 +232,7 @@ def leave_after(seconds: float) -> None:
 
     def leave() -> None:
         typer.echo(
-            f"landed work: the database did not answer for {seconds:g} s after the stop; exited "
+            f"landed worker: the database did not answer for {seconds:g} s after the stop; exited "
             "anyway: open requests are asked about later",
             err=True,
         )

@@ -1,4 +1,4 @@
-"""``landed payloads``: contents at rest, and who looked at one."""
+"""``landed admin``: maintenance of the queue, of registered names, and of encrypted payloads."""
 
 from __future__ import annotations
 
@@ -8,99 +8,146 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from landed.cli.operator import Answer, OpenedDatabase, command, when
+from landed.cli.operator import (
+    Answer,
+    AppOption,
+    DatabaseOption,
+    OpenedDatabase,
+    command,
+    connected,
+    done,
+    refuse_missing,
+    when,
+)
 from landed.cli.webhooks.erase import STILL_IN_FILE
 
 if TYPE_CHECKING:
     from sqlalchemy import Engine
 
     from landed.effects.database.migrations import TableSet
+    from landed.webhooks.operations.actions import Action
 
-payloads = typer.Typer()
+admin = typer.Typer()
 
 
-@command(payloads)
-def protect(
-    url: Annotated[str, typer.Argument(metavar="URL", help="sqlite:///PATH or postgresql://…")],
-) -> Answer:
-    """Encrypt what is stored already with the newest key.
+@command(admin, why="rebuilt by an operator")
+def rebuild_queue(db: OpenedDatabase, action: Action) -> Answer:
+    """Rebuild the queue from the outbox and the effects.
 
-    That is the first of LANDED_PAYLOAD_KEYS. The program may run meanwhile. Stop it at any time, and run it again to go on. An old key may go once this says
-    that nothing needs it.
+    Only delays and leases are lost, so work that is in progress may be claimed again.
 
-    Example: landed payloads protect sqlite:///app.db
+    Example: landed admin rebuild-queue --app shop:landed
     """
+    from landed.webhooks.operations import actions
+
+    result = db.act(actions.rebuild_schedule, action)
+    counts = {"put": "?", "removed": "?", "total": "?", **result.after}
+    return done(
+        result, "Rebuilt: {put} added, {removed} removed, {total} queued".format_map(counts)
+    )
+
+
+@command(admin)
+def remove_handler(
+    db: OpenedDatabase,
+    name: Annotated[str, typer.Argument(help="The name in the startup error.")],
+) -> Answer:
+    """Confirm that a function was removed, not renamed.
+
+    The application can then start without this handler, job or effect. Its pending work stays queued, and runs
+    if a function with that name returns.
+
+    Example: landed admin remove-handler "effect refund" --app shop:landed
+    """
+    from landed.shared.errors import ConfigurationError
+    from landed.webhooks.records import names
+
+    found = db.transact(lambda conn: names.retire(conn, name))
+    if not found:
+        raise ConfigurationError(f"No function named {name!r} is registered in this database.")
+    return Answer({"removed": found}, [f"Removed: {', '.join(found)}"])
+
+
+@command(admin)
+def encrypt(app: AppOption = None, database: DatabaseOption = None) -> Answer:
+    """Encrypt stored payloads with the newest key.
+
+    The newest key is the application's first one, or the first of LANDED_PAYLOAD_KEYS. The application may keep
+    running. You can interrupt this command and run it again. Remove an old key once nothing needs it.
+
+    Example: landed admin encrypt --app shop:landed
+    """
+    with connected(database, app) as (engine, _):
+        refuse_missing(engine)
+        return _encrypt(engine)
+
+
+def _encrypt(engine: Engine) -> Answer:
     from landed.effects.database.rewriting import protect_stored
-    from landed.effects.database.session import open_engine, overwrite_erased, ping
+    from landed.effects.database.session import overwrite_erased, ping
     from landed.shared.errors import ConfigurationError
     from landed.shared.payload_keys import ENVIRONMENT, held
 
     newest = held().newest
     if newest is None:
         raise ConfigurationError(f"there is no key: set {ENVIRONMENT} as the program has it")
-    engine = open_engine(url)
-    done = 0
+    written = 0
 
     def tell(rows: int) -> None:
-        nonlocal done
-        done += rows
+        nonlocal written
+        written += rows
         if rows:
-            typer.echo(f"{done:,} rows", err=True)
+            typer.echo(f"{written:,} rows", err=True)
 
-    try:
-        ping(engine)
-        for tables in _there(engine):
-            protect_stored(engine, tables.metadata, tell)
-        is_out = overwrite_erased(engine)
-        left = keys_needed(engine)
-    finally:
-        engine.dispose()
+    ping(engine)
+    for tables in _there(engine):
+        protect_stored(engine, tables.metadata, tell)
+    is_out = overwrite_erased(engine)
+    left = keys_needed(engine)
     others = {name: count for name, count in left.items() if name != newest.hex()}
     lines = [f"everything is under key {newest.hex()}"] if not others else sentences(left)
     if not is_out:
         lines.append(STILL_IN_FILE)
-    return Answer({"written": done, "keys": dict(left)}, lines, is_good=is_out and not others)
+    return Answer({"written": written, "keys": dict(left)}, lines, is_good=is_out and not others)
 
 
-@command(payloads)
+@command(admin)
 def digest_key(
     db: OpenedDatabase,
     is_meant: Annotated[
-        bool, typer.Option("--take-out", help="Do it, and print it. Never lose it.")
+        bool, typer.Option("--export", help="Print the key and delete it from the database.")
     ] = False,
 ) -> Answer:
-    """Take out of a database what contents are compared with.
+    """Move the digest key out of the database.
 
-    With that secret, anybody who has a copy of the database could find out contents by trying. From then on the program must
-    bring it: set LANDED_DIGEST_KEY to what this prints, before the next start.
+    Anyone with a copy of the database and this key can guess payloads from their fingerprints. After the export, set
+    LANDED_DIGEST_KEY to the printed value before the next start. Do not lose it.
 
-    Example: landed payloads digest-key --database sqlite:///app.db --take-out
+    Example: landed admin digest-key --app shop:landed --export
     """
     from landed.effects.database import metadata
     from landed.effects.database.tables.sending import DIGEST_KEY
 
     if not is_meant:
         is_there = db.read(lambda conn: metadata.read(conn, DIGEST_KEY)) is not None
-        line = (
-            "it is kept in this database: --take-out" if is_there else "it is not in this database"
-        )
+        line = "it is kept in this database: --export" if is_there else "it is not in this database"
         return Answer({"is_kept_here": is_there}, [line])
     found = db.transact(metadata.take_out_digest_key)
     line = "it is not in this database" if found is None else f"LANDED_DIGEST_KEY={found}"
     return Answer({"digest_key": found}, [line])
 
 
-@command(payloads)
-def looks(
+@command(admin)
+def audit(
     db: OpenedDatabase,
     what: Annotated[
         str | None, typer.Argument(metavar="WHAT", help="Only at order/77, or any id.")
     ] = None,
     limit: Annotated[int, typer.Option(min=1, help="How many, the newest first.")] = 100,
 ) -> Answer:
-    """Say who looked at contents, when and why.
+    """List who viewed payloads, when and why.
 
-    Example: landed payloads looks order/77 --database sqlite:///app.db
+    Example: landed admin audit order/77 --database sqlite:///app.db
     """
     from landed.webhooks.operations import looking
     from landed.webhooks.operations.lookup import subjects_named
@@ -137,7 +184,7 @@ def sentences(counts: Counter[str]) -> list[str]:
     told = []
     for name, count in sorted(counts.items()):
         if name == PLAIN:
-            told.append(f"{count:,} contents are readable: landed payloads protect")
+            told.append(f"{count:,} contents are readable: landed admin encrypt")
         else:
             missing = "" if held().has(name) else ", which is missing here: they stay as they are"
             told.append(f"{count:,} contents need key {name}{missing}")

@@ -1,0 +1,365 @@
+"""``landed incidents``: list, inspect and resolve what requires manual review."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Any
+from uuid import UUID
+
+import typer
+
+from landed.cli.operator import Answer, OpenedDatabase, command, done, when
+from landed.shared.errors import ConfigurationError
+
+if TYPE_CHECKING:
+    from sqlalchemy import Connection
+
+    from landed.devices import DeviceQueues
+    from landed.webhooks.operations.actions import Action
+    from landed.webhooks.todo import Todo
+
+Json = dict[str, Any]
+
+incidents = typer.Typer()
+SubjectArgument = Annotated[
+    str,
+    typer.Argument(
+        metavar="INCIDENT", help="The incident's id, or a subject: order/77, an event id, any id."
+    ),
+]
+QueuesOption = Annotated[
+    list[Path] | None,
+    typer.Option("--queue", metavar="FILE", help="Include a device's queue on this machine."),
+]
+
+
+class Resolution(StrEnum):
+    """The ways to resolve an incident. Each incident lists those that apply to it."""
+
+    MARK_SUCCEEDED = "mark-succeeded"
+    MARK_FAILED = "mark-failed"
+    LOOKUP = "lookup"
+    RETRY = "retry"
+    RESUME = "resume"
+    DISCARD = "discard"
+    ACCEPT_BOTH = "accept-both"
+    KEEP_FIRST = "keep-first"
+    APPROVE = "approve"
+    ACKNOWLEDGE = "acknowledge"
+
+
+@command(incidents, "list")
+def list_(
+    db: OpenedDatabase | None,
+    queue: QueuesOption = None,
+    after: Annotated[str, typer.Option(help="The cursor that the previous page printed.")] = "",
+    unknown: Annotated[
+        bool,
+        typer.Option(
+            "--unknown", help="List effects with an unknown outcome, even if not yet incidents."
+        ),
+    ] = False,
+) -> Answer:
+    """List open incidents and the commands that resolve them.
+
+    The oldest comes first. Exits with 1 while any is open. Work that is still retried automatically is listed
+    separately and not counted.
+
+    Example: landed incidents list --app shop:landed
+    """
+    from landed.webhooks.todo.reading import Position
+
+    devices = _devices(db, queue)
+    if unknown:
+        if db is None or queue:
+            raise ConfigurationError("--unknown lists effects, so it cannot be used with --queue.")
+        return _unknown_effects(db, after)
+    if after and (db is None or Position.parse(after) is None):
+        raise ConfigurationError(f"--after takes the cursor of the previous page, not {after!r}.")
+    if db is None:
+        found = _find(db, devices, None)
+        document = {"total": len(found), "matters": found, "next": None, "retrying": []}
+    else:
+        name = db.ledger_context.ledger
+        document = db.read(lambda conn: _todo(db, conn, devices).document(name, "", after))
+    total = document["total"]
+    lines = [f"{total or 'No'} open incident{'s' * (total != 1)}"]
+    lines += [line for incident in document["matters"] for line in _format(incident)]
+    if document["next"]:
+        lines.append(f"Next page: landed incidents list --after {document['next']}")
+    if document["retrying"]:
+        lines += ["", "Retried automatically, and not counted:"]
+        lines += [f"  {one['about']} {one['what']}: {one['error']}" for one in document["retrying"]]
+    return Answer(document, lines, is_good=total == 0)
+
+
+@command(incidents, why="")
+def show(
+    db: OpenedDatabase | None,
+    action: Action,
+    subject: SubjectArgument,
+    reveal: Annotated[
+        bool, typer.Option("--reveal", help="Print payloads too. Needs --reason, and is audited.")
+    ] = False,
+    queue: QueuesOption = None,
+) -> Answer:
+    """Show an incident with its timeline or its subjects.
+
+    Exits with 1 if there is an open incident.
+
+    Example: landed incidents show order/77 --app shop:landed --reveal --reason "ticket 7"
+    """
+    from landed.webhooks.operations import looking
+    from landed.webhooks.operations.explain import stories
+    from landed.webhooks.operations.lookup import subjects_named, subjects_of
+
+    devices = _devices(db, queue)
+    found = _find(db, devices, subject)
+    if db is None and reveal:
+        raise ConfigurationError("--reveal needs the database: pass --app or --database.")
+    lines: list[str] = []
+    for incident in found:
+        lines += _format(incident)
+        lines += [
+            f"  {at['at'][:19]}  {at['text']}  {at['detail']}" for at in incident["story"] or ()
+        ]
+        if db is None:
+            continue
+
+        def read(conn: Connection, id: str = incident["id"], db: OpenedDatabase = db) -> Any:
+            ids = subjects_of(conn, id) if id == subject else subjects_named(conn, subject)
+            timelines = stories(db.ledger_context.on(conn), ids).values()
+            return _todo(db, conn, devices).items(id)["items"], {
+                one.id: one.kind for one in timelines
+            }
+
+        incident["items"], kinds = db.read(read)
+        lines += [f"  {item['about']}  {item['id']}" for item in incident["items"]]
+        db.act(looking.note_stories, action, kinds)
+        if reveal:
+            incident["payloads"] = [
+                payload.decode(errors="replace")
+                for id, kind in kinds.items()
+                if kind in looking.KINDS
+                for payload in db.act(looking.reveal, action, kind, id)
+            ]
+            lines += [f"  payload: {payload}" for payload in incident["payloads"]]
+    return Answer(found, lines or [f"{subject} has no open incident"], is_good=not found)
+
+
+@command(incidents, why="")
+def resolve(
+    db: OpenedDatabase | None,
+    action: Action,
+    subject: SubjectArgument,
+    resolution: Annotated[
+        Resolution, typer.Argument(metavar="RESOLUTION", help=f"One of {', '.join(Resolution)}.")
+    ],
+    retry: Annotated[
+        bool, typer.Option("--retry", help="With mark-failed: send the effect again.")
+    ] = False,
+    first: Annotated[
+        bool, typer.Option("--first", help="With retry: only the oldest subject of the incident.")
+    ] = False,
+    approver: Annotated[
+        str | None, typer.Option(metavar="NAME", help="The second operator, who approved it.")
+    ] = None,
+    no_approver: Annotated[
+        bool, typer.Option("--no-approver", help="Decide without a second operator.")
+    ] = False,
+    expect_count: Annotated[
+        int | None,
+        typer.Option(min=1, help="Do nothing unless the incident has exactly this many subjects."),
+    ] = None,
+    queue: QueuesOption = None,
+) -> Answer:
+    """Resolve an incident, or one of its subjects.
+
+    An incident's id resolves all of its subjects. A subject, such as order/77, resolves only that one.
+
+    Every resolution is audited with its actor. All but safe retries need --reason. A decision about an
+    unknown outcome also needs --approver or --no-approver. "lookup" asks the provider for the outcome now.
+
+    Example: landed incidents resolve order/77 mark-succeeded --app shop:landed --reason "statement 12"
+    --approver ann
+    """
+    from landed.webhooks.todo import Press, decide, find_decision
+
+    devices = _devices(db, queue)
+    if retry != (resolution is Resolution.MARK_FAILED):
+        raise ConfigurationError(
+            "Use `mark-failed --retry` to send a failed effect again, or `discard` to give it up."
+        )
+    if first and resolution is not Resolution.RETRY:
+        raise ConfigurationError("--first applies only to `retry`.")
+    if (db is None or resolution is Resolution.LOOKUP) and (
+        approver or no_approver or expect_count
+    ):
+        raise ConfigurationError("--approver, --no-approver and --expect-count do not apply here.")
+    if db is not None and resolution is Resolution.LOOKUP:
+        return _look_up(db, action, subject)
+    words = f"{resolution}{' --retry' * retry}{' --first' * first}"
+    key = str(action.action_id)
+    if db is not None and (earlier := db.read(lambda conn: find_decision(conn, action.actor, key))):
+        if _words(earlier[0]) != words:
+            raise ConfigurationError("This --action-id was used for another resolution.")
+        return _resolved(earlier[1], is_repeat=True)
+    incident = _only(_find(db, devices, subject), subject)
+    available = {_words(way["do"]): way["do"] for way in incident["ways"]}
+    if words not in available:
+        raise ConfigurationError(
+            f"{incident['about']} {incident['what']}. Available: {', '.join(available) or 'none'}."
+        )
+    if db is None:
+        devices.decide(incident["id"], available[words], action.reason)
+        return _resolved(incident)
+    press = Press(
+        do=available[words],
+        why=action.reason,
+        who=action.actor,
+        key=key,
+        seen_us=incident["version"],
+        approver=approver,
+        no_approver=no_approver,
+        subject=None if subject == incident["id"] or incident["count"] == 1 else subject,
+        expected_count=expect_count,
+    )
+    registry = None if db.app is None else db.registry
+    return _resolved(db.act(decide, registry, incident["id"], press, devices))
+
+
+def _words(do: str) -> str:
+    from landed.webhooks.todo.sentences import RESOLUTIONS
+
+    return RESOLUTIONS[do]
+
+
+def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> DeviceQueues:
+    from landed.devices import DeviceQueues
+
+    if missing := [path for path in queues or [] if not path.is_file()]:
+        raise ConfigurationError(f"There is no queue at {missing[0]}.")
+    if db is None and not queues:
+        raise ConfigurationError(
+            "Pass --app MODULE:APP, --database URL, or a device's --queue FILE."
+        )
+    return DeviceQueues(queues or [])
+
+
+def _todo(db: OpenedDatabase, conn: Connection, devices: DeviceQueues) -> Todo:
+    from landed.webhooks.todo import Todo
+
+    return Todo(db.ledger_context.on(conn), devices)
+
+
+def _find(db: OpenedDatabase | None, devices: DeviceQueues, subject: str | None) -> list[Json]:
+    """Return the open incidents of a subject. Without a database, only the devices' are searched."""
+    from landed.shared.clock import SystemClock
+    from landed.webhooks.todo.reading import entry_of
+
+    if db is not None:
+        return db.read(lambda conn: _todo(db, conn, devices).named(subject or ""))
+    now_us = int(SystemClock().wall_ms()) * 1000
+    listed = [entry_of(e.id, e.since, e.size, e.told, now_us=now_us) for e in devices.entries()]
+    return [one for one in listed if subject in (None, one["id"], one["about"])]
+
+
+def _only(found: list[Json], subject: str) -> Json:
+    if not found:
+        raise ConfigurationError(f"{subject} has no open incident. See `landed incidents list`.")
+    if len(found) > 1:
+        ids = ", ".join(f"{one['id']} ({one['what']})" for one in found)
+        raise ConfigurationError(f"{subject} has {len(found)} incidents. Name one of them: {ids}.")
+    return found[0]
+
+
+def _resolved(incident: Json, *, is_repeat: bool = False) -> Answer:
+    ended = incident.get("ended")
+    status = f"{ended['by']} {ended['did']}" if ended else "recorded; it is listed until it is done"
+    line = f"{incident['about']} {incident['what']}: {status}"
+    return Answer({**incident, "is_repeat": is_repeat}, [line])
+
+
+def _look_up(db: OpenedDatabase, action: Action, subject: str) -> Answer:
+    """Have a worker ask the provider for an effect's outcome now instead of at its next turn."""
+    from dataclasses import replace
+
+    from landed.effects.errors import ActionRefusedError
+    from landed.effects.records import contracts
+    from landed.effects.records.effect_view import views
+    from landed.effects.records.settle import Delays
+    from landed.webhooks.operations import effect_actions
+    from landed.webhooks.operations.lookup import subjects_named
+
+    def work(conn: Connection) -> Answer:
+        found = views(conn, list(subjects_named(conn, subject)))
+        if len(found) != 1:
+            raise ActionRefusedError(f"{subject} names {len(found)} effects. Pass one effect's id.")
+        (effect,) = found
+        contract = contracts.load(conn, effect.contract_digest)
+        if contract is None:
+            raise ActionRefusedError("This version of Landed cannot read the effect's contract.")
+        result = effect_actions.reconcile(
+            db.ledger_context.on(conn),
+            replace(action, reason=action.reason or "requested a lookup"),
+            effect_actions.EffectToChange(effect.effect_id, contract, Delays()),
+        )
+        return done(result, f"A worker looks up {subject} next.", effect=effect.effect_id)
+
+    return db.transact(work)
+
+
+def _unknown_effects(db: OpenedDatabase, after: str) -> Answer:
+    from landed.cli.operator import id_of
+    from landed.effects.records import deadlines
+    from landed.effects.records.effect_view import views
+    from landed.webhooks.todo.reading import SHOWN
+
+    cursor: UUID | None = id_of(after, "--after") if after else None
+    ids = db.read(lambda conn: deadlines.doubtful(conn, limit=SHOWN, after=cursor))
+    effects = db.read(lambda conn: views(conn, ids))
+    document = [
+        {
+            "effect": effect.effect_id,
+            "recipient": effect.recipient,
+            "type": effect.effect_type,
+            "state": effect.state.value,
+            "reason": effect.reason,
+            "attempts": effect.attempt_no,
+            "lookups": effect.questions,
+            "created_us": effect.created_at,
+        }
+        for effect in effects
+    ]
+    lines = [
+        f"{effect.effect_id}  {when(effect.created_at)}  {effect.state.value} ({effect.reason or '-'})  "
+        f"{effect.effect_type} at {effect.recipient}  {effect.attempt_no} attempts, "
+        f"{effect.questions} lookups"
+        for effect in effects
+    ]
+    if len(ids) == SHOWN:
+        lines.append(f"Next page: landed incidents list --unknown --after {ids[-1]}")
+    return Answer(document, lines or ["No effect has an unknown outcome"])
+
+
+def _format(incident: Json) -> list[str]:
+    """Format an incident: its subject, age and cause, and the commands that resolve it."""
+    from landed.webhooks.todo.reading import resolve_command
+
+    since = incident["since"][:16].replace("T", " ")
+    lines = ["", f"{incident['about']} {incident['what']}  (since {since}Z, {incident['id']})"]
+    lines.append(f"  {incident['says']}")
+    if incident["error"]:
+        where = incident["error"].get("where")
+        lines.append(f"  {incident['error']['text']}" + (f"  ({where})" if where else ""))
+    lines += [f"  {name}: {value}" for name, value in incident["facts"]]
+    lines += [f"  {incident['note']['text']}"] if incident["note"] else []
+    if progress := incident.get("progress"):
+        lines.append(f"  Retrying: {progress['done']} of {progress['of']} are done")
+    queue = "".join(incident["command"].partition(" --queue ")[1:])
+    commands = [
+        (resolve_command(incident["name"], way) + queue, way["label"]) for way in incident["ways"]
+    ]
+    width = max((len(text) for text, _ in commands), default=0)
+    return lines + [f"    {text:{width}}  {label}" for text, label in commands]
