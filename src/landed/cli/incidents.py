@@ -79,7 +79,7 @@ def list_(
         raise ConfigurationError(f"--after takes the cursor of the previous page, not {after!r}.")
     if db is None:
         found = _find(db, devices, None)
-        document = {"total": len(found), "matters": found, "next": None, "retrying": []}
+        document: Json = {"total": len(found), "matters": found, "next": None, "retrying": []}
     else:
         name = db.ledger_context.ledger
         document = db.read(lambda conn: _todo(db, conn, devices).document(name, "", after))

@@ -330,7 +330,7 @@ def address_of(url: str) -> str:
 def test_asyncpg_does_not_need_psycopg(empty_postgres: str) -> None:
     url = f"postgresql+asyncpg://{address_of(empty_postgres)}"
     command = [sys.executable, "-W", "error", "-c", _WITHOUT_PSYCOPG, url]
-    ended = subprocess.run(command, capture_output=True, text=True, check=False)
+    ended = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
     assert (ended.stdout, ended.stderr) == ("True\n", "")
 
 

@@ -223,7 +223,7 @@ def test_a_decision_about_an_unknown_outcome_needs_a_reason_and_an_approver_or_n
     assert cli(*resolve, *reason, *approval)[0] == 0
     with ledger_db.engine.connect() as conn:
         assert conn.scalars(select(effect_rows.c.state)).one() == state
-        audit = conn.execute(select(actions).where(actions.c.verb == "effect.decide")).one()
+        audit = conn.execute(select(actions).where(actions.c.verb.like("todo.%"))).one()
     approver = "ann" if "ann" in approval else None
     assert (audit.actor, audit.reason) == ("bob", "statement 12")
     assert json.loads(audit.after)["approved_by"] == approver

@@ -224,7 +224,9 @@ async def test_work_of_a_deleted_handler_is_an_incident_until_the_handler_is_ret
         await new.an_hour_passes()
         (incident,) = await new.incidents()
         assert 'landed admin remove-handler "in.handle/refunded"' in incident["error"]["text"]
-        assert run(["retire", "in.handle/refunded", "--database", ledger_db.url]) == 0
+        assert (
+            run(["admin", "remove-handler", "in.handle/refunded", "--database", ledger_db.url]) == 0
+        )
         assert await new.resolve(incident, "drop") == 200
         await new.send("2", "refunded", {})
         await new.an_hour_passes()

@@ -642,7 +642,7 @@ with Session(engine) as db, db.begin():
     ("target", "says"),
     [
         ("nothing", "module:attribute"),
-        ("no_such_MODULE:APP", "There is no module no_such_module"),
+        ("no_such_module:landed", "There is no module no_such_module"),
         ("json:landed", "json has no attribute landed"),
         ("json:JSONDecoder", "not a Landed application"),
     ],

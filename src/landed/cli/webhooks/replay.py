@@ -101,14 +101,9 @@ def create(
     from landed.webhooks.records import runs
     from landed.webhooks.replays.sources import DeliveryFile
 
-    if (kind is RunKind.BACKFILL) != (source is not None):
-        raise ConfigurationError("a backfill reads --source FILE; others read none")
-    if (kind is RunKind.AGAIN) != (since is not None):
-        raise ConfigurationError('say since when: --kind again --since "2026-12-13T08:00"')
-    if kind is not RunKind.AGAIN and (until or event_type or handler):
-        raise ConfigurationError("--until, --type and --handler apply only to --kind again.")
-    if kind is not RunKind.BACKFILL and stale:
-        raise ConfigurationError("--stale-signatures applies only to a backfill from --source.")
+    _check_options(
+        kind, source, since, is_narrowed=bool(until or event_type or handler), stale=stale
+    )
     again = _selected(db, since, until) | {"type": event_type, "handler": handler} if since else {}
     plan = runs.RunPlan(
         kind=kind.value,
@@ -147,6 +142,22 @@ def create(
             f"approve it with: landed replay approve {run_id} --plan {digest}",
         ],
     )
+
+
+def _check_options(
+    kind: RunKind, source: Path | None, since: str | None, *, is_narrowed: bool, stale: bool
+) -> None:
+    """Reject options that do not apply to this kind of replay."""
+    from landed.shared.errors import ConfigurationError
+
+    if (kind is RunKind.BACKFILL) != (source is not None):
+        raise ConfigurationError("a backfill reads --source FILE; others read none")
+    if (kind is RunKind.AGAIN) != (since is not None):
+        raise ConfigurationError('say since when: --kind again --since "2026-12-13T08:00"')
+    if kind is not RunKind.AGAIN and is_narrowed:
+        raise ConfigurationError("--until, --type and --handler apply only to --kind again.")
+    if kind is not RunKind.BACKFILL and stale:
+        raise ConfigurationError("--stale-signatures applies only to a backfill from --source.")
 
 
 @command(replay)
