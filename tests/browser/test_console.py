@@ -92,10 +92,10 @@ def test_everything_can_be_done_by_keyboard(shop: Shop, visit: Visit) -> None:
     for key in ("Tab", "Tab", "Space", "Tab", "Enter"):  # without an approver
         page.keyboard.press(key)
     expect(matter).to_contain_text("Say why, in a few words")
-    expect(matter.get_by_role("textbox")).to_be_focused()
+    expect(matter.get_by_label("How do you know?")).to_be_focused()
     page.keyboard.type("seen in the portal")
-    page.keyboard.press("Tab")
-    page.keyboard.press("Enter")
+    for key in ("Tab", "Tab", "Tab", "Enter"):
+        page.keyboard.press(key)
     expect(matter.locator(".outcome")).to_be_focused()
 
 

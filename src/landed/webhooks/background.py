@@ -427,16 +427,6 @@ class Background:
             without = "on your own machine `landed dev MODULE:APP` runs it without any of these"
             raise ConfigurationError("\n".join([*missing, without]))
 
-    def load_sources(self, environ: Mapping[str, str]) -> None:
-        """Load only the secrets that verify webhooks, for a process that sends no effects.
-
-        Raises:
-            ConfigurationError: A secret is missing.
-        """
-        self._is_started = True
-        for source in self.sources.values():
-            source.vendor.load(environ)
-
     async def start(self) -> Ledger:
         """Check everything, and make the tables."""
         self.load(os.environ)

@@ -532,7 +532,7 @@ async def test_commands_read_the_secret_from_the_environment(
     assert status != 0
     assert "set IN_WEBHOOK_SECRET" in output
 
-    options = ("--ledger", app, "--json")
+    options = ("--app", app, "--json")
     _, output = await command(
         "replay",
         "create",
@@ -540,7 +540,7 @@ async def test_commands_read_the_secret_from_the_environment(
         "--source",
         str(file),
         "--stale-signatures",
-        "--why",
+        "--reason",
         "outage",
         *options,
     )

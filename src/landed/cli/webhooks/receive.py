@@ -72,7 +72,7 @@ async def _receive(
     from landed.webhooks.receiving import Receiver, WebhookApp
 
     background = app.background
-    background.load_sources(os.environ)
+    background.load(os.environ, calls_apis=False)
     try:
         await background.off_loop(partial(background.prepare, is_migrating=is_migrating))
         core = app.ledger

@@ -327,7 +327,7 @@ def _source(db: OpenedDatabase, row: RowMapping) -> RunSource:
 def _load_secrets(db: OpenedDatabase) -> None:
     """Load the secrets that verify the deliveries in a file."""
     assert db.app is not None, "the source was found in its registry"
-    db.app.background.load_sources(os.environ)
+    db.app.background.load(os.environ, calls_apis=False)
 
 
 def _selected(db: OpenedDatabase, since: str, until: str | None) -> dict[str, Any]:
