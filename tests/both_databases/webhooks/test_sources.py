@@ -507,7 +507,7 @@ async def test_an_incident_names_its_first_subjects_and_its_detail_names_all(led
             await shop.send(f"evt_{order}", "paid", {"client_reference_id": f"o{order}"})
         (incident,) = await shop.incidents()
     assert incident["facts"] == [["Affected", "o0, o1, o2 and 9 more"]]
-    assert run(["todo", incident["id"], "--database", ledger_db.url]) == 1
+    assert run(["incidents", "show", incident["id"], "--database", ledger_db.url]) == 1
     assert ", ".join(f"o{order}" for order in range(12)) in capsys.readouterr().out
 
 
