@@ -84,7 +84,7 @@ def acknowledged_before_commit(swap: Swap) -> None:
     caught_by="an_acknowledged_event_is_handled_once",
 )
 def receipt_without_outbox(swap: Swap) -> None:
-    swap(receipts, "_hand_on", lambda db, fresh: None)
+    swap(receipts, "enqueue", lambda db, stored, positions: [])
 
 
 @_rule(
