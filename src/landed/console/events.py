@@ -14,25 +14,26 @@ from uuid import UUID
 
 from sqlalchemy import Connection, Row, select, update
 
-from landed.effects.database.session import transact
+from landed.effects.database.session import LedgerConnection, transact
 from landed.effects.database.tables import (
     attempts,
     effect_causes,
     outbox,
     payloads,
-    receipt_conflicts,
     receipts,
 )
 from landed.effects.database.tables import schedule as due
 from landed.effects.queue import schedule
 from landed.effects.queue.outbox import OUTBOX, queue_of
 from landed.effects.records.effect_view import EffectView, views
-from landed.effects.rules.states import TERMINAL, EffectState
+from landed.effects.rules.states import TERMINAL
 from landed.shared.payload_keys import StoredPayload, UnreadablePayload, if_readable
 from landed.webhooks.background import Background
 from landed.webhooks.deliveries.events import RejectedDelivery
+from landed.webhooks.operations.explain import StoryLine, function_name, stories
 from landed.webhooks.receiving.receive import word_of
 from landed.webhooks.source import Source
+from landed.webhooks.todo.reading import format_timeline
 from landed.webhooks.todo.sentences import moment
 
 Json = dict[str, Any]
@@ -42,12 +43,6 @@ SHOWN: Final = 50
 HANDLED_TRIES: Final = 40
 HANDLED_EACH_S: Final = 0.05
 """So long the answer to a press waits for what the program makes of it."""
-_ENDED: Final = {
-    EffectState.CONFIRMED: "happened",
-    EffectState.REFUSED: "was refused",
-    EffectState.CANCELLED: "was cancelled",
-    EffectState.FENCED: "can never happen",
-}
 _AGAIN: Final = {
     "duplicate": ("Received again", "known: nothing ran a second time"),
     "conflict": ("Received again, with other content", "it changed nothing: the first one counts"),
@@ -58,15 +53,11 @@ _AGAIN: Final = {
 class _Told:
     """One event's story, while it is gathered."""
 
-    lines: list[tuple[int, Json]] = field(default_factory=list)
+    lines: list[StoryLine] = field(default_factory=list)
     about: str | None = None
     handled: list[str] = field(default_factory=list)
     failure: Json | None = None
     is_waiting: bool = False
-
-    def say(self, at_us: int, text: str, detail: str = "", tone: str | None = None) -> None:
-        line = {"at": moment(at_us), "text": text, "detail": detail, "tone": tone}
-        self.lines.append((at_us, line))
 
     def fail(self, error: str, where: str | None = None) -> None:
         self.failure = self.failure or {"text": error, "where": where}
@@ -106,7 +97,7 @@ class Events:
             if ids is not None:
                 newest = newest.where(receipts.c.receipt_id.in_(ids))
             rows = conn.execute(newest.order_by(receipts.c.received_at.desc()).limit(SHOWN)).all()
-            told = _stories(conn, self._background, rows)
+            told = _stories(self._background.ledger.ledger_context.on(conn), rows)
             return [self._event(row, told[row.receipt_id]) for row in rows]
 
         return await self._transact(work)
@@ -227,7 +218,7 @@ class Events:
             "state": state,
             "says": says,
             "payload": None if source is None else _document(source, row.body),
-            "story": [line for _, line in sorted(told.lines, key=lambda line: line[0])],
+            "story": format_timeline(told.lines, self._background.ledger.ledger_context.now_us()),
             "error": told.failure,
         }
 
@@ -237,20 +228,14 @@ class Events:
         return await asyncio.to_thread(transact, engine, work, is_durable=False)
 
 
-def _stories(
-    conn: Connection, background: Background, rows: Sequence[Row[Any]]
-) -> Mapping[UUID, _Told]:
-    """What became of each event, by its receipt."""
+def _stories(db: LedgerConnection, rows: Sequence[Row[Any]]) -> Mapping[UUID, _Told]:
+    """Return each event's state, and its timeline merged with those of the effects that it caused."""
+    conn = db.conn
     told = {row.receipt_id: _Told() for row in rows}
-    for row in rows:
-        told[row.receipt_id].say(row.received_at, "Received", "its signature fits")
-    of = {id: told[id] for id in told} | {
-        effect: told[receipt] for effect, receipt in _caused(conn, list(told)).items()
-    }
-    again = select(receipt_conflicts).where(receipt_conflicts.c.receipt_id.in_(told))
-    for row in conn.execute(again):
-        text, detail = _AGAIN["conflict"]
-        told[row.receipt_id].say(row.received_at, text, detail, "bad")
+    of = told | {effect: told[receipt] for effect, receipt in _caused(conn, list(told)).items()}
+    timelines = stories(db, of)
+    for id, timeline in timelines.items():
+        of[id].lines += timeline.lines
     for row in conn.execute(select(outbox).where(outbox.c.cause_id.in_(of))):
         _handling(of[row.cause_id], row)
     errors = {
@@ -260,38 +245,31 @@ def _stories(
         )
     }
     for effect in sorted(views(conn, list(of)), key=lambda effect: effect.created_at):
-        declared = background.effects.get(effect.effect_type)
-        about = f"{declared.about if declared else effect.effect_type}/{effect.effect_key}"
-        _effect(of[effect.effect_id], effect, about, errors.get(effect.effect_id))
+        id = effect.effect_id
+        _effect(of[id], effect, timelines[id].about, errors.get(id))
     return told
 
 
 def _handling(told: _Told, row: Row[Any]) -> None:
-    function = row.destination.removeprefix("handler:").partition("/")[0].rpartition(".")[2]
     if row.state == "done":
-        told.handled.append(function)
-        told.say(row.done_at, f"{function} handled it", tone="good")
+        told.handled.append(function_name(row.destination))
     elif row.tries or row.state == "parked":
         told.fail(row.last_error, row.failed_in)
-        told.say(row.created_at, f"{function} fails", row.last_error, "bad")
     else:
         told.is_waiting = True
 
 
 def _effect(told: _Told, effect: EffectView, about: str, error: str | None) -> None:
     told.about = told.about or about
-    told.say(effect.created_at, f"{effect.effect_type} was asked for", about)
     if effect.state in TERMINAL:
-        tone = "good" if effect.state is EffectState.CONFIRMED else "bad"
-        answer = (if_readable(effect.result) or b"").decode(errors="replace")[:200]
-        ended_at = effect.settled_at or effect.created_at
-        told.say(ended_at, f"{effect.effect_type} {_ENDED[effect.state]}", answer, tone)
+        # Timelines hold no payloads. In development the result is useful, so it is added here.
+        if result := (if_readable(effect.result) or b"").decode(errors="replace")[:200]:
+            told.lines.append(
+                StoryLine(effect.settled_at, f"{effect.effect_type} returned", result)
+            )
     elif error:
         text, _, where = error.partition(", at ")
         told.fail(text, where or None)
-        told.say(
-            effect.last_begun_at or effect.created_at, f"{effect.effect_type} fails", text, "bad"
-        )
     elif effect.not_before is None:
         told.is_waiting = True
 

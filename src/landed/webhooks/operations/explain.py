@@ -280,9 +280,14 @@ _ASKED: Final = {
 """How a doubt was looked into."""
 
 
+def function_name(destination: str) -> str:
+    """Return the function's own name: ``paid`` for ``handler:stripe.paid/invoice.paid``."""
+    return destination.removeprefix("handler:").partition("/")[0].rpartition(".")[2]
+
+
 def _handling(row: RowMapping) -> list[StoryLine]:
     """What became of one function's work on it."""
-    function = row["destination"].removeprefix("handler:").partition("/")[0].rpartition(".")[2]
+    function = function_name(row["destination"])
     match row["state"]:
         case "done":
             return [StoryLine(row["done_at"], f"{function} handled it", "", GOOD)]

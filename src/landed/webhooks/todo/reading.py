@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import shlex
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any, Final, NamedTuple
 from uuid import UUID
@@ -16,7 +16,7 @@ from landed.effects.database.tables import actions, outbox, receipts, reviews
 from landed.effects.queue.outbox import OUTBOX
 from landed.effects.queue.reviews import IS_OPEN
 from landed.effects.records.effects import EFFECT
-from landed.webhooks.operations.explain import Story, stories
+from landed.webhooks.operations.explain import StoryLine, stories
 from landed.webhooks.operations.lookup import subjects_named
 from landed.webhooks.records.receipts import RECEIPT
 from landed.webhooks.todo.other_entries import Elsewhere, OtherEntry, other_entries
@@ -232,7 +232,7 @@ class Todo:
             {
                 "about": story.about,
                 "event": str(id) if story.kind == RECEIPT else None,
-                "story": _drawn_story(story, self.now_us),
+                "story": format_timeline(story.lines, self.now_us),
                 "matter": self.one(causes[id]) if id in causes else None,
             }
             for id, story in found.items()
@@ -249,7 +249,11 @@ class Todo:
         if position is None and len({row["subject_id"] for row in rows}) == 1:
             only = [UUID(row["subject_id"]) for row in rows[:1] if _has_story(row)]
             told_ = stories(self.db, only)
-            drawn = [line for story in told_.values() for line in _drawn_story(story, self.now_us)]
+            drawn = [
+                line
+                for story in told_.values()
+                for line in format_timeline(story.lines, self.now_us)
+            ]
             return {"items": [], "next": None, "story": drawn}
         subjects = Subjects(self.db.conn, rows)
         last = rows[ITEMS_SHOWN - 1] if len(rows) > ITEMS_SHOWN else None
@@ -416,7 +420,8 @@ def _has_story(review: RowMapping) -> bool:
     return review["subject_kind"] in (EFFECT, OUTBOX, RECEIPT)
 
 
-def _drawn_story(story: Story, now_us: int) -> list[Json]:
+def format_timeline(lines: Iterable[StoryLine], now_us: int) -> list[Json]:
+    """Return timeline entries as JSON, oldest first. Those without a time describe the present."""
     return [
         {
             "at": moment(line.at_us or now_us),
@@ -424,5 +429,5 @@ def _drawn_story(story: Story, now_us: int) -> list[Json]:
             "detail": line.detail,
             "tone": line.tone,
         }
-        for line in story.lines
+        for line in sorted(lines, key=lambda line: (line.at_us is None, line.at_us or 0))
     ]
