@@ -260,7 +260,7 @@ async def test_a_separate_worker_handles_what_a_process_wrote_before_it_started(
             sys.executable,
             "-m",
             "landed",
-            "work",
+            "worker",
             "cards:landed",
             "--once",
             cwd=tmp_path,
