@@ -26,7 +26,8 @@ from landed.aggregates.aggregate import (
 )
 from landed.aggregates.key_records import Names
 from landed.aggregates.program_log import ProgramLog
-from landed.effects.database.session import read, transact
+from landed.effects.database.ledger_database import LedgerDatabase
+from landed.effects.database.session import LedgerConnection, transact
 from landed.effects.declaring.events import ReceivedEvent, T
 from landed.effects.declaring.functions import Taken, taken
 from landed.effects.queue.subscriptions import Subscription, event_topic, handlers_by_type
@@ -243,16 +244,16 @@ class AggregateHandlers:
             ) from None
 
         def start_here(conn: Connection) -> None:
-            db = background.ledger.ledger_context.on(conn)
-            cursor = _decode_cursor(cursors.lock(db, SOURCE))
-            _check_same_log(cursor, info)
-            if cursor.log is None:
-                cursor.log, cursor.after = (info.log_id, info.restore_epoch), info.position
-                cursor.newest_ms = SystemClock().wall_ms()
-                cursors.save(db, SOURCE, _encode(cursor))
+            _start_cursor(info, background.ledger.ledger_context.on(conn))
 
         await asyncio.to_thread(background.prepare)
         await asyncio.to_thread(transact, background.ledger.engine, start_here)
+
+    async def start_in_test(self, database: LedgerDatabase) -> None:
+        """Skip the events of earlier tests, since the log is not rolled back with the test's transaction."""
+        info = await self._log.ask(lambda log: log.info())
+        await database.transact(lambda db: self.register(db.conn))
+        await database.transact(partial(_start_cursor, info))
 
     def _validate(self, event: DeliveredEvent) -> None:
         for one in self._handlers:
@@ -278,9 +279,8 @@ class _FeedFollower:
 
     async def run_once(self) -> int:
         """Process one page of the feed. Return 0 if there was nothing new."""
-        engine = self._context.engine
         info = await self._log.ask(lambda log: log.info())
-        stored = await asyncio.to_thread(read, engine, lambda conn: cursors.load(conn, SOURCE))
+        stored = await self._context.database.read(lambda conn: cursors.load(conn, SOURCE))
         cursor = _decode_cursor(stored)
         _check_same_log(cursor, info)
         entries: Sequence[FeedEntry] = ()
@@ -305,14 +305,13 @@ class _FeedFollower:
             cursor.newest_ms = max([cursor.newest_ms, *times])
         cursor.log = (info.log_id, info.restore_epoch)
 
-        def store(conn: Connection) -> None:
-            db = self._context.ledger_context.on(conn)
+        def store(db: LedgerConnection) -> None:
             if cursors.lock(db, SOURCE) == (stored or ""):  # otherwise another worker was first
-                keep(db, list(self._build_receipts(conn, info, entries, backfills)))
+                keep(db, list(self._build_receipts(db.conn, info, entries, backfills)))
                 cursors.save(db, SOURCE, _encode(cursor))
                 self._context.note("crash_point", {"point": "crash-1"})
 
-        await asyncio.to_thread(transact, engine, store)
+        await self._context.transact(store)
         return max(1, len(entries))
 
     async def _read_page(self, after: int) -> FeedPage:
@@ -398,6 +397,16 @@ def _find_model_check(spec: Taken) -> SchemaCheck | None:
         )
     (model,) = typing.get_args(annotation) or (Any,)
     return None if model is Any else check_of(model)
+
+
+def _start_cursor(info: LogInfo, db: LedgerConnection) -> None:
+    """Set the cursor to the end of the log, unless it is already set."""
+    cursor = _decode_cursor(cursors.lock(db, SOURCE))
+    _check_same_log(cursor, info)
+    if cursor.log is None:
+        cursor.log, cursor.after = (info.log_id, info.restore_epoch), info.position
+        cursor.newest_ms = SystemClock().wall_ms()
+        cursors.save(db, SOURCE, _encode(cursor))
 
 
 def _check_same_log(cursor: _Cursor, info: LogInfo) -> None:

@@ -99,8 +99,8 @@ async def harness(
         sessions.configure(bind=conn, join_transaction_mode="create_savepoint")
         background.ledger_on(str(configuration["bind"].url))
         made = Harness(landed, conn, now=now, allow_hosts=allow_hosts)
-        await made._start(stack)
         stack.enter_context(patch.object(background, "world", made))
+        await made._start(stack)
         yield made
 
 
@@ -230,6 +230,8 @@ class Harness:
         stack.callback(event.remove, conn, "before_cursor_execute", self._clock.rewrite)
         context = self._background.ledger.ledger_context = await _run(self._conn, self._prepare)
         self._database = _SavepointDatabase(self._conn, context)
+        if self._background.feed is not None:
+            await self._background.feed.start_in_test(self._database)
         for name, topic in self._background.topics.items():
             stack.enter_context(patch.object(topic, "sink", self._sinks[name]))
         for effect in self._background.effects.values():
@@ -265,7 +267,9 @@ class Harness:
         context = _SimulatedContext(self._name, key.encode(), self._clock)
         for kind in self._registry.effect_types.values():
             contracts.register(context.on(conn), kind.recipient, kind.contract)
-        subscriptions.register(conn, self._background._subscriptions())
+        feed = self._background.feed
+        subscribed = self._background._subscriptions() + (feed.subscriptions() if feed else [])
+        subscriptions.register(conn, subscribed)
         return context
 
     # --- Working ----------------------------------------------------------------------------------
@@ -385,6 +389,9 @@ class _SavepointDatabase(LedgerDatabase):
         super().__init__(_sync(conn).engine, context)
         self._conn = conn
         self._lock = asyncio.Lock()
+
+    async def read(self, work: Callable[[Connection], R]) -> R:
+        return await self.transact(lambda db: work(db.conn))
 
     def transact_blocking(self, work: Callable[[Connection], R], *, is_durable: bool = True) -> R:
         del is_durable  # nothing is committed

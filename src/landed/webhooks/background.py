@@ -25,6 +25,7 @@ from landed.effects.database.engines import (
     sync_engine_of,
     use_running_loop,
 )
+from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import (
     LedgerConnection,
     discard_read_only_connections,
@@ -103,6 +104,7 @@ class Feed(Protocol):
     def subscriptions(self) -> list[Subscription]: ...
     def register(self, conn: Connection) -> None: ...
     async def start(self) -> None: ...
+    async def start_in_test(self, database: LedgerDatabase) -> None: ...
 
 
 class Background:

@@ -14,8 +14,9 @@ import pytest
 from fastapi import Body, FastAPI
 from sqlalchemy import create_engine, inspect, select
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
-from sqlalchemy.orm import Session
+from sqlalchemy.orm import Session, sessionmaker
 
+from landed import Aggregate, AggregateEvent, Landed, event
 from landed.testing import harness
 from landed.webhooks import ReceivedEvent, Result
 from tests.both_databases.conftest import LedgerDb
@@ -183,3 +184,35 @@ async def test_an_effect_that_uses_the_network_fails_the_test_and_sends_nothing(
                         await world.settle()
             assert wait_readable([server, peer], [], [], 0)[0] == []
     program.sessions.kw["bind"].dispose()
+
+
+class Counter(Aggregate):
+    total: int = 0
+
+    @event
+    def added(self, amount: int) -> None:
+        self.total += amount
+
+
+@pytest.mark.real_loop
+async def test_handlers_of_aggregate_events_run_for_the_events_of_this_test_only(ledger_db):
+    engine, seen = create_engine(ledger_db.url), []
+    landed = Landed("tests", sessionmaker(engine), caller="everybody", log="memory:")
+
+    @landed.once
+    def add(counter: Counter, amount: int) -> None:
+        counter.added(amount)
+
+    @landed.on(Counter.added)
+    def record(event: AggregateEvent, db: Session) -> None:
+        seen.append(event)
+
+    for count in (1, 2):
+        with engine.connect() as conn, conn.begin() as transaction:
+            async with harness(landed, conn) as world:
+                await landed.do(add, key=count, counter="a", amount=1)
+                await world.settle()
+            transaction.rollback()
+        assert len(seen) == count
+    await landed.close()
+    engine.dispose()

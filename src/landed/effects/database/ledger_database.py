@@ -12,7 +12,7 @@ from typing import TypeVar
 
 from sqlalchemy import Connection, Engine
 
-from landed.effects.database.session import LedgerConnection, LedgerContext, transact
+from landed.effects.database.session import LedgerConnection, LedgerContext, read, transact
 
 T = TypeVar("T")
 
@@ -60,6 +60,10 @@ class LedgerDatabase:
             return await asyncio.get_running_loop().run_in_executor(
                 self._threads, contextvars.copy_context().run, run
             )
+
+    async def read(self, work: Callable[[Connection], T]) -> T:
+        """Run a read-only transaction on a thread. It neither waits for a writer nor delays one."""
+        return await asyncio.to_thread(read, self.engine, work)
 
     def transact_blocking(self, work: Callable[[Connection], T], *, is_durable: bool = True) -> T:
         """Run one transaction on this thread, and commit it. The caller holds ``turn``."""
