@@ -262,7 +262,10 @@ def fresh_key(swap: Swap) -> None:
     def fresh(begun: Any, *args: Any, **rest: Any) -> Any:
         call = call_of(begun, *args, **rest)
         number = call.idempotency_key.int ^ call.attempt_no
-        return replace(call, idempotency_key=UUID(int=number))
+        key = UUID(int=number)
+        return replace(
+            call, idempotency_key=key, headers={**call.headers, "Idempotency-Key": str(key)}
+        )
 
     swap(attempt, "call_of", fresh)
 

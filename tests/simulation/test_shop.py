@@ -67,7 +67,7 @@ def test_marks_are_those_of_the_steps():
     assert any(mark.startswith("a crash at") for mark in MARKS)
 
 
-def test_a_ledger_that_is_opened_again_uses_the_same_engine():
+def test_an_application_that_starts_again_uses_the_same_engine():
     """Otherwise each run would compile every statement again, and take twice the time."""
     opened: list[object] = []
     engine = database_file().engine
@@ -78,5 +78,5 @@ def test_a_ledger_that_is_opened_again_uses_the_same_engine():
     event.listen(engine, "connect", note)
     run(draw(3))
     event.remove(engine, "connect", note)
-    ledgers = sum(1 for step in draw(3).steps if step.crash) + 2
-    assert 0 < len(opened) <= 3 * ledgers
+    starts = sum(1 for step in draw(3).steps if step.crash) + 2
+    assert 0 < len(opened) <= 3 * starts

@@ -35,7 +35,6 @@ from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import canonical_json
 
 P = ParamSpec("P")
-R = TypeVar("R")
 D = TypeVar("D", AsyncSession, Session)
 JobState = Literal["pending", "done", "cancelled", "parked"]
 

@@ -7,8 +7,9 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from sqlalchemy import Connection, select
+from sqlalchemy import Connection, Engine, select
 
+from landed.effects.database.session import LedgerContext
 from landed.effects.database.tables import (
     attempts,
     effects,
@@ -20,7 +21,6 @@ from landed.effects.database.tables import (
 )
 from landed.effects.rules.states import EffectState, Finality
 from landed.shared.fingerprint import keyed_digest
-from landed.webhooks import Ledger
 from landed.webhooks.handling.settings import TRIES_MAX
 from landed.webhooks.operations.invariants import check
 from tests.simulation.shop.scenario import ASKED_FOR, INVOICE, Observations, bills
@@ -31,11 +31,13 @@ DIGEST_KEY: Final = b"the shop's own digest key"
 SOURCE: Final = "/invoices"
 
 
-def find_violations(seen: Observations, ledger: Ledger) -> list[tuple[str, str]]:
+def find_violations(
+    seen: Observations, engine: Engine, context: LedgerContext
+) -> list[tuple[str, str]]:
     """Every breach: the check's name, and a sentence."""
-    with ledger.engine.connect() as conn:
+    with engine.connect() as conn:
         found = [(one.__name__, told) for one in CHECKS for told in one(seen, conn)]
-        doctor = check(ledger.ledger_context.on(conn))
+        doctor = check(context.on(conn))
     return [
         *found,
         *(("the_ledgers_invariants_hold", f"{one.rule}: {one.detail}") for one in doctor),

@@ -9,27 +9,33 @@ import tempfile
 from pathlib import Path
 from typing import Any, Final
 
-from sqlalchemy import Engine, event
+from sqlalchemy import Engine, create_engine, event
+from sqlalchemy.ext.asyncio import AsyncEngine
 
-from landed.effects.database.session import open_engine, transact
-from landed.webhooks import Ledger
+from landed.effects.database.metadata import prepare
+from landed.effects.database.session import LedgerContext, open_engine, transact
 from tests.simulation.shop.checks import DIGEST_KEY
 from tests.simulation.shop.clock import StoppedClock
 from tests.simulation.shop.scenario import own
 
-LEDGER_NAME: Final = "shop"
+APPLICATION_NAME: Final = "shop"
 
 
 class DatabaseFile:
     """The engine of this process, and the file that it opens: another one in each run.
 
-    An engine for each ledger would compile every statement again: half of a run's time.
+    An engine for each application would compile every statement again: half of a run's time.
     """
 
     def __init__(self) -> None:
         self.path = _template()
         self.engine: Engine = open_engine(f"sqlite:///{self.path}")
-        event.listen(self.engine, "do_connect", self._connect)
+        # aiosqlite's thread would make runs unrepeatable, so async sessions call sqlite3 directly.
+        inline = create_engine(f"sqlite:///{self.path}")
+        inline.dialect.is_async = True
+        self.async_engine = AsyncEngine(inline)
+        for engine in (self.engine, inline):
+            event.listen(engine, "do_connect", self._connect)
 
     def begin_in(self, folder: Path) -> None:
         """Open a new, prepared database from now on."""
@@ -53,8 +59,8 @@ def _template() -> Path:
     folder = Path(tempfile.mkdtemp(prefix="landed-shop-"))
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
     path = folder / "ledger.db"
-    ledger = Ledger(LEDGER_NAME, path, digest_key=DIGEST_KEY, clock=StoppedClock())
-    ledger.prepare()
-    transact(ledger.engine, own.create_all)
-    ledger.close()
+    engine = open_engine(f"sqlite:///{path}")
+    prepare(engine, LedgerContext(APPLICATION_NAME, DIGEST_KEY, StoppedClock()))
+    transact(engine, own.create_all)
+    engine.dispose()
     return path

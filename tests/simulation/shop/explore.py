@@ -43,11 +43,13 @@ _FORGETS: Final = "time in which the bank forgets its keys"
 _AGAIN: Final = "an event delivered again"
 _FORGED: Final = "a forged delivery"
 _DEADLY: Final = "an event ends its worker"
+_ASYNC: Final = "async handlers"
+_SYNC: Final = "sync handlers"
 MARKS: Final = (
     *_FAULTS.values(),
     *_LOOKUP_FAULTS.values(),
     *_STEPS.values(),
-    *(_CLOCK, _PAUSE, _FORGETS, _AGAIN, _FORGED, _DEADLY),
+    *(_CLOCK, _PAUSE, _FORGETS, _AGAIN, _FORGED, _DEADLY, _ASYNC, _SYNC),
     *sorted({f"a crash at {point}" for point in POINTS}),
 )
 """Everything that may be drawn for a run."""
@@ -71,6 +73,7 @@ def tell(seed: int) -> tuple[list[str], list[Violation]]:
 def _marks(scenario: Scenario) -> Iterator[str]:
     """What was drawn. A fault happens only if a request is sent in its step."""
     steps = scenario.steps
+    yield _ASYNC if scenario.is_async else _SYNC
     delivered = Counter((step.producer, step.event) for step in steps if step.kind == "deliver")
     if any(count > 1 for count in delivered.values()):
         yield _AGAIN

@@ -1,6 +1,6 @@
 """Four fake recipients: what they promise, and the faults between them and the ledger's workers.
 
-They are objects of this process, so that the checks know what they did. Each keeps exactly the promises
+They are HTTP transports in this process, so that the checks know what they did. Each keeps exactly the promises
 of its contract: the bank forgets a key when its retention period is over, look-ups take time and may
 show an older state, and a request that was given up may arrive later.
 """
@@ -12,8 +12,8 @@ import json
 from collections.abc import Awaitable, Callable
 from typing import Final, NamedTuple
 
-from landed.effects.declaring.calls import Ask, Call, SealAsk
-from landed.effects.rules.answers import AttemptAnswer, LookupAnswer, SealAnswer
+import httpx
+
 from landed.effects.rules.contract import (
     Ambiguity,
     Answers,
@@ -110,6 +110,16 @@ _TOLD: Final = {
 }
 
 
+class _Write(NamedTuple):
+    """The HTTP request of one attempt."""
+
+    idempotency_key: str
+    body: bytes
+    headers: httpx.Headers
+    attempt_no: int
+    timeout_s: float
+
+
 class _Late(NamedTuple):
     """A request that is still on its way."""
 
@@ -118,7 +128,7 @@ class _Late(NamedTuple):
     """When its attempt was over, at the latest."""
     recipient: str
     what: str
-    call: Call
+    call: _Write
 
 
 class _Known(NamedTuple):
@@ -154,40 +164,51 @@ class FakeRecipients:
 
     # --- Requests -------------------------------------------------------------------------------
 
-    async def send(self, recipient: str, effect_type: str, call: Call) -> AttemptAnswer:
-        """The sender of every effect type."""
+    async def handle(self, request: httpx.Request) -> httpx.Response:
+        """Serve a write (``POST /effect``), a lookup (``GET /key``) or a tombstone (``PUT /key``)."""
+        recipient, name = request.url.host, request.url.path[1:]
+        timeout_s = request.extensions["timeout"]["read"]
+        if request.method == "GET":
+            return await self._look_up(recipient, name, timeout_s)
+        if request.method == "PUT":
+            return await self._seal(name, timeout_s)
+        key, attempt_no = request.headers["idempotency-key"], request.extensions["attempt_no"]
+        write = _Write(key, request.content, request.headers, attempt_no, timeout_s)
+        return await self._write(recipient, name, write)
+
+    async def _write(self, recipient: str, effect_type: str, call: _Write) -> httpx.Response:
         has_faults = self._terms.focus in ("", recipient)
         fault = next_of(self.faults) if has_faults else ""
         what = what_of(effect_type, call.body)
         identity = (recipient, what)
-        self._seen.keys.setdefault(identity, set()).add(str(call.idempotency_key))
+        self._seen.keys.setdefault(identity, set()).add(call.idempotency_key)
         doing = f"{recipient} is asked for {what}, attempt {call.attempt_no}"
         self._tell(f"{doing}; {_TOLD[fault]}" if fault else doing)
         deadline_s = self._clock.now_s() + call.timeout_s
         match fault:
             case "busy":
-                return call.answer("503")
+                return httpx.Response(503)
             case "drop":
-                raise ConnectionResetError(fault)
+                raise httpx.ReadError(fault)
             case "late":
                 due_s = self._due_s(recipient, call, deadline_s)
                 self._late.append(_Late(due_s, deadline_s, recipient, what, call))
-                raise TimeoutError
+                raise httpx.ReadTimeout(fault)
             case "held":
                 await self._take_over()
                 held = _Late(0.0, deadline_s, recipient, what, call)
                 if not self._still_arrives(held, self._clock.now_s()):
-                    raise TimeoutError
+                    raise httpx.ReadTimeout(fault)
             case _:
                 await self._travel(_TRANSIT_S)
         code, result = self._act(recipient, what, call, self._clock.now_s())
         if fault == "slow":
             await self._take_over()
         if fault == "lose":
-            raise ConnectionResetError(fault)
+            raise httpx.ReadError(fault)
         if code == "200":
             self._seen.answered.add(identity)
-        return call.answer(code, result=result)
+        return httpx.Response(int(code), content=result)
 
     def arrive(self) -> None:
         """All requests that are still on their way arrive now."""
@@ -221,7 +242,7 @@ class FakeRecipients:
             self._tell(f"a late request arrives at the {one.recipient}")
             self._act(one.recipient, one.what, one.call, at_s)
 
-    def _due_s(self, recipient: str, call: Call, deadline_s: float) -> float:
+    def _due_s(self, recipient: str, call: _Write, deadline_s: float) -> float:
         """The latest moment that the contract allows; without a bound, ``late_s`` after the deadline."""
         if "Landed-Expires" in call.headers:
             now_s = self._clock.now_s()
@@ -237,7 +258,7 @@ class FakeRecipients:
         A contract promises nothing for a request that comes after the recipient has forgotten its key,
         or after the bound by which every request was declared to have arrived.
         """
-        key = str(one.call.idempotency_key)
+        key = one.call.idempotency_key
         if one.recipient == "bank" and at_s > one.deadline_s + _SLACK_S:
             known = self._known.get(("bank", key))
             is_over = known is not None and not self._remembers(known, at_s)
@@ -251,9 +272,9 @@ class FakeRecipients:
 
     # --- What they do ---------------------------------------------------------------------------
 
-    def _act(self, recipient: str, what: str, call: Call, at_s: float) -> tuple[str, bytes]:
+    def _act(self, recipient: str, what: str, call: _Write, at_s: float) -> tuple[str, bytes]:
         """Act, or answer as the contract says. ``at_s``: when it arrived, which may be earlier than now."""
-        key = str(call.idempotency_key)
+        key = call.idempotency_key
         known = self._known.get((recipient, key))
         if recipient == "bank" and known is not None and self._remembers(known, at_s):
             return ("200", known.result) if known.body == call.body else ("422", b"")
@@ -264,7 +285,7 @@ class FakeRecipients:
             expires_ms = parse_expires(call.headers["Landed-Expires"]) / 1000
             if self._clock.wall_ms_at(at_s) > expires_ms:
                 self._tell(f"  the {recipient} refuses {what}: it came after its deadline")
-                return "400", b""
+                return "408", b""
         if "Landed-Fence" in call.headers:
             fence = parse_fence(call.headers["Landed-Fence"])
             version, holder = self._fences.get(fence.key, (0, ""))
@@ -274,9 +295,11 @@ class FakeRecipients:
             self._fences[fence.key] = (fence.version, key)
         self._tell(f"  the {recipient} acts: {what}")
         self._seen.acted.append(
-            Acted(recipient, what, call.version or 0, key, call.attempt_no, at_s)
+            Acted(
+                recipient, what, json.loads(call.body).get("version", 0), key, call.attempt_no, at_s
+            )
         )
-        self._known[recipient, key] = _Known(at_s, call.body, f"{what} done".encode())
+        self._known[recipient, key] = _Known(at_s, call.body, json.dumps(f"{what} done").encode())
         return "200", self._known[recipient, key].result
 
     def _remembers(self, known: _Known, at_s: float) -> bool:
@@ -284,12 +307,11 @@ class FakeRecipients:
 
     # --- Questions ------------------------------------------------------------------------------
 
-    async def look_up(self, recipient: str, ask: Ask) -> LookupAnswer:
+    async def _look_up(self, recipient: str, key: str, timeout_s: float) -> httpx.Response:
         """The look-up of every effect type: the question travels, then the answer does."""
         fault = next_of(self.lookup_faults)
-        slow_s = _SLOW * ask.timeout_s
+        slow_s = _SLOW * timeout_s
         await self._travel(slow_s if fault == "slow-question" else _TRANSIT_S)
-        key = str(ask.idempotency_key)
         shown_s = self._clock.now_s() - self._terms.lag_s
         is_there = any(
             (one.recipient, one.key) == (recipient, key) and one.at_s <= shown_s
@@ -298,22 +320,23 @@ class FakeRecipients:
         self._tell(f"the {recipient} is asked, and {'has' if is_there else 'does not have'} it")
         await self._travel(slow_s if fault == "slow" else _TRANSIT_S)
         if fault == "lose":
-            raise ConnectionResetError(fault)
-        return ask.present(self._known[recipient, key].result) if is_there else ask.absent()
+            raise httpx.ReadError(fault)
+        if not is_there:
+            return httpx.Response(404)
+        return httpx.Response(200, content=self._known[recipient, key].result)
 
-    async def seal(self, ask: SealAsk) -> SealAnswer:
+    async def _seal(self, key: str, timeout_s: float) -> httpx.Response:
         """The office seals a key, unless it has acted for it."""
         fault = next_of(self.lookup_faults)
-        await self._travel(_SLOW * ask.timeout_s if fault == "slow-question" else _TRANSIT_S)
-        key = str(ask.idempotency_key)
+        await self._travel(_SLOW * timeout_s if fault == "slow-question" else _TRANSIT_S)
         known = self._known.get(("office", key))
         self._tell(f"the office {'acted already' if known else 'seals it'}")
         if known is None:
             self._sealed.add(key)
-        await self._travel(_SLOW * ask.timeout_s if fault == "slow" else _TRANSIT_S)
+        await self._travel(_SLOW * timeout_s if fault == "slow" else _TRANSIT_S)
         if fault == "lose":
-            raise ConnectionResetError(fault)
-        return ask.sealed() if known is None else ask.already_acted(known.result)
+            raise httpx.ReadError(fault)
+        return httpx.Response(201) if known is None else httpx.Response(200, content=known.result)
 
     def _tell(self, line: str) -> None:
         self._seen.told.append(line)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import logging
 import shutil
 import tempfile
 from collections.abc import Callable, Coroutine, Mapping
@@ -27,16 +28,14 @@ from landed.shared.instrumentation import Note, forget
 from landed.testing.crash import Crash, crash_at
 from landed.testing.simulation.explore import collect_if_due
 from landed.testing.simulation.loop.event_loop import SimLoop
-from landed.webhooks import Ledger
-from landed.webhooks.deliveries.events import RejectedDelivery
 from landed.webhooks.handling import running, settings
 from landed.webhooks.operations import effect_actions, rebuild
 from landed.webhooks.operations.actions import Action, ActionResult
+from tests.simulation.shop.application import Shop
 from tests.simulation.shop.checks import find_violations
 from tests.simulation.shop.clock import SimulatedClock
 from tests.simulation.shop.database_file import database_file
 from tests.simulation.shop.fake_recipients import HELD_S, OFFICE, FakeRecipients, next_of
-from tests.simulation.shop.ledger import ShopLedger
 from tests.simulation.shop.recorded_rows import RecordedRows
 from tests.simulation.shop.scenario import STRANGE, Observations, Scenario, Step
 
@@ -64,13 +63,8 @@ class SimulatedShop:
         self._crash: Note = forget
         self._open()
 
-    @property
-    def ledger(self) -> Ledger:
-        """The one that is open now."""
-        return self._shop.ledger
-
     async def run(self) -> None:
-        """Do the steps one after the other. A crash ends its step, and the ledger is opened again."""
+        """Do the steps one after the other. A crash ends its step, and the application starts again."""
         for step in self._scenario.steps:
             await self._do_or_crash(step)
             self._compare_rows()
@@ -83,13 +77,20 @@ class SimulatedShop:
             if left == _ROUNDS:
                 self._recipients.arrive()  # after a round of look-ups: "not found" was true then
 
+    def violations(self) -> list[tuple[str, str]]:
+        """Return what was found wrong during the run, and what is wrong now."""
+        return [
+            *self.seen.wrong,
+            *find_violations(self.seen, self._shop.engine, self._shop.context),
+        ]
+
     async def close(self) -> None:
-        """Close the ledger."""
-        await self.ledger.aclose()
+        """Close the application."""
+        await self._shop.close()
 
     def _open(self) -> None:
-        self._shop = ShopLedger(
-            self._scenario.terms,
+        self._shop = Shop(
+            self._scenario,
             self._clock,
             self._recipients,
             note=self._note,
@@ -98,7 +99,7 @@ class SimulatedShop:
         )
 
     async def _open_again(self) -> None:
-        await self.ledger.aclose()
+        await self._shop.close()
         self._open()
 
     def _note(self, name: str, fields: Mapping[str, object]) -> None:
@@ -158,13 +159,10 @@ class SimulatedShop:
         name = (step.producer, step.event)
         what = "forged " if step.is_forged else ""
         self._tell(f"{step.producer} delivers {what}{step.type} {step.event}: {step.body}")
-        answer = await self.ledger.receive(
-            self._shop.producers[step.producer],
-            headers=self._shop.headers(step),
-            body=step.body.encode(),
-        )
-        if isinstance(answer, RejectedDelivery):
-            self._tell(f"  refused: {answer.reason}")
+        source = self._shop.sources[step.producer]
+        response = await source.receive(self._shop.headers(step), step.body.encode())
+        if response.status_code != 200:
+            self._tell(f"  refused: {response.status_code}")
             return
         self._tell("  acknowledged")
         if step.is_forged:
@@ -190,22 +188,22 @@ class SimulatedShop:
 
     def _let_pass(self, seconds: float) -> None:
         self._recipients.let_pass(seconds)
-        context = self.ledger.ledger_context
+        context = self._shop.context
         # The receiver was open during the pause, although no heartbeat ran in it.
         transact(
-            self.ledger.engine,
+            self._shop.engine,
             lambda conn: receiving_time.beat(context.on(conn), apart_max_us=1 << 60),
         )
 
     def _rebuild_schedule(self) -> None:
         self._tell("the schedule is lost, and made anew")
-        context = self.ledger.ledger_context
-        transact(self.ledger.engine, lambda conn: conn.execute(delete(schedule)))
-        transact(self.ledger.engine, lambda conn: rebuild.rebuild_schedule(context.on(conn)))
+        context = self._shop.context
+        transact(self._shop.engine, lambda conn: conn.execute(delete(schedule)))
+        transact(self._shop.engine, lambda conn: rebuild.rebuild_schedule(context.on(conn)))
 
     def _compare_rows(self) -> None:
-        now_us = self.ledger.ledger_context.now_us()
-        transact(self.ledger.engine, lambda conn: self._rows.compare(conn, now_us=now_us))
+        now_us = self._shop.context.now_us()
+        transact(self._shop.engine, lambda conn: self._rows.compare(conn, now_us=now_us))
 
     # --- what happens during the work
 
@@ -251,9 +249,9 @@ class SimulatedShop:
             .where(effects.c.recipient == "office", is_open)
             .order_by(effects.c.effect_id)
         )
-        for row in transact(self.ledger.engine, lambda conn: conn.execute(found).all()):
+        for row in transact(self._shop.engine, lambda conn: conn.execute(found).all()):
             action = Action(
-                action_id=self.ledger.ledger_context.new_id(), actor="a person", reason="not wanted"
+                action_id=self._shop.context.new_id(), actor="a person", reason="not wanted"
             )
             done = self._cancel(action, row.effect_id)
             if is_answer_lost and done is not None:
@@ -262,11 +260,11 @@ class SimulatedShop:
                     self.seen.wrong.append(("an_act_is_done_once", f"{row.effect_key}: {again}"))
 
     def _cancel(self, action: Action, effect_id: UUID) -> ActionResult | None:
-        context = self.ledger.ledger_context
+        context = self._shop.context
         effect = effect_actions.EffectToChange(effect_id, OFFICE, Delays())
         try:
             done = transact(
-                self.ledger.engine,
+                self._shop.engine,
                 lambda conn: effect_actions.cancel(context.on(conn), action, effect),
             )
         except ActionRefusedError as refused:
@@ -291,13 +289,16 @@ def run(scenario: Scenario) -> tuple[Observations, list[tuple[str, str]]]:
         shop = SimulatedShop(folder, scenario)
         try:
             await shop.run()
-            return shop.seen, [*shop.seen.wrong, *find_violations(shop.seen, shop.ledger)]
+            return shop.seen, shop.violations()
         finally:
             await shop.close()
 
     try:
         with (
             patch.object(running, "on_thread", _on_thread),
+            patch.object(
+                logging.getLogger("landed"), "disabled", new=True
+            ),  # the faults are intended
             patch.object(LedgerContext, "new_id", _counted()),
         ):
             return _run_on_loop(_whole())

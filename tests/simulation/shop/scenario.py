@@ -79,6 +79,8 @@ class Scenario(NamedTuple):
     steps: tuple[Step, ...]
     deadly: str = ""
     """The event whose handler ends its worker each time; empty: none."""
+    is_async: bool = False
+    """Whether the application has async sessions and handlers."""
 
 
 class Acted(NamedTuple):
@@ -131,11 +133,12 @@ def draw(seed: int) -> Scenario:
     """
     rng = Random(f"{seed}/shop")  # repeatable on purpose
     terms = _drawn_terms(rng)
+    is_async = seed % 2 == 1
     if terms.focus:
-        return Scenario(terms, tuple(_deep_scenario(rng, terms)))
+        return Scenario(terms, tuple(_deep_scenario(rng, terms)), is_async=is_async)
     # Drawn apart, so that the rest of the scenario does not depend on it.
     deadly = Random(f"{seed}/deadly").choice(("", "", "", "e0"))
-    return Scenario(terms, tuple(_wide_scenario(rng, terms)), deadly)
+    return Scenario(terms, tuple(_wide_scenario(rng, terms)), deadly, is_async)
 
 
 def _wide_scenario(rng: Random, terms: RecipientTerms) -> list[Step]:
