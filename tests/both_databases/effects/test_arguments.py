@@ -17,6 +17,7 @@ from sqlalchemy.orm import Session
 
 from landed.effects.database.tables import effects, outbox, reviews, schedule
 from landed.effects.errors import PayloadMismatchError
+from landed.sinks import Delivered, OutgoingMessage
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program
 
@@ -186,6 +187,22 @@ async def test_an_event_with_a_large_integer_is_recognized_in_another_spelling(
             assert await program.deliver("charge.refunded", json.loads(json.dumps(data))) == 200
         await program.work()
     assert (seen, open_incidents(ledger_db)) == ([2**63 + 1], [])
+
+
+async def test_a_published_message_keeps_large_integers(ledger_db: LedgerDb) -> None:
+    program, sent = Program(ledger_db), []
+
+    class Bus:
+        async def send(self, message: OutgoingMessage) -> Delivered:
+            sent.append(json.loads(message.cloudevent())["data"])
+            return Delivered()
+
+    topic = program.landed.outbox("bus", Bus())
+    async with program:
+        with program.sessions.begin() as db:
+            topic.publish(db, "user.joined", {"id": 2**63 + 1})
+        await program.work()
+    assert sent == [{"id": 2**63 + 1}]
 
 
 def open_incidents(db: LedgerDb) -> list[str]:

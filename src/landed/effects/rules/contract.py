@@ -11,6 +11,7 @@ import hashlib
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field
 from enum import StrEnum
+from functools import lru_cache
 from itertools import combinations
 from types import MappingProxyType
 from typing import Any, Final, NamedTuple
@@ -184,7 +185,7 @@ class Contract:
 
     def declaration(self) -> bytes:
         """The contract as canonical bytes; its digest is its version."""
-        return canonical_json(_plain(asdict(self)))
+        return _declaration(self)
 
     def digest(self) -> bytes:
         """SHA-256 of the declaration, 32 bytes."""
@@ -239,6 +240,12 @@ class Contract:
         if code in answers.not_executed:
             return NotExecuted(retry_after_s, code)
         return Ambiguous(f"the contract does not say what {code} means", code, retry_after_s)
+
+
+@lru_cache(maxsize=256)
+def _declaration(contract: Contract) -> bytes:
+    # Cached: the default contract lists 200 status codes, and effects of one provider share it.
+    return canonical_json(_plain(asdict(contract)))
 
 
 def contract_of(declaration: bytes) -> Contract:
