@@ -115,11 +115,16 @@ def incidents(program: Program) -> list[Any]:
         return conn.execute(select(reviews).where(reviews.c.state != "closed")).all()
 
 
-def give_up(program: Program) -> None:
+def give_up(program: Program, approver: str | None) -> None:
     def press(conn: Any) -> None:
         db = program.db.on(conn)
         press = Press(
-            do="drop", why="not needed", who="ann", key="1", seen_us=Todo(db).now_us + 10**6
+            do="drop",
+            approver=approver,
+            why="not needed",
+            who="ann",
+            key="1",
+            seen_us=Todo(db).now_us + 10**6,
         )
         decide(db, program.landed.ledger.registry, incident.cause, press)
 
@@ -392,7 +397,7 @@ async def test_retries_end_in_an_incident_and_done_is_called_when_an_operator_gi
         enqueue(program, set_plan, 7, 1)
         await work(program, 5)
         assert (len(crm.requests), results) == (3, [])
-        give_up(program)
+        give_up(program, approver="bob" if happened is None else None)
         await program.work()
         with program.sessions.begin() as db:
             assert set_plan.cancel(db, "7/1") == (happened is False)
