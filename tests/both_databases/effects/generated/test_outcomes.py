@@ -142,7 +142,8 @@ async def run_cases(
         for provider in providers.values():
             provider.close()
     assert worker.returncode == 0
-    states = json.loads(output)
+    report = json.loads(output)
+    states = report["states"]
     counts.update(states.values())
     violations = [
         f"{violation}: state {states[name]}, executed {one.executed}, calls {one.calls}, "
@@ -150,6 +151,12 @@ async def run_cases(
         for name, one in providers.items()
         for violation in find_violations(one, states[name], has_kills=has_kills)
     ]
+    if report["is_stalled"]:
+        busiest = max(providers.values(), key=lambda one: one.calls)
+        violations.append(
+            f"an effect neither ended nor became an incident: {dict(counts)}. The most calls were "
+            f"{busiest.calls}, provider {busiest.history[:8]}\n{sources[busiest.case.name]}"
+        )
     return violations, counts
 
 

@@ -19,10 +19,11 @@ from datetime import timedelta
 from typing import Any
 
 import httpx
-from sqlalchemy import create_engine
+from sqlalchemy import create_engine, select
 from sqlalchemy.orm import sessionmaker
 
 from landed import Api, Landed
+from landed.effects.database.tables import effects as rows
 from landed.effects.records import ending
 from landed.effects.sending import executor
 from landed.effects.sending.context import WorkerSettings
@@ -30,6 +31,7 @@ from landed.providers import Smtp, Stripe
 from tests.both_databases.effects.generated.mutations import apply_mutation
 
 ENDED = ("confirmed", "refused", "cancelled")
+STALLED_ROUNDS = 75
 called: set[str] = set()
 
 
@@ -89,10 +91,15 @@ async def run(application: dict[str, Any], to_cancel: set[str]) -> dict[str, str
     states = dict.fromkeys(effects, "")
     cancelled: set[str] = set()
 
-    def poll() -> int:
-        waiting = [name for name, state in states.items() if state not in ENDED]
+    def enqueue() -> None:
         with sessions.begin() as db:
-            states.update({name: effects[name].later(db, 1).state for name in waiting})
+            for effect in effects.values():
+                effect.later(db, 1)
+
+    def poll() -> int:
+        # One read: asking each effect would take the worker's share of the database.
+        with sessions() as db:
+            states.update(db.execute(select(rows.c.effect_type, rows.c.state)).all())
         for name in to_cancel & set(called):
             to_cancel.remove(name)
             with sessions.begin() as db:
@@ -104,15 +111,18 @@ async def run(application: dict[str, Any], to_cancel: set[str]) -> dict[str, str
     transport = httpx.ASGITransport(landed.app(login=lambda _: "operator"))
     console = httpx.AsyncClient(transport=transport, base_url="http://console")
     async with landed.lifespan():
-        quiet = 0
-        while quiet < 2:  # the second round gives a wrong resend time to happen
-            incidents = await count_incidents(console)
+        await asyncio.to_thread(enqueue)
+        quiet, stalled = 0, 0
+        while quiet < 2 and stalled < STALLED_ROUNDS:  # a wrong resend would show in round two
+            incidents, before = await count_incidents(console), dict(states)
             waiting = await asyncio.to_thread(poll)
             is_idle = set(states.values()) <= {*ENDED, "unknown", "parked"}
             quiet = quiet + 1 if is_idle and waiting == incidents else 0
+            has_progress = any(states[n] in ENDED and before[n] not in ENDED for n in states)
+            stalled = 0 if has_progress else stalled + 1
             await asyncio.sleep(0.4)
         assert {states[name] for name in cancelled} <= {"cancelled"}
-        print(json.dumps(states), flush=True)
+        print(json.dumps({"states": states, "is_stalled": not quiet}), flush=True)
         os._exit(0)  # threads still wait for providers that hang
 
 
