@@ -168,7 +168,11 @@ def _limit_retries(attempt: Attempt, answer: AttemptAnswer) -> AttemptAnswer:
     if isinstance(answer, Ambiguous) and len(code) == 3 and code.startswith("3"):  # row 5
         return Ambiguous(f"the write was redirected ({code})", code, halt=EffectReason.REDIRECTED)
     if attempt.is_keyed or (stays_unknown and contract.is_same_key_safe):
-        if contract.sends_max is None or attempt.number < contract.sends_max:
+        # An outage passes, but the function's own error would recur until the key expires.
+        is_explained = attempt.sends or attempt.unrecorded or attempt.is_read_outage
+        is_own_error = not is_explained or answer is attempt.claim
+        limit = contract.non_acts_max if is_own_error else contract.sends_max
+        if limit is None or attempt.number < limit:
             return answer
         return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_TOO_OFTEN)
     if contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:

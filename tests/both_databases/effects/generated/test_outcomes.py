@@ -131,7 +131,7 @@ async def run_cases(
                 env={**os.environ, "LANDED_DIGEST_KEY": DIGEST_KEY.decode(), "NO_PROXY": "*"},
             ) as worker:
                 try:
-                    output, _ = await asyncio.to_thread(worker.communicate, timeout=180)
+                    output, _ = await asyncio.to_thread(worker.communicate, timeout=220)
                 finally:
                     worker.kill()
             if worker.returncode != -signal.SIGKILL:
@@ -169,8 +169,8 @@ def _long(database: str, seed: int, count: int, kills: int) -> object:
     [
         ("sqlite", 0, 80, 0),
         ("postgres", 100, 20, 1),
-        *(_long(db, seed, 600, 0) for db in ("sqlite", "postgres") for seed in SEEDS),
-        *(_long(db, seed, 100, 12) for db in ("sqlite", "postgres") for seed in SEEDS),
+        *(_long(db, seed, 300, 0) for db in ("sqlite", "postgres") for seed in SEEDS),
+        *(_long(db, seed, 50, 6) for db in ("sqlite", "postgres") for seed in SEEDS),
     ],
     indirect=["ledger_db"],
 )

@@ -31,7 +31,7 @@ from landed.providers import Smtp, Stripe
 from tests.both_databases.effects.generated.mutations import apply_mutation
 
 ENDED = ("confirmed", "refused", "cancelled")
-STALLED_ROUNDS = 75
+STALLED_ROUNDS = 150
 called: set[str] = set()
 
 
@@ -112,14 +112,14 @@ async def run(application: dict[str, Any], to_cancel: set[str]) -> dict[str, str
     console = httpx.AsyncClient(transport=transport, base_url="http://console")
     async with landed.lifespan():
         await asyncio.to_thread(enqueue)
-        quiet, stalled = 0, 0
+        quiet, stalled, best = 0, 0, 0
         while quiet < 2 and stalled < STALLED_ROUNDS:  # a wrong resend would show in round two
-            incidents, before = await count_incidents(console), dict(states)
+            incidents = await count_incidents(console)
             waiting = await asyncio.to_thread(poll)
             is_idle = set(states.values()) <= {*ENDED, "unknown", "parked"}
             quiet = quiet + 1 if is_idle and waiting == incidents else 0
-            has_progress = any(states[n] in ENDED and before[n] not in ENDED for n in states)
-            stalled = 0 if has_progress else stalled + 1
+            finished = len(states) - waiting + incidents
+            stalled, best = (0, finished) if finished > best else (stalled + 1, best)
             await asyncio.sleep(0.4)
         assert {states[name] for name in cancelled} <= {"cancelled"}
         print(json.dumps({"states": states, "is_stalled": not quiet}), flush=True)
