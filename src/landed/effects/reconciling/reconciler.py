@@ -303,7 +303,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             and limiter.reserve_type(effect.effect_type)
         ):
             try:
-                if limiter.take():
+                if await limiter.take_for_resend():
                     # The question may have been counted meanwhile; state and attempt guard the begin.
                     made = await self._attempts.make(
                         effect, doubt.contract, doubt.effect_type, is_resend=True

@@ -78,6 +78,7 @@ class RateLimiter:
         self._worker_settings = worker_settings
         self._note = note
         self._free_by_type = dict(type_limits or {})
+        self._resends_waiting = 0
         self._own = _Host("")
         self._hosts: dict[str, _Host] = {}
         self._host_of: dict[UUID, str] = {}
@@ -95,13 +96,27 @@ class RateLimiter:
         self._fill()
         return max(0, min(wanted, int(self._tokens)))
 
-    def take(self) -> bool:
-        """Reserve one call. Return ``False`` if none may begin now."""
-        return self.take_some(1) == 1
+    async def take_for_resend(self) -> bool:
+        """Reserve one call, ahead of first attempts. Return ``False`` if none may begin soon.
+
+        The executor reserves every free slot while it polls, so a resend must wait for the next one.
+        """
+        self._resends_waiting += 1
+        try:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(BUSY_WAIT_S):
+                    while self._own.in_flight >= self._concurrency and not self.is_open:
+                        await self._own.freed.wait()
+        finally:
+            self._resends_waiting -= 1
+        return self._reserve(self.room(1)) == 1
 
     def take_some(self, wanted: int) -> int:
         """Reserve up to ``wanted`` calls, and return how many were reserved."""
-        taken = self.room(wanted)
+        free = max(0, self._concurrency - self._own.in_flight - self._resends_waiting)
+        return self._reserve(self.room(min(wanted, free)))
+
+    def _reserve(self, taken: int) -> int:
         if self._rate_per_s is not None:
             self._tokens -= taken
         self._occupy(self._own, taken)
@@ -209,12 +224,12 @@ class RateLimiter:
     def _vacate(self, host: _Host, calls: int) -> None:
         host.in_flight -= calls
         host.is_probing = False
+        host.freed.set()
+        host.freed.clear()
         if host is self._own:
             return
         self.elsewhere -= calls
         host.active_ms = self._now_ms()
-        host.freed.set()
-        host.freed.clear()
         if not host.in_flight and not host.failures:
             self._hosts.pop(host.name, None)
 
