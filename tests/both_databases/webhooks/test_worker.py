@@ -409,23 +409,23 @@ def test_a_breaker_opens_after_failures_in_a_row_lets_one_probe_by_and_closes_on
         Ambiguous(),
         NotExecuted(),
     ):
-        assert rate_limiter.take()
+        assert rate_limiter.take_some(1)
         rate_limiter.answered(answer)
     assert not rate_limiter.is_open, "an answer in between shows that it lives"
     for _ in range(3):
-        assert rate_limiter.take()
+        assert rate_limiter.take_some(1)
         rate_limiter.answered(NotSent())
     assert rate_limiter.is_open
     assert rate_limiter.room(8) == 0
     clock.turn(11)
     assert rate_limiter.room(8) == 1
-    assert rate_limiter.take()
-    assert not rate_limiter.take(), "one probe at a time"
+    assert rate_limiter.take_some(1)
+    assert not rate_limiter.take_some(1), "one probe at a time"
     rate_limiter.answered(NotSent())
     clock.turn(9)
     assert rate_limiter.room(8) == 0, "the pause grows"
     clock.turn(12)
-    assert rate_limiter.take()
+    assert rate_limiter.take_some(1)
     rate_limiter.answered(RefusedByRecipient())
     assert rate_limiter.room(8) == 8
 
@@ -434,7 +434,7 @@ def test_sends_and_resends_together_take_no_more_places_than_the_contract_has():
     from landed.effects.rules.answers import RefusedByRecipient
 
     rate_limiter = flow_of(workers.Turned())
-    assert [rate_limiter.take() for _ in range(9)] == [True] * 8 + [False]
+    assert [rate_limiter.take_some(1) for _ in range(9)] == [True] * 8 + [False]
     rate_limiter.answered(RefusedByRecipient())
     assert rate_limiter.room(8) == 1
 
@@ -442,9 +442,9 @@ def test_sends_and_resends_together_take_no_more_places_than_the_contract_has():
 def test_a_rate_is_a_bucket_that_is_given_back_what_was_not_used():
     clock = workers.Turned()
     rate_limiter = flow_of(clock, rate_per_s=2.0)
-    assert [rate_limiter.take() for _ in range(3)] == [True, True, False]
+    assert [rate_limiter.take_some(1) for _ in range(3)] == [True, True, False]
     rate_limiter.give_back()
-    assert rate_limiter.take()
+    assert rate_limiter.take_some(1)
     clock.turn(0.5)
     assert rate_limiter.room(8) == 1
     clock.turn(60)

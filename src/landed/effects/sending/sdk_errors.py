@@ -185,7 +185,7 @@ def _classify_aws(contract: Contract, error: Any) -> Send | None:
 
 
 def _classify_smtp(error: Any, calls: set[str]) -> Send | None:
-    if calls & _SMTP_BEFORE_DATA:
+    if calls & _SMTP_BEFORE_DATA or type(error).__name__ in ("SMTPConnectError", "SMTPHeloError"):
         return Send(NotSent(told(error)))
     if type(error).__name__ not in _SMTP_REJECTIONS:
         return None  # for example a 421 in reply to QUIT, after the message was accepted

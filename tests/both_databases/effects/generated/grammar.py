@@ -95,6 +95,9 @@ def _draw(rng: random.Random, name: str, *, is_killed: bool) -> Case:
         drawn = ["lost", rng.choice(("400", "402", "409"))]
     if is_killed:
         drawn, before, call = [rng.choice(KILLS), *drawn], "", ""
+    if deduplicates and not is_recorded and (client == "stripe" or call == "loop"):
+        # A listed limit: the client's own retry hides the lost response before a 400.
+        drawn = [fault for n, fault in enumerate(drawn) if fault != "400" or n == 0]
     return Case(
         name=name,
         client=client,
