@@ -118,7 +118,8 @@ async def test_a_bug_before_the_first_request_is_one_incident_with_a_bulk_retry(
         assert "test_outcome_rules.py" in incident["error"]["text"]
         tariffs.update({1: 5, 2: 5, 3: 5})
         decision = {"do": "redo", "why": "the tariffs were missing", "version": incident["version"]}
-        headers = {"idempotency-key": "release-1", "x-landed": "1"}
+        decision["approver"] = "bob"
+        headers = {"idempotency-key": "release-1"}
         response = await console.post(f"/api/todo/{incident['id']}", json=decision, headers=headers)
         assert response.status_code == 200, response.text
         assert await run(program, charge, 1, 2, 3) == ["confirmed"] * 3
