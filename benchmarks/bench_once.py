@@ -72,6 +72,7 @@ def shop(engine: AsyncEngine) -> FastAPI:
     """The two routes, in one application and on one engine."""
     app, sessions = FastAPI(openapi_url=None), async_sessionmaker(engine)
     landed = Landed("shop", sessions, caller=current_user)
+    landed.install(app)
     insert: Any = (postgresql if engine.dialect.name == "postgresql" else sqlite).insert
 
     @app.post("/once", status_code=201)

@@ -49,7 +49,7 @@ class Program(NamedTuple):
 
 
 PROGRAMS: Final = {
-    "order/Landed": Program("examples/route_once.py", "`Landed`, `once`"),
+    "order/Landed": Program("examples/route_once.py", "`Landed`, `install`, `once`"),
     "order/SQLAlchemy": Program("benchmarks/compared/order_sqlalchemy.py", "nothing"),
     "order/eventsourcing": Program(
         "benchmarks/compared/order_eventsourcing.py",
@@ -62,7 +62,7 @@ PROGRAMS: Final = {
     ),
     "card/Landed": Program(
         "examples/gift_cards.py",
-        "`Landed`, `once`, `Aggregate`, `event`, `Refused`, `get`, `lifespan`",
+        "`Landed`, `once`, `Aggregate`, `event`, `Refused`, `get`, `install`",
     ),
     "card/SQLAlchemy": Program("benchmarks/compared/card_sqlalchemy.py", "nothing"),
     "card/eventsourcing": Program(
@@ -71,7 +71,7 @@ PROGRAMS: Final = {
     "card/DBOS": Program("benchmarks/compared/card_dbos.py", "as above"),
     "paid/Landed": Program(
         "examples/paid_orders.py",
-        "`Landed`, `webhooks`, `on`, `effect`, `later`, `done`, `app`, `lifespan`, `once`",
+        "`Landed`, `webhooks`, `on`, `effect`, `later`, `done`, `install`, `once`",
     ),
     "paid/SQLAlchemy": Program("benchmarks/compared/paid_sqlalchemy.py", "nothing"),
     "paid/DBOS": Program(

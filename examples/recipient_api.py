@@ -1,58 +1,48 @@
-"""A payment API that others can trust: it charges once per key, though it is asked three times.
+"""A payment API that clients can retry safely: it charges once per key, although it is called three times.
 
     python examples/recipient_api.py
 
-The charge and its key are one transaction. A repeat gets the first answer, an older version of the
-terms is refused, and a sender in doubt may ask, or seal a key so that it can never act.
+The charge and its key commit together. A client with an unknown outcome can look up its key, or tombstone it so
+that a delayed request never runs.
 """
 
 import asyncio
-import json
+from typing import Annotated
 
 import httpx
-from sqlalchemy import Connection, create_engine
-from starlette.applications import Starlette
-from starlette.exceptions import HTTPException
-from starlette.requests import Request
-from starlette.responses import Response
-from starlette.routing import Route
+from fastapi import Body, FastAPI, Header, HTTPException
+from sqlalchemy import create_engine, text
+from sqlalchemy.orm import Session
 
-from landed.idempotency import KeyedRequest, Promises, StoredAnswer, contract_from
-from landed.idempotency.http import IdempotentService
+from landed import Landed
+from landed.idempotency import Promises, contract_from
 
 engine = create_engine("sqlite:///payments.sqlite")
-promises = Promises(key_retention_s=30 * 24 * 3600, refusals=(402,))
 ACCOUNTS = {"Bearer 5ecret": "shop"}
 
 
-def account(request: Request) -> str:
-    """Whose keys they are: who authenticated, not the credentials themselves."""
-    if (found := ACCOUNTS.get(request.headers.get("authorization", ""))) is None:
+def account(authorization: Annotated[str, Header()]) -> str:
+    if authorization not in ACCOUNTS:
         raise HTTPException(401)
-    return found
+    return ACCOUNTS[authorization]
 
 
-recipient = IdempotentService(engine, promises, scope_of=account)
+landed = Landed("payments", engine, caller=account)
+app = FastAPI()
+landed.install(app)
+app.include_router(landed.key_router(Promises(key_retention_s=30 * 24 * 3600, refusals=(402,))))
 
 
-def charge(conn: Connection, asked: KeyedRequest) -> StoredAnswer:
-    """The business change, in the transaction that also keeps the key and the answer."""
-    cents = json.loads(asked.body)["cents"]
+@app.post("/charges", status_code=201)
+@landed.once
+def charge(cents: Annotated[int, Body(embed=True)], db: Session) -> dict:
     if cents > 100_000:
-        return StoredAnswer(402, b'{"declined": true}')
-    conn.exec_driver_sql("INSERT INTO charges (cents) VALUES (?)", (cents,))
-    return StoredAnswer(201, json.dumps({"charged": cents}).encode())
-
-
-async def charges(request: Request) -> Response:
-    return await recipient.act(request, charge)
-
-
-app = Starlette(routes=[Route("/charges", charges, methods=["POST"]), *recipient.routes()])
+        raise HTTPException(402, "declined")
+    db.execute(text("INSERT INTO charges (cents) VALUES (:cents)"), {"cents": cents})
+    return {"charged": cents}
 
 
 async def main() -> None:
-    recipient.prepare()
     with engine.begin() as conn:
         conn.exec_driver_sql("CREATE TABLE charges (id INTEGER PRIMARY KEY, cents INT)")
     async with httpx.AsyncClient(
@@ -61,21 +51,21 @@ async def main() -> None:
         headers={"authorization": "Bearer 5ecret"},
     ) as http:
 
-        async def ask(key: str, cents: int, **headers: str) -> None:
-            sent = {"Idempotency-Key": key, **headers}
-            answer = await http.post("/charges", json={"cents": cents}, headers=sent)
-            print(f"{key}: {answer.status_code} {answer.text[:60]}")
+        async def send(key: str, cents: int) -> None:
+            headers = {"Idempotency-Key": key}
+            response = await http.post("/charges", json={"cents": cents}, headers=headers)
+            print(f"{key}: {response.status_code} {response.text[:60]}")
 
-        await asyncio.gather(*[ask("invoice-481", 1200) for _ in range(3)])
-        await ask("invoice-481", 9900)
-        await http.post("/landed/keys/invoice-482/seal")
-        await ask("invoice-482", 500)
+        await asyncio.gather(*[send("invoice-481", 1200) for _ in range(3)])
+        await send("invoice-481", 9900)
+        await http.post("/idempotency-keys/invoice-482/seal")
+        await send("invoice-482", 500)
         document = (await http.get("/.well-known/landed-recipient")).json()
         contract = contract_from(document, source="http://bank, just read")
         print("a sender's contract:", contract.answers)
     with engine.connect() as conn:
-        made = conn.exec_driver_sql("SELECT count(*) FROM charges").scalar_one()
-        print(f"charges made: {made}")
+        count = conn.exec_driver_sql("SELECT count(*) FROM charges").scalar_one()
+        print(f"charges made: {count}")
 
 
 if __name__ == "__main__":

@@ -158,12 +158,11 @@ async def issued(result, db: AsyncSession) -> None:
 async def lifespan(app: FastAPI):
     async with engine.begin() as conn:  # or your migrations
         await conn.run_sync(Base.metadata.create_all)
-    async with landed.lifespan(app):
-        yield
+    yield
 
 
 app = FastAPI(lifespan=lifespan)
-app.mount("/landed", landed.app(login=staff))
+landed.install(app, auth=staff)
 
 
 class NewConcert(BaseModel):

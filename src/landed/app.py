@@ -31,7 +31,6 @@ from landed.aggregates.deciding import Change
 from landed.aggregates.program_log import ProgramLog
 from landed.decisions import (
     NO_LOG,
-    DecidingFunction,
     aggregates_of,
     declare_deciding,
     log_beside,
@@ -46,12 +45,12 @@ from landed.effects.topic import Topic
 from landed.idempotency.key_store import KeyStore
 from landed.idempotency.once import (
     WAIT_S,
+    FencePolicy,
     Key,
     KeyPolicy,
     OnceFunction,
+    Options,
     declare,
-    json_answer,
-    refusal_answer,
 )
 from landed.shared.clock import SystemClock
 from landed.shared.errors import ConfigurationError
@@ -63,12 +62,14 @@ from landed.webhooks.source import OrderBy, Source
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from fastapi import APIRouter, FastAPI
     from starlette.requests import Request
     from starlette.types import ASGIApp
 
     from landed.effects.publishing.sink import Sink
     from landed.effects.sending.api import Api
     from landed.gateway import Gateway
+    from landed.idempotency.contract import Promises
     from landed.idempotency.key_store import Database
     from landed.webhooks.ledger import Ledger
     from landed.webhooks.vendors import Vendor
@@ -160,96 +161,181 @@ class Landed:
         # to run it.
         self._declared = lru_cache(_DECLARED_MAX)(self._declare)
         self._gateway: Gateway | None = None
-        self._is_mounted = False
+        self._is_mounted = self._is_running = False
+        self._has_worker = True
 
     @overload
     def once(self, function: F, /) -> F: ...
     @overload
     def once(
-        self, /, *, key: KeyPolicy = "required", wait_s: float = WAIT_S, name: str | None = None
+        self, /, *, caller: Callable[..., object] | str | None = None, **options: Unpack[Options]
     ) -> Callable[[F], F]: ...
     def once(
         self,
         function: Any = None,
         /,
         *,
+        caller: Callable[..., object] | str | None = None,
         key: KeyPolicy = "required",
         wait_s: float = WAIT_S,
         name: str | None = None,
+        fence: FencePolicy = None,
     ) -> Any:
-        """Let a function act once for each ``Idempotency-Key``, and give its answer to every copy.
+        """Make a route or function idempotent. Write it below the route's own decorator.
 
-        Its changes and its answer are one transaction. Write it below the route: ``@app.post(...)``, then
-        ``@landed.once``.
+        The first request runs as it would without the decorator, except that its writes and its response
+        commit together. A retry changes nothing and receives the stored response. A server error rolls
+        everything back. docs/guides/once.md has the details.
 
         Args:
-            function: one with a parameter ``db: AsyncSession``, or ``db: Session`` in a plain ``def``; or
-                one whose parameters are aggregates, which decides on them and does no I/O.
-            key: ``"optional"`` while clients learn to send keys; or a function that makes the key of the
-                arguments it names, as ``lambda new: new.cart_id``, for clients that never will.
-            wait_s: how long a copy waits for the first request before it is refused (409).
-            name: for ever, if the function may be renamed or moved; ``module.function`` by default. The keys
-                that ``do`` is given are bound to it, and a request's to its method and path instead.
+            function: A function with a SQLAlchemy session, or with aggregates as parameters.
+            caller: Overrides the application's ``caller``. Use ``"everybody"`` on a public route.
+            key: ``"required"`` or ``"optional"`` for the ``Idempotency-Key`` header. A function such as
+                ``lambda cart: cart.id`` derives the key from the arguments that it names instead. It
+                returns a str, int, UUID or tuple of them, and also applies to direct calls.
+            wait_s: Seconds that a duplicate waits for the original request before it gets a 409.
+            name: Defaults to ``module.function``. Derived keys, derived fences and the keys of ``do`` are
+                bound to it, so it must not change after deployment.
+            fence: Rejects a request with 412 unless its version is the highest so far for its ordering
+                key. ``"header"`` reads both from ``Landed-Fence``. A function returns ``(key, version)``
+                from the arguments that it names.
 
         Raises:
-            ConfigurationError: it cannot act once as it is written; the text says what to write.
+            ConfigurationError: The function cannot be made idempotent. The message shows the fix.
         """
-        frame = sys._getframe(1)
+        frame, who = sys._getframe(1), self._caller if caller is None else caller
 
         def declared(found: Callable[..., Any]) -> Any:
             if not callable(found):
-                raise ConfigurationError(f"write @landed.once, or @landed.once(key={found!r})")
+                raise ConfigurationError(f"Write @landed.once or @landed.once(key={found!r}).")
             refuse_routed(found, [*frame.f_globals.values(), *frame.f_locals.values()])
-            if not callable(self._caller) and not isinstance(self._caller, str):
-                raise ConfigurationError(
-                    "say whose requests they are, so that nobody gets another one's answer: "
-                    'Landed(..., caller=current_user), or caller="everybody"'
-                )
             if name is not None and any(name == other.name for other in self._once.values()):
                 raise ConfigurationError(
-                    f"two functions are called {name}, and would get each other's answers: give "
-                    f"{found.__name__} another name="
+                    f"Two functions are named {name}, so they would share responses. Give "
+                    f"{found.__name__} another name=."
                 )
-            once = self._declare(found, key=key, wait_s=wait_s, name=name)
-            wrapped = view(once, self._caller)
+            once = self._declare(
+                found, {"key": key, "wait_s": wait_s, "name": name, "fence": fence}
+            )
+            wrapped = view(once, _checked_caller(who))
             self._once[wrapped] = once
             return wrapped
 
         return declared if function is None else declared(function)
 
+    def install(
+        self, app: FastAPI, *, auth: Callable[[Request], object] | None = None, worker: bool = True
+    ) -> None:
+        """Add Landed to a FastAPI application. Call it once for each application, including mounted ones.
+
+        This enables ``@landed.once``, and starts and stops Landed inside the application's own lifespan.
+        If there are webhooks, effects or jobs, it also serves the webhook endpoints and the dashboard
+        under ``/landed``.
+
+        Args:
+            app: The application, before or after its routes and middleware are added.
+            auth: Returns the name of the operator who made a request, or ``None`` to deny access. Without
+                it, the dashboard is closed.
+            worker: Run handlers, jobs and effects in this process. Use ``False`` with a separate worker.
+        """
+        from landed.fastapi.setup import install  # noqa: PLC0415  # needs a web framework
+
+        self._has_worker = worker
+        install(
+            app,
+            self.lifespan,
+            lambda: self.app(login=auth) if self._has_background or self._gateway else None,
+        )
+
+    def key_router(
+        self,
+        promises: Promises,
+        *,
+        prefix: str = "/idempotency-keys",
+        caller: Callable[..., object] | str | None = None,
+    ) -> APIRouter:
+        """Create FastAPI routes that let clients resolve the unknown outcome of an idempotent request.
+
+        ``GET PREFIX/KEY`` returns the key's state, and ``POST PREFIX/KEY/seal`` makes sure that an unused
+        key never runs. ``/.well-known/landed-recipient`` publishes ``promises``. The routes cover
+        functions that store their keys in the application's own database.
+
+        Args:
+            promises: What the service guarantees to its clients.
+            prefix: The path of the key routes.
+            caller: Overrides the application's ``caller``. It must match that of the idempotent routes.
+        """
+        from landed.fastapi.keys import key_router  # noqa: PLC0415  # needs a web framework
+
+        who = _checked_caller(self._caller if caller is None else caller)
+        return key_router(self._key_store, self._once.values(), promises, prefix, who)
+
     @overload
     async def do(
-        self, function: Callable[..., Awaitable[R]], /, *, key: Key, **arguments: Any
+        self,
+        function: Callable[..., Awaitable[R]],
+        /,
+        *,
+        key: Key | None = None,
+        caller: object = None,
+        **arguments: Any,
     ) -> R: ...
     @overload
-    async def do(self, function: Callable[..., R], /, *, key: Key, **arguments: Any) -> R: ...
-    async def do(self, function: Callable[..., Any], /, *, key: Key, **arguments: Any) -> Any:
-        """Call a function once for a key of your own, without HTTP: from a queue, a script, a test.
+    async def do(
+        self,
+        function: Callable[..., R],
+        /,
+        *,
+        key: Key | None = None,
+        caller: object = None,
+        **arguments: Any,
+    ) -> R: ...
+    async def do(
+        self,
+        function: Callable[..., Any],
+        /,
+        *,
+        key: Key | None = None,
+        caller: object = None,
+        **arguments: Any,
+    ) -> Any:
+        """Call a function once per key without HTTP, for example from a queue consumer or a script.
+
+        Landed opens and commits the session, and retries a deadlock or a lost connection up to five times.
+        If you pass your own session, you commit it, and nothing is retried.
+
+        Args:
+            function: Any function that ``once`` accepts, with or without the decorator.
+            key: A str, int, UUID or tuple of them. Optional if the function has a key function.
+            caller: Separates this call's key from the keys of other users or tenants.
+            arguments: The function's arguments. They and the result must be JSON-serializable.
+
+        Returns:
+            The result of the first call, converted to the function's return annotation.
 
         Raises:
-            Refused: it refused, now or at the first call. ``key-reused``: the key belongs to other arguments or
-                to another function; one that was renamed says ``@landed.once(name=...)``.
+            Refused: The function rejected this call or the first one. The code ``key-reused`` means that
+                the key was used with other arguments or another function.
         """
         once = self._once_of(function)
-        asked = once.asked(key, arguments)
         if not once.is_async:
-            return await asyncio.to_thread(self.do_sync, function, key=key, **arguments)
+            return await asyncio.to_thread(once.call, key, arguments, caller)
+        return await once.call_async(key, arguments, caller)
 
-        async def refusal_of(error: Exception) -> Any:
-            return refusal_answer(error)
-
-        with once.telling_of_names():
-            result = await once.run_async(asked, arguments, json_answer, refusal_of)
-        return once.value_of(result.answer)
-
-    def do_sync(self, function: Callable[..., R], /, *, key: Key, **arguments: Any) -> R:
-        """``do`` for code without an event loop."""
+    def do_sync(
+        self,
+        function: Callable[..., R],
+        /,
+        *,
+        key: Key | None = None,
+        caller: object = None,
+        **arguments: Any,
+    ) -> R:
+        """Call a function like ``do``, from code without an event loop."""
         once = self._once_of(function)
-        if once.is_async and not isinstance(once, DecidingFunction):
-            raise ConfigurationError(f"{function.__name__} is async: `await landed.do(...)`")
-        with once.telling_of_names():
-            result = once.run(once.asked(key, arguments), arguments, json_answer, refusal_answer)
-        returned: R = once.value_of(result.answer)
+        if once.is_async and not once.writes_events:
+            raise ConfigurationError(f"{function.__name__} is async. Write `await landed.do(...)`.")
+        returned: R = once.call(key, arguments, caller)
         return returned
 
     @cached_property
@@ -310,7 +396,7 @@ class Landed:
 
     async def close(self) -> None:
         """Let go of what was opened. A program that ends need not call it: what was answered is durable."""
-        if "background" in self.__dict__:
+        if self._has_background:
             await self.background.close()
         if self._log is not None:
             await self._log.close()
@@ -584,20 +670,28 @@ class Landed:
 
     @asynccontextmanager
     async def lifespan(self, app: object = None) -> AsyncIterator[None]:
-        """Handle events and do effects in this process: ``FastAPI(lifespan=landed.lifespan)``.
+        """Start Landed and its worker for the duration of the block. ``install`` does this for FastAPI.
 
-        Functions that decide on aggregates cost half as much in it.
+        Args:
+            app: A FastAPI application whose idempotent routes are validated first.
 
         Raises:
-            ConfigurationError: a secret is missing, or something cannot work as it is declared.
+            ConfigurationError: A secret is missing, or a declaration cannot work.
         """
-        check_routes(self._once, app)
+        check_routes(self._once.values(), app)
+        if self._is_running:  # an application may use both this and install()
+            yield
+            return
         async with AsyncExitStack() as stack:
-            has_rows = not isinstance(self._database, str)
-            if self._log is not None or not has_rows:
+            self._is_running = True
+            stack.callback(setattr, self, "_is_running", False)
+            if self._log is not None or isinstance(self._database, str):
                 await stack.enter_async_context(self._aggregates().on_this_loop())
-            if has_rows:
+            if self._has_background and self._has_worker:
                 await stack.enter_async_context(self.background.working())
+            elif self._has_background:
+                await self.background.start()
+                stack.push_async_callback(self.background.close)
             if self._keep_answers is not None:
                 erasing = asyncio.create_task(self._erase_every_hour(self._keep_answers))
                 stack.push_async_callback(asyncio.wait, [erasing])
@@ -646,28 +740,24 @@ class Landed:
         )
         return found
 
+    @property
+    def _has_background(self) -> bool:
+        return "background" in vars(self)
+
     def _once_of(self, function: Callable[..., Any]) -> OnceFunction:
         return self._once.get(function) or self._declared(function)
 
     def _declare(
-        self,
-        function: Callable[..., Any],
-        *,
-        key: KeyPolicy = "required",
-        wait_s: float = WAIT_S,
-        name: str | None = None,
+        self, function: Callable[..., Any], options: Options | None = None
     ) -> OnceFunction:
         if aggregates_of(function):
-            log = self._aggregates()
-            return declare_deciding(
-                self._key_store, log, function, key=key, wait_s=wait_s, name=name
-            )
+            return declare_deciding(self._key_store, self._aggregates(), function, options or {})
         if isinstance(self._database, str):
             raise ConfigurationError(
                 f"{function.__name__} takes no aggregate, and Landed was given a log only: for rows of your "
                 "own, give it your sessionmaker, and name the log with log="
             )
-        return declare(self._key_store, function, key=key, wait_s=wait_s, name=name)
+        return declare(self._key_store, function, options or {})
 
     def _aggregates(self) -> ProgramLog:
         if self._log is None:
@@ -680,3 +770,12 @@ class Landed:
                 raise ConfigurationError(NO_LOG)
             self._log = ProgramLog(self.name, url, is_migrating=self._is_migrating)
         return self._log
+
+
+def _checked_caller(caller: object) -> Callable[..., object] | str:
+    if callable(caller) or isinstance(caller, str):
+        return caller
+    raise ConfigurationError(
+        "Landed must know the caller, so that one user never receives another's response. Write "
+        'Landed(..., caller=current_user), or caller="everybody" if callers are not told apart.'
+    )

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import copy
+import dataclasses
 import inspect
 import math
 import re
@@ -18,15 +20,16 @@ from sqlalchemy.dialects.postgresql.psycopg import PGDialect_psycopg
 from sqlalchemy.ext.asyncio import AsyncEngine
 from sqlalchemy.orm import Session
 
-from landed.aggregates.aggregate import Aggregate, from_dict
+from landed.aggregates.aggregate import Aggregate, from_dict, news_of
 from landed.aggregates.deciding import AggregateStore, Decision, Request
 from landed.aggregates.program_log import ProgramLog
 from landed.effects.database.engines import connect_arguments, sync_engine_of
 from landed.idempotency.checks import hints_of
 from landed.idempotency.guard import StoredAnswer
-from landed.idempotency.key_store import KeyStore, Result
-from landed.idempotency.once import KeyPolicy, OnceFunction, full_name
-from landed.idempotency.transaction import Asked
+from landed.idempotency.key_store import KeyStore
+from landed.idempotency.once import OnceFunction, Options, Render, RenderError
+from landed.idempotency.refusals import RefusalReason, RequestRefusedError
+from landed.idempotency.transaction import IdempotentRequest, Result
 from landed.shared.errors import ConfigurationError
 from landed.shared.refused import Refused, is_final
 
@@ -55,7 +58,7 @@ _CLIENT_SIDE: Final = frozenset(
 """Arguments of psycopg and asyncpg that do not affect where or how securely a connection is made."""
 _SPECIAL: Final = re.compile(r"[\\\s]")
 
-RefusalOf = Callable[[Exception], Awaitable[StoredAnswer | None]]
+AsyncRenderError = Callable[[Exception], Awaitable[StoredAnswer | None] | StoredAnswer | None]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -75,83 +78,129 @@ class DecidingFunction(OnceFunction):
         return None if is_aggregate else self.told
 
     @property
+    def writes_events(self) -> bool:
+        return True
+
+    @property
     def is_djangos(self) -> bool:
-        """It writes to no database at all."""
         return False
 
     @property
     def is_async(self) -> bool:
-        """Callers never wait in a thread of their own, whatever the function is."""
+        """Always true, because callers wait for the log's event loop and not in a thread."""
         return True
 
     def run(
         self,
-        asked: Asked,
-        given: dict[str, Any],
-        answer_of: Callable[[Any], StoredAnswer],
-        refusal_of: Callable[[Exception], StoredAnswer | None],
+        request: IdempotentRequest,
+        arguments: dict[str, Any],
+        render: Render,
+        render_error: RenderError,
         *,
         session: Session | None = None,  # noqa: ARG002  # aggregates need none
+        is_retrying: bool = False,  # noqa: ARG002  # conflicts are always retried
     ) -> Result:
         """See ``OnceFunction.run``."""
-
-        async def refusal(error: Exception) -> StoredAnswer | None:
-            return refusal_of(error)
-
-        return self.log.run_sync(lambda store: self.act(store, asked, given, answer_of, refusal))
+        return self.log.run_sync(
+            lambda store: self.act(store, request, arguments, render, render_error)
+        )
 
     async def run_async(
         self,
-        asked: Asked,
-        given: dict[str, Any],
-        answer_of: Callable[[Any], StoredAnswer],
-        refusal_of: RefusalOf,
+        request: IdempotentRequest,
+        arguments: dict[str, Any],
+        render: Render,
+        render_error: AsyncRenderError,
+        *,
+        is_retrying: bool = False,  # noqa: ARG002
+        before_run: Callable[[], None] | None = None,
     ) -> Result:
-        """See ``OnceFunction.run_async``."""
+        """See ``OnceFunction.run_async``. ``before_run`` is called before each run of the function."""
         return await self.log.run(
-            lambda store: self.act(store, asked, given, answer_of, refusal_of)
+            lambda store: self.act(store, request, arguments, render, render_error, before_run)
         )
 
-    def value_of(self, answer: StoredAnswer) -> Any:
-        """See ``OnceFunction.value_of``. An aggregate is given back as one, to look at."""
+    async def find_response(self, request: IdempotentRequest) -> StoredAnswer | None:
+        """Return the stored response of a request without running the function."""
+
+        async def decide_nothing(_aggregates: Mapping[str, Any]) -> Decision:
+            return Decision(b"", is_refusal=True, is_final=False)
+
+        lookup = Request(request.scope, request.key or "", request.fingerprint, {})
+        stored, is_found = await self.log.run(lambda s: s.decide_once(lookup, decide_nothing))
+        return _DECODE(stored) if is_found else None
+
+    def value_of(self, response: StoredAnswer) -> Any:
+        """See ``OnceFunction.value_of``. An aggregate is returned as a read-only instance."""
         if isinstance(self.told, type) and issubclass(self.told, Aggregate):
-            return from_dict(self.told, super().value_of(answer))
-        return super().value_of(answer)
+            return from_dict(self.told, super().value_of(response))
+        return super().value_of(response)
 
     async def act(
         self,
         store: AggregateStore,
-        asked: Asked,
-        given: dict[str, Any],
-        answer_of: Callable[[Any], StoredAnswer],
-        refusal_of: RefusalOf,
+        request: IdempotentRequest,
+        arguments: dict[str, Any],
+        render: Render,
+        render_error: AsyncRenderError,
+        before_run: Callable[[], None] | None = None,
     ) -> Result:
-        """Let a store call it until its decision has landed."""
-        expected = given.get(EXPECT_VERSION)
+        """Run the function until its events and its response are written."""
+        if request.expires_us is not None:
+            raise RequestRefusedError(
+                RefusalReason.MALFORMED, "This route does not support the Landed-Expires header."
+            )
+        expected = arguments.get(EXPECT_VERSION)
         if expected is not None and all(one.name != EXPECT_VERSION for one in self.parameters):
-            given = {name: value for name, value in given.items() if name != EXPECT_VERSION}
+            arguments = {name: value for name, value in arguments.items() if name != EXPECT_VERSION}
 
         async def decide(aggregates: Mapping[str, Any]) -> Decision:
+            if before_run is not None:
+                before_run()
             try:
                 if expected is not None:
                     _refuse_changed(next(iter(aggregates.values())), int(expected))
-                returned = self.function(**{**given, **aggregates})
+                returned = self.function(**{**_copy_data(arguments), **aggregates})
                 if inspect.isawaitable(returned):
                     returned = await returned
             except Exception as e:
-                if (refusal := await refusal_of(e)) is None:
+                rendered = render_error(e)
+                rejection = await rendered if inspect.isawaitable(rendered) else rendered
+                if rejection is None:
                     raise
-                is_kept = is_final(refusal.status) and not getattr(e, "try_again", False)
-                return Decision(_ENCODE(refusal), is_refusal=True, is_final=is_kept)
+                is_stored = is_final(rejection.status) and not getattr(e, "try_again", False)
+                return Decision(_ENCODE(rejection), is_refusal=True, is_final=is_stored)
             if returned is None:
                 returned = next(iter(aggregates.values()))
-            return Decision(_ENCODE(answer_of(_shown(returned))))
+            response = render(_shown(returned))
+            is_retryable = response.status >= 400 and not is_final(response.status)
+            if response.status >= 500 or (
+                is_retryable and not any(map(news_of, aggregates.values()))
+            ):
+                return Decision(_ENCODE(response), is_refusal=True, is_final=False)
+            return Decision(_ENCODE(response))
 
-        named = {name: (kind, str(given[name])) for name, kind in self.aggregates.items()}
-        # Without a key nothing is asked for again: it gets one that nobody else has.
-        request = Request(asked.scope, asked.key or str(uuid4()), asked.fingerprint, named)
-        answer, is_replayed = await store.decide_once(request, decide)
-        return Result(_DECODE(answer), is_replayed)
+        named = {name: (kind, str(arguments[name])) for name, kind in self.aggregates.items()}
+        # A request without a key is never retried, so it gets a unique one.
+        command = Request(request.scope, request.key or str(uuid4()), request.fingerprint, named)
+        stored, is_replayed = await store.decide_once(command, decide)
+        return Result(_DECODE(stored), is_replayed)
+
+
+def _copy_data(value: Any) -> Any:
+    """Copy containers and models, so that a run does not see what a discarded run did to its arguments."""
+    if type(value) in (list, tuple, set):
+        return type(value)(map(_copy_data, value))
+    if type(value) is dict:
+        return {name: _copy_data(item) for name, item in value.items()}
+    is_dataclass = dataclasses.is_dataclass(value) and not isinstance(value, type)
+    if not (is_dataclass or hasattr(value, "model_fields_set")) or not hasattr(value, "__dict__"):
+        return value
+    if hasattr(value, "_sa_instance_state"):  # belongs to a session
+        return value
+    copied = copy.copy(value)
+    vars(copied).update(_copy_data(dict(vars(value))))
+    return copied
 
 
 def _refuse_changed(aggregate: Aggregate, expected: int) -> None:
@@ -174,19 +223,18 @@ def aggregates_of(function: Callable[..., Any]) -> dict[str, type[Aggregate]]:
 
 
 def declare_deciding(
-    keys: KeyStore,
-    log: ProgramLog,
-    function: Callable[..., Any],
-    *,
-    key: KeyPolicy,
-    wait_s: float,
-    name: str | None = None,
+    keys: KeyStore, log: ProgramLog, function: Callable[..., Any], options: Options
 ) -> DecidingFunction:
     """Read what a deciding function takes and gives.
 
     Raises:
         ConfigurationError: an event cannot be stored, or it takes a session as well.
     """
+    if options.get("fence") is not None:
+        raise ConfigurationError(
+            f"{function.__name__} takes an aggregate, which does not support fence=. Store the version in "
+            "the aggregate and compare it in the function."
+        )
     aggregates = aggregates_of(function)
     for kind in aggregates.values():
         kind.check()
@@ -213,11 +261,7 @@ def declare_deciding(
         function=function,
         parameters=tuple(parameters),
         returns=dict[str, Any] if is_aggregate else told,
-        session=None,
-        opens_session=False,
-        key=key,
-        wait_s=wait_s,
-        name=name or full_name(function),
+        **options,
         aggregates=aggregates,
         log=log,
         told=told,

@@ -17,13 +17,21 @@ from sqlalchemy.pool import NullPool
 
 from landed.idempotency.checks import no_stream
 from landed.idempotency.guard import StoredAnswer
-from landed.idempotency.key_store import UndoneError
 from landed.idempotency.once import OnceFunction
+from landed.idempotency.request import request_fingerprint
 from landed.idempotency.tables import create_tables
-from landed.idempotency.transaction import has_tables
+from landed.idempotency.transaction import remember_tables
 from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import join_parts
 from landed.shared.refused import PROBLEM_TYPE, Refused
+
+
+class _RolledBackError(Exception):
+    """The view returned an error response from a transaction that Django marked for rollback."""
+
+    def __init__(self, response: StoredAnswer) -> None:
+        super().__init__(response.status)
+        self.response = response
 
 
 def answer(
@@ -53,7 +61,7 @@ def answer(
         if once.is_djangos and transaction.get_rollback():
             # Django would undo rows and key without a word, and send this answer all the same.
             if stored.status >= 400:
-                raise UndoneError(stored, is_final=stored.status < 500)
+                raise _RolledBackError(stored)
             raise ConfigurationError(
                 f"{once.function.__name__} answers {stored.status}, but Django will roll its changes "
                 "back: catch a database error around `with transaction.atomic():`, and call "
@@ -62,20 +70,23 @@ def answer(
         return stored
 
     def refusal_of(error: Exception) -> StoredAnswer | None:
+        if isinstance(error, _RolledBackError):
+            return error.response
         if isinstance(error, Http404):
             return answer_of(response_for_exception(request, error))
         return answer_of(_problem(error)) if isinstance(error, Refused) else None
 
     try:
-        asked = once.asked_by(
-            caller(request) if callable(caller) else caller,
+        fingerprint = request_fingerprint(
             request.method or "",
             request.path,
             request.META.get("QUERY_STRING", ""),
-            request.headers.items(),
+            request.headers.get("content-type", ""),
             _body(request),
-            given,
+            host=request.headers.get("host", ""),
         )
+        who = caller(request) if callable(caller) else caller
+        asked = once.http_request(who, request.headers.items(), fingerprint, given)
         with _session() if once.is_djangos else nullcontext() as session:
             result = once.run(asked, given, answer_of_returned, refusal_of, session=session)
     except Refused as refused:
@@ -179,7 +190,7 @@ def _engine(vendor: str) -> Engine:
 def _prepare(engine: Engine) -> None:
     with transaction.atomic(), engine.connect() as conn:
         create_tables(conn)
-    has_tables(engine)
+    remember_tables(engine)
 
 
 class _Borrowed:

@@ -11,6 +11,7 @@ from werkzeug.exceptions import HTTPException
 from landed.idempotency.checks import no_stream
 from landed.idempotency.guard import StoredAnswer
 from landed.idempotency.once import OnceFunction
+from landed.idempotency.request import request_fingerprint
 from landed.shared.fingerprint import join_parts
 from landed.shared.refused import PROBLEM_TYPE, Refused, is_final
 
@@ -38,15 +39,16 @@ def answer(once: OnceFunction, caller: Callable[..., Any] | str, given: dict[str
             return answer_of(_problem(refused))
 
     try:
-        asked = once.asked_by(
-            caller() if callable(caller) else caller,
+        fingerprint = request_fingerprint(
             request.method,
             request.path,
             request.query_string.decode("latin-1"),
-            request.headers,
+            request.content_type or "",
             _body(),
-            given,
+            host=request.host,
         )
+        who = caller() if callable(caller) else caller
+        asked = once.http_request(who, request.headers, fingerprint, given)
         result = once.run(asked, given, answer_of, refusal_of)
     except Refused as refused:
         return _problem(refused)

@@ -1,4 +1,4 @@
-"""Which web framework calls a ``once`` function. Each is imported only where the program has it."""
+"""Dispatch of an idempotent function to the framework that calls it. Each is imported only if it is in use."""
 
 # ruff: noqa: PLC0415
 
@@ -6,22 +6,33 @@ from __future__ import annotations
 
 import functools
 import inspect
+import logging
 import sys
-from collections.abc import Callable, Iterable, Mapping
-from typing import Any
+from collections.abc import Callable, Collection, Iterable
+from typing import Any, Final
 
 from landed.idempotency.checks import is_route_already
 from landed.idempotency.once import OnceFunction
 from landed.shared.errors import ConfigurationError
 
+_LOGGER: Final = logging.getLogger("landed")
+
 
 def view(once: OnceFunction, caller: Callable[..., Any] | str) -> Callable[..., Any]:
-    """Make what a framework takes as a view. Called with all of its arguments, it is the plain function."""
+    """Build the callable that ``@landed.once`` returns."""
+    is_async = inspect.iscoroutinefunction(once.function)
+    signature = inspect.Signature(once.parameters)
+
+    def call_directly(args: tuple[Any, ...], given: dict[str, Any]) -> Any:
+        if not callable(once.key):  # there is no key outside a request
+            return once.function(*args, **given)
+        arguments = dict(signature.bind_partial(*args, **given).arguments)
+        return (once.call_async if is_async else once.call)(None, arguments)
 
     @functools.wraps(once.function)
     def call(*args: Any, **given: Any) -> Any:
         if once.session in given:
-            return once.function(*args, **given)
+            return call_directly(args, given)
         if "flask" in sys.modules:
             from landed import flask
 
@@ -34,57 +45,64 @@ def view(once: OnceFunction, caller: Callable[..., Any] | str) -> Callable[..., 
             if django.is_request(once, args):
                 _refuse_async(once)
                 return django.answer(once, caller, args, given)
-        return once.function(*args, **given)
+        return call_directly(args, given)
 
     if "fastapi" not in sys.modules:
         return call
-    from landed.fastapi.once import route
+    from landed.fastapi.once import make_endpoint
 
-    return route(once, caller, call)
+    return make_endpoint(once, caller, call)
 
 
 def refuse_routed(function: Callable[..., Any], places: Iterable[object]) -> None:
-    """Check that no framework calls the bare function by itself, as it does below ``@app.post``.
+    """Check that no framework calls the undecorated function, as it does if ``once`` is above ``@app.post``.
 
     Args:
-        function: what ``once`` is to protect.
-        places: where an application or router may be among.
+        function: the function to protect.
+        places: values that may include applications and routers.
 
     Raises:
-        ConfigurationError: it would act each time, and nobody would notice.
+        ConfigurationError: a route would run on every retry.
     """
     places, is_routed = list(places), is_route_already(function)
     if "fastapi" in sys.modules:
-        from landed.fastapi import once
+        from landed.fastapi import setup
 
-        is_routed = is_routed or once.is_routed(function, places)
+        is_routed = is_routed or setup.is_routed(function, places)
     if "flask" in sys.modules:
         from landed import flask
 
         is_routed = is_routed or flask.is_routed(function, places)
     if is_routed:
         raise ConfigurationError(
-            f"{function.__name__} is a route by itself, which acts each time: write @landed.once below the "
-            "route's own decorator, not above it"
+            f"{function.__name__} is registered as a route without Landed's protection. Write @landed.once "
+            "below the route's own decorator, not above it."
         )
 
 
-def check_routes(declared: Mapping[Callable[..., Any], OnceFunction], app: object) -> None:
-    """Look through an application's routes when it starts; ``declared`` are functions by what ``view`` made.
+def check_routes(declared: Collection[OnceFunction], app: object) -> None:
+    """Validate an application's idempotent routes at startup.
 
     Raises:
-        ConfigurationError: one would not act once, or could not answer.
+        ConfigurationError: a route would not be idempotent.
     """
-    for made, once in declared.items():
+    for once in declared:
         refuse_routed(once.function, [app])
-        if "fastapi" in sys.modules:
-            from landed.fastapi.once import refuse_streams
+    if "fastapi" in sys.modules:
+        from landed.fastapi.setup import check_app
 
-            refuse_streams(made, app)
+        check_app(app)
+    derived = [once for once in declared if callable(once.key) and once.store.digest_key is None]
+    if derived:
+        _LOGGER.warning(
+            "%s derives its idempotency key, and LANDED_DIGEST_KEY is not set. Anyone with a copy of the "
+            "database can test guesses of its requests, including any password in them.",
+            derived[0].stable_name,
+        )
 
 
 def _refuse_async(once: OnceFunction) -> None:
     if inspect.iscoroutinefunction(once.function):
         raise ConfigurationError(
-            f"{once.function.__name__} is async, which works with FastAPI only: write a plain `def`"
+            f"{once.function.__name__} is an async view, which only works with FastAPI. Write `def`."
         )

@@ -87,17 +87,17 @@ def paid_in(db: Session, name: str, cents: int) -> dict[str, int]:
 
 
 @asynccontextmanager
-async def lifespan(app: FastAPI) -> AsyncIterator[None]:
-    """Make the tables, and work on events and effects."""
+async def lifespan(_app: FastAPI) -> AsyncIterator[None]:
+    """Create the tables and the accounts."""
     Base.metadata.create_all(engine)
     with sessions.begin() as db:
         for name in ("plain", "landed"):
             db.merge(Account(name=name))
-    async with landed.lifespan(app):
-        yield
+    yield
 
 
 app = FastAPI(title="The demo's program", lifespan=lifespan)
+landed.install(app, auth=lambda _request: "you")
 
 
 @app.post("/plain/deposits")
@@ -191,9 +191,6 @@ async def pay(order: int) -> dict[str, int]:
         taken = await client.post("/landed/shop", headers=headers, content=body)
     taken.raise_for_status()
     return {"order": order}
-
-
-app.mount("/landed", landed.app(login=lambda _request: "you"))
 
 
 # --- Two phones, one list, no network -------------------------------------------------------------

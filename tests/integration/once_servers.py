@@ -33,6 +33,7 @@ def die():
 def shop(url):
     landed = Landed("shop", async_sessionmaker(create_async_engine(url)), caller="everybody")
     app = FastAPI()
+    landed.install(app)
 
     @app.post("/orders/{item}", status_code=201)
     @landed.once

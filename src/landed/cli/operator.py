@@ -232,7 +232,7 @@ def opened(database: str | None, app: str | None = None) -> Iterator[OpenedDatab
     """
     from landed.effects.database.metadata import digest_key
     from landed.effects.database.session import LedgerContext
-    from landed.webhooks.declaring.digest_key import given_digest_key
+    from landed.shared.digest_key import given_digest_key
 
     with connected(database, app) as (engine, loaded):
         refuse_missing(engine)

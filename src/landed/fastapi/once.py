@@ -1,233 +1,492 @@
-"""``@landed.once`` on a path operation: FastAPI's request in, its answer out."""
+"""``@landed.once`` on a FastAPI route: the endpoint that FastAPI calls in place of the function."""
 
-# No deferred annotations: FastAPI could not resolve those of the functions within functions.
+# No deferred annotations, because FastAPI could not resolve those of nested functions.
 
+import asyncio
 import functools
 import inspect
-from collections.abc import Callable, Iterable
-from typing import Annotated, Any, Final, NamedTuple
+import types
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable, Iterator
+from contextlib import suppress
+from typing import Annotated, Any, Final
 
-from anyio import from_thread
-from fastapi import Depends, Header, Request, Response
+from fastapi import BackgroundTasks, Depends, Header, Request, Response
+from fastapi.dependencies.utils import get_typed_signature
 from fastapi.encoders import jsonable_encoder
-from fastapi.responses import FileResponse, StreamingResponse
+from fastapi.routing import APIRoute
 from pydantic import TypeAdapter
-from starlette.applications import Starlette
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session, SessionTransaction
+from starlette.datastructures import UploadFile
 from starlette.exceptions import HTTPException
-from starlette.requests import ClientDisconnect
-from starlette.routing import Router
+from starlette.types import ASGIApp, Message
 
-from landed.idempotency.checks import kinds_of, no_stream, response_class_of
+from landed.effects.declaring.functions import session_class
+from landed.effects.transactions.under_session import opened
+from landed.fastapi.exchange import (
+    ROUTE_ATTRIBUTE,
+    SCOPE_KEY,
+    Exchange,
+    exchange_of,
+    exempt_from_thread_limit,
+    problem,
+)
+from landed.fastapi.setup import (
+    STREAMS,
+    check_app,
+    check_response_class,
+    missing_install,
+    response_class_of_route,
+)
+from landed.idempotency.checks import dependency_of, kinds_of, no_stream, response_class_of
 from landed.idempotency.guard import StoredAnswer
-from landed.idempotency.key_store import Result
-from landed.idempotency.once import OnceFunction
-from landed.idempotency.transaction import Asked
-from landed.shared.fingerprint import join_parts
-from landed.shared.refused import PROBLEM_TYPE, Refused, is_final
+from landed.idempotency.once import OnceFunction, missing_session, unwrap_session
+from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
+from landed.shared.errors import ConfigurationError, LandedError
+from landed.shared.refused import Refused, is_final
 
-_PARAMETER: Final = "landed_request"
-_STREAMS: Final = (StreamingResponse, FileResponse)
-_HEADER: Final = Header(
-    alias="Idempotency-Key",
-    description=(
-        "Required. A new random text (a UUID) for each thing you want done. Send the same one when you "
-        "retry: it is done once, and every copy gets the first answer."
-    ),
-)
-_OPTIONAL_HEADER: Final = Header(
-    alias="Idempotency-Key", description=_HEADER.description.removeprefix("Required. ")
+_FIRST: Final = "landed_first"
+_LAST: Final = "landed_last"
+_LOOKUP: Final = "landed.lookup"
+_SESSION: Final = "landed_session"
+_DESCRIPTION: Final = (
+    "A new random string, such as a UUID, for each operation. Send the same key with a retry to receive "
+    "the original response instead of repeating the operation."
 )
 
 
-class _Incoming(NamedTuple):
-    """What FastAPI knows of one request before the function is called."""
-
-    request: Request
-    response: Response
-    """Where dependencies and the function set headers and the status."""
-    caller: Any
-    body: bytes
-
-
-def route(
-    once: OnceFunction, caller: Callable[..., Any] | str, otherwise: Callable[..., Any]
+def make_endpoint(
+    once: OnceFunction, caller: Callable[..., Any] | str, direct: Callable[..., Any]
 ) -> Callable[..., Any]:
-    """Make what ``@app.post`` takes: the function's own parameters, and one that reads the request.
-
-    ``otherwise`` is called where the call comes from elsewhere, as from a test.
+    """Build what ``@app.post`` receives. Calls that do not come from FastAPI go to ``direct``.
 
     Raises:
-        ConfigurationError: the function's answer is a stream.
+        ConfigurationError: the function returns a stream, or its session cannot be found.
     """
-    returns = once.returns
-    if any(map(_is_stream, kinds_of(returns))):
-        raise no_stream(once.function)
-    _check_class(once.function, response_class_of(once.function))
-    incoming = inspect.Parameter(
-        _PARAMETER,
-        inspect.Parameter.KEYWORD_ONLY,
-        annotation=Annotated[_Incoming, Depends(_reader(once, caller))],
+    for kind in kinds_of(once.returns):
+        if isinstance(kind, type) and issubclass(kind, STREAMS):
+            raise no_stream(once.function)
+    check_response_class(once.function, response_class_of(once.function))
+    route = (_AggregateRoute if once.writes_events else _SessionRoute)(once, caller)
+    endpoint = route.endpoint(direct)
+    endpoint.__signature__ = inspect.Signature(  # type: ignore[attr-defined]
+        [
+            _parameter(_FIRST, Annotated[Any, Depends(route.first_dependency())]),
+            *route.parameters.values(),
+            _parameter(_LAST, Annotated[Any, Depends(route.last_dependency())]),
+        ],
+        # FastAPI expects None itself for "no body", not its type.
+        return_annotation=None if once.returns is type(None) else once.returns,
     )
-    shown = [
-        parameter.replace(kind=inspect.Parameter.KEYWORD_ONLY)
-        for parameter in once.parameters
-        if not (parameter.name == once.session and once.opens_session)
-    ]
-
-    if once.is_async:
-
-        @functools.wraps(once.function)
-        async def endpoint(*args: Any, **given: Any) -> Any:
-            found: _Incoming | None = given.pop(_PARAMETER, None)
-            if found is None:
-                return await otherwise(*args, **given)
-            answering = _Answering(once, found)
-            try:
-                asked = answering.asked(given)
-                result = await once.run_async(asked, given, answering.answer, answering.refusal)
-            except Refused as refused:  # before the function was called
-                return _problem(refused)
-            return answering.response(result)
-
-    else:
-
-        @functools.wraps(once.function)
-        def endpoint(*args: Any, **given: Any) -> Any:
-            found: _Incoming | None = given.pop(_PARAMETER, None)
-            if found is None:
-                return otherwise(*args, **given)
-            answering = _Answering(once, found)
-            try:
-                asked = answering.asked(given)
-                result = once.run(
-                    asked,
-                    given,
-                    answering.answer,
-                    lambda error: from_thread.run(answering.refusal, error),
-                )
-            except Refused as refused:
-                return _problem(refused)
-            return answering.response(result)
-
-    # FastAPI wants None itself for "no body", not its type.
-    returns = None if returns is type(None) else returns
-    endpoint.__signature__ = inspect.Signature([*shown, incoming], return_annotation=returns)  # type: ignore[attr-defined]
+    setattr(endpoint, ROUTE_ATTRIBUTE, route)
     if once.is_async and not inspect.iscoroutinefunction(once.function):
-        return _PlainOutsideFastApi(endpoint, otherwise)
+        return _SyncOutsideFastApi(endpoint, direct)
     return endpoint
 
 
-class _PlainOutsideFastApi:
-    """A plain function for Flask, Django and tests, although FastAPI awaits it.
+class _LookupEnded(Exception):  # noqa: N818  # not an error
+    """Ends a lookup with an exception, so that dependencies roll back instead of committing."""
 
-    FastAPI asks the attribute ``__call__`` whether it may; a call asks the class.
+
+class _Lookup:
+    """A search for the stored response of a request that a dependency or validator rejected.
+
+    It resolves the session and the caller a second time, and undoes only its own work.
     """
 
-    def __init__(self, endpoint: Callable[..., Any], otherwise: Callable[..., Any]) -> None:
-        functools.update_wrapper(self, endpoint)
-        self._endpoint, self._otherwise = endpoint, otherwise
-        self.__call__ = endpoint  # type: ignore[method-assign]
+    def __init__(self, exchange: Exchange, once: OnceFunction) -> None:
+        self._exchange, self._once = exchange, once
+        self._transaction: IdempotentTransaction | None = None
+        self._savepoint: SessionTransaction | None = None
+        self._is_replayed = False
+        exchange.begun.clear()
 
-    def __call__(self, *args: Any, **given: Any) -> Any:
-        return (self._endpoint if _PARAMETER in given else self._otherwise)(*args, **given)
-
-
-def _reader(once: OnceFunction, caller: Callable[..., Any] | str) -> Callable[..., Any]:
-    """A dependency that reads what a key is bound to, and shows the header in the documentation."""
-    who = caller if callable(caller) else lambda: caller
-
-    async def without_header(
-        request: Request, response: Response, caller: Annotated[Any, Depends(who)]
-    ) -> _Incoming:
-        return _Incoming(request, response, caller, await _body(request))
-
-    if callable(once.key):
-        return without_header
-    header = _OPTIONAL_HEADER if once.key == "optional" else _HEADER
-
-    async def with_header(
-        incoming: Annotated[_Incoming, Depends(without_header)],
-        _shown: Annotated[str | None, header] = None,
-    ) -> _Incoming:
-        return incoming
-
-    return with_header
-
-
-async def _body(request: Request) -> bytes:
-    """The raw body; of a form, whose stream FastAPI has read, its fields."""
-    try:
-        return await request.body()
-    except ClientDisconnect:
-        raise HTTPException(400, "the request was cut off") from None  # as FastAPI says it
-    except RuntimeError:
-        pass
-    parts: list[bytes] = []
-    for name, value in (await request.form()).multi_items():
-        if isinstance(value, str):
-            parts += [name.encode(), value.encode()]
+    def protect(self, session: Session) -> None:
+        """Make sure that the writes of the caller's dependency can be undone."""
+        if session.in_transaction() and session not in self._exchange.begun:
+            self._savepoint = session.begin_nested()  # a middleware's session, with work of its own
         else:
-            parts += [name.encode(), (value.filename or "").encode(), await value.read()]
-            await value.seek(0)
-    return join_parts(parts)
+            self._hold(session).begin(IdempotentRequest("", None, b""), wait_s=0)
+
+    def search(self, session: Session) -> None:
+        transaction = self._hold(session)
+        transaction.begin(self._exchange.identify(None), wait_s=self._once.wait_s)
+        self.offer(transaction.stored)
+
+    def offer(self, stored: StoredAnswer | None) -> None:
+        if stored is not None and self._exchange.may_replay(stored):
+            self._is_replayed = True
+            self._exchange.replay(stored)
+
+    def close(self, _session: Session) -> None:
+        keeps_earlier_work = self._savepoint is not None and not self._is_replayed
+        if self._transaction is not None:
+            (self._transaction.held.release if keeps_earlier_work else self._transaction.close)()
+        if self._savepoint is not None and self._savepoint.is_active:
+            self._savepoint.rollback()
+
+    def _hold(self, session: Session) -> IdempotentTransaction:
+        if self._transaction is None:
+            auto_migrate = self._once.store.is_migrating
+            self._transaction = IdempotentTransaction(session, auto_migrate=auto_migrate)
+        return self._transaction
 
 
-class _Answering:
-    """From what the function returns or raises to what is kept and sent, for one request."""
+class _Route:
+    """An idempotent function as a route, with one dependency before its own and one after them."""
 
-    def __init__(self, once: OnceFunction, incoming: _Incoming) -> None:
-        self._once = once
-        self._request, self._injected, self._caller, self._body = incoming
-        self._made: Response | None = None
+    def __init__(self, once: OnceFunction, caller: Callable[..., Any] | str) -> None:
+        async def constant_caller() -> Any:
+            return caller
 
-    def asked(self, given: dict[str, Any]) -> Asked:
-        """Who asks for what; raises ``Refused`` if there is no caller or no good key."""
-        request = self._request
-        return self._once.asked_by(
-            self._caller,
-            request.method,
-            request.scope["path"],
-            request.scope["query_string"].decode("latin-1"),
-            request.headers.items(),
-            self._body,
-            given,
+        self.once: Any = once
+        self.has_callers = callable(caller)
+        self.caller = caller if callable(caller) else constant_caller
+        self.parameters = {
+            p.name: p.replace(kind=inspect.Parameter.KEYWORD_ONLY)
+            for p in once.parameters
+            if not (p.name == once.session and once.opens_session)
+        }
+        self.session_names: list[str] = []
+        """The parameters that can hold the session."""
+        self._lookup_app = functools.lru_cache(16)(self._build_lookup)
+
+    def endpoint(self, direct: Callable[..., Any]) -> Callable[..., Any]:
+        raise NotImplementedError
+
+    def first_dependency(self) -> Callable[..., Any]:
+        async def first(request: Request) -> AsyncIterator[Exchange]:
+            exchange: Exchange | None = request.scope.get(SCOPE_KEY)
+            if exchange is None or exchange.app is not request.app:
+                raise missing_install(self.once.function)
+            if exchange.route is not self:
+                raise ConfigurationError(
+                    f"A decorator between the route and @landed.once hides {self.once.function.__name__} "
+                    "from Landed. Use functools.wraps in that decorator."
+                )
+            check_app(request.app)  # for an application whose lifespan did not run
+            if (background := self.once.store.unprepared()) is not None:
+                # Tests may override the session. If this database matters, later() reports the failure.
+                with suppress(LandedError):
+                    await asyncio.to_thread(background.prepare)
+            exempt_from_thread_limit()
+            await exchange.wait_for_duplicates()
+            try:
+                yield exchange
+            except BaseException as e:
+                if not isinstance(exchange.error, Refused):
+                    exchange.error = e
+                raise
+
+        return first
+
+    def last_dependency(self) -> Callable[..., Any]:
+        async def last(
+            request: Request, response: Response, tasks: BackgroundTasks, caller: Any, **_key: Any
+        ) -> None:
+            exchange = exchange_of(request)
+            exchange.caller, exchange.tasks, exchange.injected = caller, tasks, response
+            exchange.fingerprint = await exchange.body.fingerprint()
+
+        parameters = [
+            _parameter("request", Request),
+            _parameter("response", Response),
+            _parameter("tasks", BackgroundTasks),
+            _parameter("caller", Annotated[Any, Depends(self.caller)]),
+        ]
+        if not callable(self.once.key):  # only so that the API documentation shows the header
+            prefix = "Required. " if self.once.key == "required" else ""
+            header = Header(alias="Idempotency-Key", description=prefix + _DESCRIPTION)
+            parameters.append(
+                _parameter("key", Annotated[str | None, header]).replace(default=None)
+            )
+        last.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]
+        setattr(last, ROUTE_ATTRIBUTE, self)
+        return last
+
+    async def find_response(self, exchange: Exchange) -> None:
+        """Resolve only the session and the caller, and replay the stored response if that is allowed."""
+
+        async def discard(_message: Message) -> None: ...
+
+        app = self._lookup_app(exchange.app, tuple(exchange.scope["path_params"]))
+        lookup = _Lookup(exchange, self.once)
+        # Without exception handlers, a transient failure reaches this method.
+        scope = {**exchange.scope, "starlette.exception_handlers": ({}, {}), _LOOKUP: lookup}
+        exchange.body.rewind()
+        try:
+            await app(scope, exchange.body.receive, discard)
+        except Exception as e:
+            if is_transient(e) or (isinstance(e, Refused) and e.try_again):
+                raise  # the request may have completed, so the 4xx could be wrong
+        finally:
+            if exchange.db is not None:
+                await exchange.call(exchange.db, lookup.close)
+
+    def _build_lookup(self, app: Any, path_names: tuple[str, ...]) -> ASGIApp:
+        async def protect(request: Request, **given: Any) -> None:
+            if given:
+                exchange = exchange_of(request)
+                exchange.db = self._session(exchange, given)
+                await exchange.call(exchange.db, request.scope[_LOOKUP].protect)
+
+        async def look_up(request: Request, caller: Annotated[Any, Depends(self.caller)]) -> None:
+            exchange = exchange_of(request)
+            exchange.caller, exchange.fingerprint = caller, await exchange.body.fingerprint()
+            await self._search(exchange, request.scope[_LOOKUP])
+            raise _LookupEnded
+
+        sessions = [self.parameters[name] for name in self.session_names]
+        protect.__signature__ = inspect.Signature([_parameter("request", Request), *sessions])  # type: ignore[attr-defined]
+        path = "/" + "/".join(f"{{{name}}}" for name in path_names)
+        return APIRoute(
+            path, look_up, dependencies=[Depends(protect)], dependency_overrides_provider=app
+        ).app
+
+    async def _search(self, exchange: Exchange, lookup: _Lookup) -> None:
+        if exchange.db is None:
+            exchange.db = self._session(exchange, {})
+        await exchange.call(exchange.db, lookup.search)
+
+    def _session(self, exchange: Exchange, given: dict[str, Any]) -> Any:
+        if self.once.opens_session:
+            return exchange.open_session()
+        found = {unwrap_session(given[name]) for name in self.session_names} - {None}
+        if len(found) != 1:
+            raise missing_session(self.once.function)
+        return found.pop()
+
+
+class _SessionRoute(_Route):
+    """A route that writes through a SQLAlchemy session."""
+
+    def __init__(self, once: OnceFunction, caller: Callable[..., Any] | str) -> None:
+        super().__init__(once, caller)
+        if once.session is not None:
+            self.session_names = [] if once.opens_session else [once.session]
+            return
+        nested = {dependency_of(p): p for p in _nested_sessions(once.parameters)}
+        if len(nested) == 1:  # for example, inside a service or a repository
+            self.parameters[_SESSION] = next(iter(nested.values())).replace(
+                name=_SESSION, kind=inspect.Parameter.KEYWORD_ONLY
+            )
+        self.session_names = [
+            name
+            for name, p in self.parameters.items()
+            if name == _SESSION or (dependency_of(p) and p.annotation in (p.empty, Any))
+        ]
+        if not self.session_names and once.store.sessions is not None:
+            raise missing_session(once.function)
+
+    def endpoint(self, direct: Callable[..., Any]) -> Callable[..., Any]:
+        function = self.once.function
+
+        async def async_endpoint(*args: Any, **given: Any) -> Any:
+            if (exchange := self._enter(given)) is None:
+                return await direct(*args, **given)
+            db = exchange.db
+            if not isinstance(db, AsyncSession):
+                return await self._call_blocking(exchange, given)
+            if not await db.run_sync(exchange.begin, given):
+                return Response()
+            try:
+                with opened():
+                    value = await function(**given)
+            except Exception as e:
+                await db.run_sync(lambda _, error: self._raised(exchange, error), e)
+                raise
+            return await db.run_sync(lambda _: self._returned(exchange, value))
+
+        def sync_endpoint(*args: Any, **given: Any) -> Any:
+            if _FIRST not in given:
+                return direct(*args, **given)
+            with given[_FIRST].thread_lock:
+                if given[_FIRST].is_closed or (exchange := self._enter(given)) is None:
+                    return Response()
+                if isinstance(exchange.db, AsyncSession):
+                    raise ConfigurationError(
+                        f"{function.__name__} is a `def`, so it cannot use an AsyncSession. Write `async def`."
+                    )
+                if not exchange.begin(exchange.db, given):
+                    return Response()
+                try:
+                    with opened():
+                        value = function(**given)
+                except Exception as e:
+                    self._raised(exchange, e)
+                    raise
+                return self._returned(exchange, value)
+
+        return functools.wraps(function)(async_endpoint if self.once.is_async else sync_endpoint)
+
+    def _enter(self, given: dict[str, Any]) -> Exchange | None:
+        """Remove Landed's own arguments, and find or open the session."""
+        exchange: Exchange | None = given.pop(_FIRST, None)
+        if exchange is not None:
+            exchange.db = self._session(exchange, given)
+            if self.once.opens_session:
+                given[self.once.session or ""] = exchange.db
+            given.pop(_SESSION, None)
+            del given[_LAST]
+        return exchange
+
+    async def _call_blocking(self, exchange: Exchange, given: dict[str, Any]) -> Any:
+        """Call an ``async def`` whose sync session blocks the event loop.
+
+        A request that blocks the loop while it waits for this one's locks would never let this one commit.
+        So the event loop must not run between the function's commit and the real one.
+        """
+        exchange.is_blocking = True
+        if exchange.db.get_bind().dialect.name == "sqlite":  # beginning takes the write lock
+            await exchange.lock(b"sqlite", self.once.wait_s)
+            must_run = exchange.begin(exchange.db, given)
+        else:
+            must_run = await exchange.call(exchange.db, lambda db: exchange.begin(db, given))
+        if not must_run:
+            return Response()
+        try:
+            with opened():
+                value = await self._without_waiting_after_commit(
+                    self.once.function(**given), exchange.transaction
+                )
+        except Exception as e:
+            self._raised(exchange, e)
+            raise
+        return self._returned(exchange, value)
+
+    @types.coroutine
+    def _without_waiting_after_commit(
+        self, coroutine: Coroutine[Any, Any, Any], transaction: IdempotentTransaction
+    ) -> Generator[Any, Any, Any]:
+        resume: Callable[[], Any] = functools.partial(coroutine.send, None)
+        while True:
+            try:
+                awaited = resume()
+            except StopIteration as returned:
+                return returned.value
+            if transaction.held.has_commit and transaction.held.has_writes():
+                coroutine.close()
+                raise ConfigurationError(
+                    f"{self.once.function.__name__} awaits after committing a sync Session. Its locks "
+                    "are still held, so a second request could block the event loop permanently. Nothing "
+                    "was saved. Move the await to a background task, or use `def` or an AsyncSession."
+                )
+            try:
+                resume = functools.partial(coroutine.send, (yield awaited))
+            except BaseException as e:  # noqa: BLE001  # passed on to the coroutine
+                resume = functools.partial(coroutine.throw, e)
+
+    def _returned(self, exchange: Exchange, value: Any) -> Any:
+        exchange.has_returned = True
+        if isinstance(value, STREAMS):
+            raise no_stream(self.once.function)
+        if isinstance(value, Response):
+            exchange.returned = value
+        if self.once.opens_session:
+            exchange.transaction.commit_session(is_borrowed=not exchange.owns_session)
+        return value
+
+    def _raised(self, exchange: Exchange, error: Exception) -> None:
+        exchange.has_returned, exchange.error = True, error
+        if not self.once.opens_session:
+            return
+        if isinstance(error, HTTPException) and error.status_code < 400:  # a redirect
+            exchange.transaction.commit_session(is_borrowed=not exchange.owns_session)
+        else:
+            exchange.transaction.session.rollback()
+
+
+class _AggregateRoute(_Route):
+    """A route that writes events. Its response is rendered before the write, which stores both."""
+
+    def endpoint(self, direct: Callable[..., Any]) -> Callable[..., Any]:
+        @functools.wraps(self.once.function)
+        async def endpoint(*args: Any, **given: Any) -> Any:
+            exchange: Exchange | None = given.pop(_FIRST, None)
+            if exchange is None:
+                return await direct(*args, **given)
+            del given[_LAST]
+            renderer = _Renderer(exchange, self.once.function, given)
+            try:
+                result = await self.once.run_async(
+                    exchange.identify(given),
+                    given,
+                    renderer.render,
+                    renderer.render_error,
+                    before_run=renderer.reset,
+                )
+            except Refused as refused:
+                exchange.reject(refused)
+                return Response()
+            if result.is_replayed:
+                exchange.replay(result.answer)
+                return Response()
+            exchange.has_started, exchange.returned = True, renderer.response
+            renderer.response.headers["idempotent-replayed"] = "false"
+            return renderer.response
+
+        return endpoint
+
+    async def _search(self, exchange: Exchange, lookup: _Lookup) -> None:
+        lookup.offer(await self.once.find_response(exchange.identify(None)))
+
+
+class _Renderer:
+    """Builds the response of an aggregate function, which can run more than once for a request."""
+
+    def __init__(
+        self, exchange: Exchange, function: Callable[..., Any], arguments: dict[str, Any]
+    ) -> None:
+        self._exchange, self._function = exchange, function
+        self._tasks = list(exchange.tasks.tasks)
+        self._status, self._headers = (
+            exchange.injected.status_code,
+            [*exchange.injected.raw_headers],
         )
+        self._uploads = [
+            (each.file, each.file.tell())
+            for value in arguments.values()
+            for each in (value if isinstance(value, list) else [value])
+            if isinstance(each, UploadFile)
+        ]
+        self.response = Response()
 
-    def answer(self, returned: Any) -> StoredAnswer:
-        """Make the response within the transaction, by the route's own settings."""
-        return self._kept(returned if isinstance(returned, Response) else self._rendered(returned))
+    def reset(self) -> None:
+        """Undo what a discarded run did to the request."""
+        injected = self._exchange.injected
+        self._exchange.tasks.tasks[:] = self._tasks
+        injected.status_code, injected.raw_headers[:] = self._status, self._headers
+        for file, position in self._uploads:
+            file.seek(position)
 
-    async def refusal(self, error: Exception) -> StoredAnswer | None:
-        """The answer of a no, by the application's own handler; None for any other error."""
-        is_no = isinstance(error, HTTPException) and is_final(error.status_code)
-        if not is_no and not isinstance(error, Refused):
+    def render(self, returned: Any) -> StoredAnswer:
+        response = returned if isinstance(returned, Response) else self._serialize(returned)
+        if isinstance(response, STREAMS):
+            raise no_stream(self._function)
+        self.response = response
+        headers = response.headers.items()
+        return self._exchange.to_stored(response.status_code, bytes(response.body), headers)
+
+    async def render_error(self, error: Exception) -> StoredAnswer | None:
+        """Render a rejection with the application's exception handler. Returns ``None`` for other errors."""
+        is_rejection = isinstance(error, HTTPException) and is_final(error.status_code)
+        if not is_rejection and not isinstance(error, Refused):
             return None
-        by_type, by_status = self._request.scope.get("starlette.exception_handlers", ({}, {}))
+        scope = self._exchange.scope
+        self._exchange.tasks.tasks.clear()
+        by_type, by_status = scope.get("starlette.exception_handlers", ({}, {}))
         handler = by_status.get(getattr(error, "status_code", None)) or next(
             (by_type[kind] for kind in type(error).__mro__ if kind in by_type), None
         )
         if handler is None:
-            return self._kept(_problem(error)) if isinstance(error, Refused) else None
-        response = handler(self._request, error)
-        return self._kept(await response if inspect.isawaitable(response) else response)
+            return self.render(problem(error)) if isinstance(error, Refused) else None
+        response = handler(Request(scope), error)
+        return self.render(await response if inspect.isawaitable(response) else response)
 
-    def response(self, result: Result) -> Response:
-        """What is sent: the response as it was made, or one like it."""
-        response = self._made
-        if result.is_replayed or response is None:
-            answer = result.answer
-            response = Response(answer.body, answer.status)
-            if answer.content_type:
-                response.headers["content-type"] = answer.content_type
-            for name, value in answer.headers:
-                response.headers.append(name, value)
-        response.headers["idempotent-replayed"] = "true" if result.is_replayed else "false"
-        return response
-
-    def _rendered(self, returned: Any) -> Response:
-        route, injected = self._request.scope["route"], self._injected
-        kind = _class_of(route)
-        _check_class(self._once.function, kind)
+    def _serialize(self, returned: Any) -> Response:
+        route, injected = self._exchange.scope["route"], self._exchange.injected
+        kind = response_class_of_route(route)
+        check_response_class(self._function, kind)
         if route.response_model is None:
             content = jsonable_encoder(returned)
         else:
@@ -249,54 +508,31 @@ class _Answering:
         response.headers.raw.extend(injected.headers.raw)
         return response
 
-    def _kept(self, response: Response) -> StoredAnswer:
-        if isinstance(response, _STREAMS):
-            raise no_stream(self._once.function)
-        self._made = response
-        return StoredAnswer.of_headers(
-            response.status_code, bytes(response.body), response.headers.items()
-        )
 
+class _SyncOutsideFastApi:
+    """A callable that FastAPI awaits, and that Flask, Django and tests call synchronously.
 
-def is_routed(function: Callable[..., Any], places: Iterable[object]) -> bool:
-    """Say whether one of these is an application or router that calls the function by itself."""
-    routers = [place for place in places if issubclass(type(place), Starlette | Router)]
-    return any(_routes_to(function, router) for router in routers)
-
-
-def refuse_streams(endpoint: Callable[..., Any], app: object) -> None:
-    """Check the routes of an application that call what ``route`` made.
-
-    Raises:
-        ConfigurationError: one of them makes a stream of the answer.
+    FastAPI inspects the instance's ``__call__`` attribute, while a call uses the class's.
     """
-    for found in _routes_to(endpoint, app) if isinstance(app, Starlette) else ():
-        _check_class(endpoint, _class_of(found))
+
+    def __init__(self, endpoint: Callable[..., Any], direct: Callable[..., Any]) -> None:
+        functools.update_wrapper(self, endpoint)
+        self._endpoint, self._direct = endpoint, direct
+        self.__call__ = endpoint  # type: ignore[method-assign]
+
+    def __call__(self, *args: Any, **given: Any) -> Any:
+        return (self._endpoint if _FIRST in given else self._direct)(*args, **given)
 
 
-def _routes_to(endpoint: object, router: Any) -> list[Any]:
-    found = []
-    for each in router.routes:
-        if getattr(each, "endpoint", None) is endpoint:
-            found.append(each)
-        inner = getattr(each, "original_router", each)
-        if getattr(inner, "routes", None):
-            found += _routes_to(endpoint, inner)
-    return found
-
-
-def _class_of(route: Any) -> Any:
-    kind = getattr(route, "response_class", None)
-    return getattr(kind, "value", kind)  # a default is wrapped
-
-
-def _check_class(function: Callable[..., Any], kind: Any) -> None:
-    if _is_stream(kind):
-        raise no_stream(function, by=f"response_class={kind.__name__}")
-
-
-def _is_stream(kind: object) -> bool:
-    return isinstance(kind, type) and issubclass(kind, _STREAMS)
+def _nested_sessions(parameters: Iterable[inspect.Parameter]) -> Iterator[inspect.Parameter]:
+    """Yield the session parameters of these parameters' dependencies, at any depth."""
+    for parameter in parameters:
+        if (dependency := dependency_of(parameter)) is None:
+            continue
+        if session_class(parameter.annotation):
+            yield parameter
+        else:
+            yield from _nested_sessions(get_typed_signature(dependency).parameters.values())
 
 
 @functools.cache
@@ -304,5 +540,5 @@ def _adapter(model: Any) -> TypeAdapter[Any]:
     return TypeAdapter(model)
 
 
-def _problem(refused: Refused) -> Response:
-    return Response(refused.document(), refused.status, refused.headers, PROBLEM_TYPE)
+def _parameter(name: str, annotation: Any) -> inspect.Parameter:
+    return inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY, annotation=annotation)

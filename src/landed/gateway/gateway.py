@@ -30,7 +30,7 @@ from landed.gateway.requests import (
     SentEvents,
 )
 from landed.gateway.stream import Copy, Followed, Follower, Streamed, tell
-from landed.idempotency.key_store import name_of
+from landed.idempotency.key_store import is_anonymous, name_of
 from landed.log.client.log import Log
 from landed.offline.entries import CANNOT_TELL, QueuedEvent, Run
 from landed.offline.recovery.plan import AggregateRepair, plan_repair
@@ -335,7 +335,7 @@ def _try_events(
 
 
 def _identity(caller: Any) -> str:
-    if caller is None or getattr(caller, "id", caller) is None:
+    if is_anonymous(caller):
         raise HTTPException(401, "log in first")
     return name_of(caller)
 

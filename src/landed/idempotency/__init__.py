@@ -1,6 +1,6 @@
 """Let any service act once for each ``Idempotency-Key``, inside its own transaction.
 
-Start with guard.py; ``landed.idempotency.http`` is the same over HTTP and needs Starlette.
+Start with guard.py. ``Landed.once`` builds on it.
 """
 
 from landed.shared.extras import explained

@@ -43,34 +43,53 @@ def hints_of(function: Callable[..., Any], *, is_whole: bool = True) -> dict[str
         ) from None
 
 
-def check(function: Callable[..., Any], names: Sequence[str], key: object, promised: Any) -> None:
-    """Refuse a function that would not act once, or could not answer, as it is declared.
+def dependency_of(parameter: inspect.Parameter) -> Callable[..., Any] | None:
+    """Return the callable that FastAPI's ``Depends`` gives a parameter, or ``None``."""
+    annotation = getattr(parameter.annotation, "__value__", parameter.annotation)  # a type alias
+    for marker in (parameter.default, *getattr(annotation, "__metadata__", ())[::-1]):
+        if type(marker).__name__ in ("Depends", "Security"):
+            found: Callable[..., Any] = marker.dependency or next(kinds_of(annotation))
+            return found
+    return None
+
+
+def check(
+    function: Callable[..., Any], names: Sequence[str], promised: Any, *, key: object, fence: object
+) -> None:
+    """Validate the declaration of an idempotent function.
 
     Args:
-        function: the declared one.
+        function: the declared function.
         names: its parameters.
-        key: the setting, see ``KeyPolicy``.
-        promised: what it must return.
+        promised: the type that it must return.
+        key: see ``KeyPolicy``.
+        fence: see ``FencePolicy``.
 
     Raises:
-        ConfigurationError: the text says what to write.
+        ConfigurationError: the function cannot be made idempotent. The message shows the fix.
     """
     name = function.__name__
     if names[:1] == ["self"]:
         raise ConfigurationError(
-            f"{name} is a method, whose request Landed does not see: write a function, and let the method "
-            "return what it gives"
+            f"{name} is a method, which @landed.once does not support. Decorate a function instead, and "
+            "call the method from it."
         )
-    if callable(key):
-        missing = [asked for asked in inspect.signature(key).parameters if asked not in names]
-        if missing:
+    for option, value, choices in (
+        ("key", key, ("required", "optional")),
+        ("fence", fence, (None, "header")),
+    ):
+        if callable(value):
+            for missing in inspect.signature(value).parameters.keys() - set(names):
+                raise ConfigurationError(
+                    f"The {option} function takes `{missing}`, which is not a parameter of {name}. The "
+                    f"parameters are: {', '.join(names)}."
+                )
+        elif value not in choices:
             raise ConfigurationError(
-                f"key= asks for `{missing[0]}`, which is no argument of {name}: it has {', '.join(names)}"
+                f"{option}= must be {choices[0]!r}, {choices[1]!r} or a function of the arguments, not {value!r}."
             )
-    elif key not in ("required", "optional"):
-        raise ConfigurationError(
-            f'key= is "required", "optional" or a function of the arguments, not {key!r}'
-        )
+    if fence is not None and key == "optional":
+        raise ConfigurationError('A fence needs a key on every request. Remove key="optional".')
     is_stream = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
     kinds = kinds_of(promised)
     # Django's responses say so by themselves.

@@ -1,8 +1,7 @@
-"""``guard``: let a request act once under its key, in the service's own transaction.
+"""``guard``: run a request once per idempotency key, in the application's own transaction.
 
-Checks come in this order: expiry, tombstone, key record, fence (rule K5). The key record comes
-before the fence, so that a repeat of something that acted gets its own answer even after newer
-versions have passed.
+The checks come in this order: expiry, tombstone, stored response, fence (rule K5). So the retry of a
+completed request gets its response even after newer versions have passed the fence.
 """
 
 from __future__ import annotations
@@ -13,13 +12,24 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sqlalchemy import ColumnElement, Connection, Row, and_, bindparam, insert, select, update
-from sqlalchemy.exc import IntegrityError
+from sqlalchemy.dialects import postgresql
+from sqlalchemy.exc import DBAPIError, IntegrityError
 from sqlalchemy.orm import Session
 
 from landed.effects.errors import RetryTransactionError
 from landed.effects.rules.headers import FenceText
 from landed.effects.rules.ordering import FenceVerdict, compare_fence
-from landed.idempotency.locks import DURABLE, NOW_ON_POSTGRES, connection_of, hold, now_us
+from landed.idempotency.locks import (
+    DURABLE,
+    NOW_ON_POSTGRES,
+    TransactionInfo,
+    acquire_lock,
+    as_login_role,
+    connection_of,
+    current_role,
+    now_us,
+    sqlstate,
+)
 from landed.idempotency.refusals import RefusalReason, RequestRefusedError
 from landed.idempotency.tables import fences, key_digest, keys, scope_digest
 from landed.shared.clock import Clock, SystemClock
@@ -43,6 +53,9 @@ _NOT_KEPT: Final = frozenset(
 _FIND: Final = select(keys).where(keys.c.key_digest == bindparam("digest"))
 _KEEP: Final = insert(keys)
 _KEEP_ON_POSTGRES: Final = insert(keys).values(recorded_at=NOW_ON_POSTGRES).returning(DURABLE)
+_PROBE: Final = (
+    postgresql.insert(keys).values(recorded_at=0).on_conflict_do_nothing().returning(keys.c.state)
+)
 
 
 class StoredAnswer(NamedTuple):
@@ -115,6 +128,7 @@ class Guard:
         self._clock = clock
         self._digest = key_digest(scope, key)
         self._taken = _Taken(None, None)
+        self._info = TransactionInfo()
         self._operation = GuardedOperation()
 
     def __enter__(self) -> GuardedOperation:
@@ -139,22 +153,44 @@ class Guard:
 
     # --- Before ---------------------------------------------------------------------------------
 
-    def _enter(self, conn: Connection) -> GuardedOperation:
+    def acquire(self, conn: Connection) -> StoredAnswer | None:
+        """Lock the key, and return its stored response if it has one.
+
+        Raises:
+            RequestRefusedError: the request must not run.
+            RetryTransactionError: the key was stored after this transaction's snapshot.
+        """
         if not self._key or len(self._key) > KEY_LENGTH_MAX:
             raise RequestRefusedError(
-                RefusalReason.BAD_KEY, f"a key of 1 to {KEY_LENGTH_MAX} characters is required"
+                RefusalReason.BAD_KEY, f"A key of 1 to {KEY_LENGTH_MAX} characters is required."
             )
         # The deadline is checked again once no other request can be ahead of this one.
         self._check_expiry(conn)
-        hold(conn, self._digest, wait_s=self._wait_s)
+        self._info = acquire_lock(conn, self._digest, wait_s=self._wait_s)
         self._check_expiry(conn)
-        found = self._recorded(conn)
-        if found is not None:
+        with as_login_role(conn, self._info.restricted_role):
+            is_new = self._info.has_snapshot and self._can_insert(conn)
+            found = None if is_new else self._recorded(conn)
+            if found is None and self._fence is not None:
+                self._check_fence(conn, self._fence)
+        return found
+
+    def _enter(self, conn: Connection) -> GuardedOperation:
+        if (found := self.acquire(conn)) is not None:
             self._operation = GuardedOperation(replayed=True, answer=found)
-            return self._operation
-        if self._fence is not None:
-            self._check_fence(conn, self._fence)
         return self._operation
+
+    def _can_insert(self, conn: Connection) -> bool:
+        """Try the key's insert. Unlike a SELECT, it sees past the snapshot and takes no predicate lock."""
+        savepoint = conn.begin_nested()
+        try:
+            return conn.execute(_PROBE, self._record(StoredAnswer(0))).first() is not None
+        except DBAPIError as e:
+            if sqlstate(e) != "40001":
+                raise
+            raise _duplicate_was_first() from e
+        finally:
+            savepoint.rollback()
 
     def _check_expiry(self, conn: Connection) -> None:
         if self._expires_us is not None and now_us(conn, self._clock) > self._expires_us:
@@ -175,7 +211,7 @@ class Guard:
 
     def _check_fence(self, conn: Connection, fence: FenceText) -> None:
         name = digest_parts(self._scope.encode(), fence.domain.encode(), fence.key.encode())
-        hold(conn, name, wait_s=self._wait_s)
+        acquire_lock(conn, name, wait_s=self._wait_s)
         row = conn.execute(
             select(fences.c.version, fences.c.taken_by).where(self._is_my_fence(fence))
         ).one_or_none()
@@ -204,30 +240,44 @@ class Guard:
 
     # --- After ----------------------------------------------------------------------------------
 
+    def store(self, conn: Connection, response: StoredAnswer, *, check_role: bool = False) -> None:
+        """Store the response and advance the fence, in the transaction of the change (rule K6).
+
+        Args:
+            conn: the connection that ``acquire`` was called with.
+            response: the response for retries.
+            check_role: the application may have switched roles since ``acquire``.
+
+        Raises:
+            RetryTransactionError: a concurrent request stored the key or advanced the fence first.
+        """
+        role = self._info.restricted_role
+        if check_role or role is not None:
+            role = current_role(conn, only_restricted=True)
+        try:
+            with as_login_role(conn, role):
+                keep_record(conn, self._clock, self._record(response))
+                if self._fence is not None:
+                    self._move_fence(conn, self._fence, now_us(conn, self._clock))
+        except IntegrityError as e:
+            raise _duplicate_was_first() from e
+
     def _keep(self, conn: Connection) -> None:
-        """Key record and fence movement, with the business change or not at all (rule K6)."""
-        answer = self._operation.answer
-        if answer is None:
-            raise ConfigurationError("a guarded request ends with an answer: set op.answer")
-        record = {
+        if self._operation.answer is None:
+            raise ConfigurationError("A guarded request must end with a response. Set op.answer.")
+        self.store(conn, self._operation.answer)
+
+    def _record(self, response: StoredAnswer) -> dict[str, object]:
+        return {
             "key_digest": self._digest,
             "scope_digest": scope_digest(self._scope),
             "state": "acted",
             "fingerprint": self._fingerprint,
-            "status": answer.status,
-            "content_type": answer.content_type,
-            "headers": json.dumps(answer.headers).encode() if answer.headers else None,
-            "body": answer.body,
+            "status": response.status,
+            "content_type": response.content_type,
+            "headers": json.dumps(response.headers).encode() if response.headers else None,
+            "body": response.body,
         }
-        try:
-            keep_record(conn, self._clock, record)
-            if self._fence is not None:
-                self._move_fence(conn, self._fence, now_us(conn, self._clock))
-        except IntegrityError as e:
-            # Only if the snapshot is older than our lock: another request came first, unseen.
-            raise RetryTransactionError(
-                "another request was first; run the whole transaction again"
-            ) from e
 
     def _move_fence(self, conn: Connection, fence: FenceText, at: int) -> None:
         values = {"version": fence.version, "taken_by": self._digest, "taken_at": at}
@@ -248,6 +298,12 @@ class Guard:
             raise RetryTransactionError(
                 "the fence moved meanwhile; run the whole transaction again"
             )
+
+
+def _duplicate_was_first() -> RetryTransactionError:
+    return RetryTransactionError(
+        "A concurrent request completed first. Retry the whole transaction."
+    )
 
 
 def keep_record(conn: Connection, clock: Clock, record: Mapping[str, object]) -> None:
@@ -287,7 +343,7 @@ def guard(
 
     Raises:
         RequestRefusedError: on entry: it must not act; nothing was written.
-        RetryTransactionError: on exit, under snapshot isolation: run the transaction again.
+        RetryTransactionError: under snapshot isolation: run the transaction again.
     """
     return Guard(
         conn,

@@ -1,19 +1,21 @@
-"""A lock for each name while it is decided; the databases differ in how.
+"""Transaction-scoped locks on keys and fences.
 
-PostgreSQL: transaction locks by number, which also tell a question that a request is under way. SQLite:
-one writer at a time, so the transaction becomes the writer before it reads anything.
+PostgreSQL uses advisory locks, which also tell a status lookup that a request is in progress. SQLite has
+one writer at a time, so the transaction takes the write lock before it reads anything.
 """
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import Final, NamedTuple
 
 from sqlalchemy import ColumnElement, Connection, delete, literal_column, text
-from sqlalchemy.exc import DBAPIError
+from sqlalchemy.exc import DBAPIError, SQLAlchemyError
 from sqlalchemy.orm import Session
 
 from landed.effects.database.autocommit import refuse_autocommit
-from landed.idempotency.refusals import RefusalReason, RequestRefusedError
+from landed.idempotency.refusals import RequestRefusedError, database_busy, key_in_use
 from landed.idempotency.tables import keys
 from landed.shared.clock import Clock
 from landed.shared.fingerprint import digest_parts
@@ -27,93 +29,145 @@ DURABLE: Final[ColumnElement[str]] = literal_column(
     "CASE WHEN pg_catalog.current_setting('synchronous_commit') IN ('off', 'local')"
     " THEN pg_catalog.set_config('synchronous_commit', 'on', true) END"
 )
-"""What a record's INSERT returns on PostgreSQL: so the commit is durable before any answer, also if the
-transaction has said otherwise before."""
+"""An expression that makes the commit durable, even if the transaction lowered ``synchronous_commit``."""
 
-# Changes nothing (no digest is empty), and makes this transaction the only one that writes.
-_BECOME_WRITER: Final = delete(keys).where(keys.c.key_digest == b"")
-_TRY_LOCK: Final = text("SELECT pg_catalog.pg_try_advisory_xact_lock(:number)")
+# Deletes nothing, because no digest is empty, but takes SQLite's write lock.
+_TAKE_WRITE_LOCK: Final = delete(keys).where(keys.c.key_digest == b"")
+_RESTRICTED_ROLE: Final = (
+    "CASE WHEN pg_catalog.current_setting('role') = 'none' THEN NULL"
+    f" WHEN NOT pg_catalog.has_schema_privilege('{keys.schema}', 'USAGE')"
+    " THEN current_user::text"
+    f" WHEN NOT pg_catalog.has_table_privilege('{keys.fullname}', 'INSERT')"
+    " THEN current_user::text END"
+)
+_TRY_LOCK: Final = text(
+    "SELECT pg_catalog.pg_try_advisory_xact_lock(:number),"
+    f" pg_catalog.current_setting('transaction_isolation') <> 'read committed', {_RESTRICTED_ROLE}"
+)
 _LOCK: Final = text("SELECT pg_catalog.pg_advisory_xact_lock(:number)")
 _TRY_SHARED: Final = text("SELECT pg_catalog.pg_try_advisory_xact_lock_shared(:number)")
 _GET_TIMEOUT: Final = text("SELECT pg_catalog.current_setting('lock_timeout')")
 _SET_TIMEOUT: Final = text("SELECT pg_catalog.set_config('lock_timeout', :value, true)")
+_GET_RESTRICTED_ROLE: Final = text(f"SELECT {_RESTRICTED_ROLE}")
+_GET_ROLE: Final = text("SELECT nullif(pg_catalog.current_setting('role'), 'none')")
+_SET_ROLE: Final = text("SELECT pg_catalog.set_config('role', :role, true)")
 _LOCK_NOT_AVAILABLE: Final = "55P03"
 
 
+class TransactionInfo(NamedTuple):
+    """Properties of the locking transaction that decide how the key table is accessed."""
+
+    has_snapshot: bool = False
+    """It runs above READ COMMITTED, so it may not see a key that was stored before the lock was granted."""
+    restricted_role: str | None = None
+    """The role that the application switched to, if that role may not use the key table."""
+
+
 def connection_of(target: Connection | Session) -> Connection:
-    """The connection under a session, or the connection itself."""
+    """Return a session's connection, or the connection itself."""
     return target.connection() if isinstance(target, Session) else target
 
 
+def sqlstate(error: DBAPIError) -> str | None:
+    """Return PostgreSQL's error code with any driver."""
+    return getattr(error.orig, "sqlstate", None) or getattr(error.orig, "pgcode", None)
+
+
 def now_us(conn: Connection, clock: Clock) -> int:
-    """Now by the database's clock, microseconds since 1970; on SQLite this process is the database."""
+    """Return the database's time in microseconds since 1970. On SQLite it is this process's time."""
     if conn.dialect.name == "postgresql":
         return int(conn.execute(text(f"SELECT {NOW_ON_POSTGRES}")).scalar_one())
     return int(clock.wall_ms()) * 1000
 
 
-def hold(conn: Connection, name: bytes, *, wait_s: float) -> None:
-    """Keep every other transaction from deciding about a name until this one ends.
+def acquire_lock(conn: Connection, name: bytes, *, wait_s: float) -> TransactionInfo:
+    """Lock a name until the transaction ends.
 
     Raises:
-        RequestRefusedError: another one did not let go in time.
-        NotInTransactionError: the connection is in autocommit, so nothing can be held.
+        RequestRefusedError: another transaction did not release the lock in time.
+        NotInTransactionError: the connection is in autocommit mode.
     """
-    if conn.dialect.name == "postgresql":
+    if conn.dialect.name != "postgresql":
+        acquire_write_lock(conn)
         refuse_autocommit(conn)
-        if not conn.execute(_TRY_LOCK, {"number": _number(name)}).scalar_one():
-            _wait_on_postgres(conn, name, wait_s)
-        return
-    become_writer(conn)
+        return TransactionInfo()
     refuse_autocommit(conn)
+    is_locked, has_snapshot, role = conn.execute(_TRY_LOCK, {"number": _number(name)}).one()
+    if not is_locked:
+        _wait_on_postgres(conn, name, wait_s)
+    return TransactionInfo(has_snapshot, role)
 
 
-def become_writer(conn: Connection) -> None:
-    """Let a transaction on SQLite be the only one that writes, from its first statement on.
+def acquire_write_lock(conn: Connection) -> None:
+    """Take SQLite's write lock.
 
-    It also makes the driver begin one, without which the end of a savepoint would be a commit.
+    This also makes the driver begin a transaction. Without one, releasing a savepoint would commit.
 
     Raises:
-        RequestRefusedError: another one writes for longer than the busy timeout.
+        RequestRefusedError: another connection wrote for longer than the busy timeout.
     """
     try:
-        conn.execute(_BECOME_WRITER)
+        conn.execute(_TAKE_WRITE_LOCK)
     except DBAPIError as e:
         if "locked" not in str(e.orig):
             raise
-        raise RequestRefusedError(  # by any other writer, whatever its key
-            RefusalReason.TRY_AGAIN, "the database is busy; send it again with the same key"
-        ) from e
+        raise database_busy() from e
 
 
 def is_free(conn: Connection, name: bytes) -> bool:
-    """Say whether no transaction decides about a name now; then none will before this one ends."""
+    """Return whether a name is unlocked. If so, it stays unlocked until this transaction ends."""
     if conn.dialect.name == "postgresql":
         return bool(conn.execute(_TRY_SHARED, {"number": _number(name)}).scalar_one())
     try:
-        hold(conn, name, wait_s=0)
+        acquire_lock(conn, name, wait_s=0)
     except RequestRefusedError:
         return False
     return True
 
 
+def current_role(conn: Connection, *, only_restricted: bool = False) -> str | None:
+    """Return the role that ``SET ROLE`` chose; with ``only_restricted``, only if it may not use the key table."""
+    if conn.dialect.name != "postgresql":
+        return None
+    role: str | None = conn.scalar(_GET_RESTRICTED_ROLE if only_restricted else _GET_ROLE)
+    return role
+
+
+def set_role(conn: Connection, role: str) -> None:
+    """Switch to a PostgreSQL role for the rest of the transaction."""
+    conn.execute(_SET_ROLE, {"role": role})
+
+
+@contextmanager
+def as_login_role(conn: Connection, role: str | None) -> Iterator[None]:
+    """Leave ``role`` for the duration of the block. Does nothing if it is ``None``."""
+    if role is None:
+        yield
+        return
+    set_role(conn, "none")
+    try:
+        yield
+    except Exception:
+        with suppress(SQLAlchemyError):  # an aborted transaction runs nothing more
+            set_role(conn, role)
+        raise
+    set_role(conn, role)
+
+
 def _wait_on_postgres(conn: Connection, name: bytes, wait_s: float) -> None:
     before = conn.execute(_GET_TIMEOUT).scalar_one()
     try:
-        # A savepoint: a wait that ends does not spoil the caller's transaction.
+        # The savepoint keeps a timeout from aborting the caller's transaction.
         with conn.begin_nested():
             conn.execute(_SET_TIMEOUT, {"value": f"{max(1, int(wait_s * 1000))}ms"})
             conn.execute(_LOCK, {"number": _number(name)})
             conn.execute(_SET_TIMEOUT, {"value": before})
     except DBAPIError as e:
-        if getattr(e.orig, "sqlstate", None) != _LOCK_NOT_AVAILABLE:
+        if sqlstate(e) != _LOCK_NOT_AVAILABLE:
             raise
-        raise RequestRefusedError(
-            RefusalReason.IN_USE,
-            "the first request with this key is still under way; send it again with the same key",
-        ) from e
+        raise key_in_use() from e
 
 
 def _number(name: bytes) -> int:
-    """The lock's number, 64 bits. Two names that share one only wait for each other."""
+    """Return the lock's 64-bit number. Two names with the same number only wait for each other."""
     return int.from_bytes(digest_parts(b"landed.idempotency", name)[:8], "big", signed=True)

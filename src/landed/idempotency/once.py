@@ -1,280 +1,459 @@
-"""A function that acts once for each key: what it takes, read and checked when it is declared."""
+"""An idempotent function: its declaration, the identity of a call, and calls without FastAPI."""
 
 from __future__ import annotations
 
+import asyncio
+import functools
 import inspect
 import sys
-import typing
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Annotated, Any, Final, Literal
+from typing import Any, Final, Literal, TypedDict
 from uuid import UUID
 
 import msgspec
-from sqlalchemy.ext.asyncio import AsyncSession
-from sqlalchemy.orm import Session
+from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
+from sqlalchemy.orm import Session, scoped_session
+from sqlalchemy.util import await_only
 
-from landed.idempotency.checks import check, hints_of
+from landed.effects.declaring.codec import Codec, Encoded
+from landed.effects.declaring.functions import session_class
+from landed.effects.rules.headers import FenceText
+from landed.effects.transactions.under_session import opened
+from landed.idempotency.checks import check, dependency_of, hints_of
 from landed.idempotency.guard import StoredAnswer
-from landed.idempotency.key_store import KeyStore, Result, UndoneError
-from landed.idempotency.refusals import RefusalReason, RequestRefusedError
-from landed.idempotency.request import request_fingerprint
-from landed.idempotency.transaction import Asked, sessions_of
+from landed.idempotency.key_store import KeyStore, is_anonymous, is_identifier
+from landed.idempotency.refusals import RefusalReason, RequestRefusedError, database_busy
+from landed.idempotency.request import read_expiry, read_fence, read_key
+from landed.idempotency.tables import key_digest
+from landed.idempotency.transaction import (
+    IdempotentRequest,
+    IdempotentTransaction,
+    Result,
+    is_transient,
+)
 from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import digest_parts
-from landed.shared.idempotency_key import BadKeyError, only_key
-from landed.shared.json_values import from_plain, to_plain
 from landed.shared.refused import PROBLEM_TYPE, Refused, is_final
 
-KeyPolicy = Literal["required", "optional"] | Callable[..., object]
-"""Whether a request must bring a key; or a function that makes it of the arguments it names."""
-
-Key = str | int | UUID
-"""What a program names a thing by that it wants done once."""
+Key = str | int | UUID | tuple[str | int | UUID, ...]
+"""An idempotency key that the application chooses."""
+KeyPolicy = Literal["required", "optional"] | Callable[..., Key | None]
+"""Whether a request needs an ``Idempotency-Key`` header, or a function that derives the key."""
+FencePolicy = Literal["header"] | Callable[..., tuple[Key, int]] | None
+"""Where a request's ordering key and version come from."""
+Render = Callable[[Any], StoredAnswer]
+RenderError = Callable[[Exception], StoredAnswer | None]
 
 WAIT_S: Final = 5.0
-"""How long a copy waits for the first request before it is refused."""
+"""Seconds that a duplicate waits for the original request before it is rejected."""
+_ATTEMPTS_MAX: Final = 5
+"""Of a call without HTTP, which has no client to retry it."""
+_VERSION_MAX: Final = 2**63 - 1
+
+
+class Options(TypedDict, total=False):
+    """The options of ``Landed.once`` that belong to the function."""
+
+    key: KeyPolicy
+    wait_s: float
+    name: str | None
+    fence: FencePolicy
 
 
 @dataclass(frozen=True, kw_only=True)
 class OnceFunction:
-    """One declared function. ``run`` and ``run_async`` call it, or give its first answer."""
+    """A declared idempotent function."""
 
     store: KeyStore
     function: Callable[..., Any]
     parameters: tuple[inspect.Parameter, ...]
-    """Its own, with resolved annotations."""
+    """With resolved annotations."""
     returns: Any
-    session: str | None
-    """The parameter that takes the session; None: the function writes through Django."""
-    opens_session: bool
-    """No dependency gives it."""
-    key: KeyPolicy
-    wait_s: float
-    name: str
-    """What its own keys are bound to, for ever."""
+    session: str | None = None
+    """The parameter that takes the session. ``None``: a dependency has it, or Django's ORM is used."""
+    opens_session: type | None = None
+    """The session's class, if no dependency provides it. Landed then opens and commits the session."""
+    key: KeyPolicy = "required"
+    wait_s: float = WAIT_S
+    name: str | None = None
+    fence: FencePolicy = None
 
     def __post_init__(self) -> None:
         names = [parameter.name for parameter in self.parameters]
-        check(self.function, names, self.key, self.promised)
+        check(self.function, names, self.promised, key=self.key, fence=self.fence)
+        if not self.wait_s >= 0:
+            raise ConfigurationError(f"The wait must be 0 seconds or more, not {self.wait_s!r}.")
 
     @property
     def promised(self) -> Any:
-        """What it must return."""
+        """The type that the function must return."""
         return self.returns
 
     @property
+    def writes_events(self) -> bool:
+        """Whether the function takes aggregates instead of a session."""
+        return False
+
+    @property
     def is_djangos(self) -> bool:
-        """Whether it writes through Django, in a transaction of Django's."""
+        """Whether the function writes through Django's ORM."""
         return self.session is None
 
     @property
     def is_async(self) -> bool:
         return inspect.iscoroutinefunction(self.function)
 
-    def asked_by(
+    @property
+    def stable_name(self) -> str:
+        """The name that derived keys and calls without HTTP are bound to."""
+        return self.name or full_name(self.function)
+
+    # --- The identity of a call -----------------------------------------------------------------
+
+    def http_request(
         self,
         caller: object,
-        method: str,
-        path: str,
-        query: str,
         headers: Iterable[tuple[str, str]],
-        body: bytes,
-        given: Mapping[str, Any],
-    ) -> Asked:
-        """Who asks for what over HTTP; ``given`` are the function's arguments.
+        fingerprint: bytes,
+        arguments: Mapping[str, Any] | None,
+    ) -> IdempotentRequest:
+        """Identify an HTTP request. ``arguments`` is ``None`` if it is only looked up.
 
         Raises:
-            Refused: there is no caller, or no good key.
+            Refused: there is no caller, or a header is missing or invalid.
         """
-        if caller is None or getattr(caller, "id", caller) is None:  # as Django's anonymous user
-            raise Refused("no-caller", "log in first", status=401)
+        if is_anonymous(caller):
+            raise Refused("no-caller", "Authentication is required.", status=401)
         lines = [(name.lower(), value) for name, value in headers]
-        keys = [value for name, value in lines if name == "idempotency-key"]
-        key: str | None = None
         if callable(self.key):
-            named = inspect.signature(self.key).parameters
-            made = self.key(**{name: given[name] for name in named})
-            if made is None:
-                raise RequestRefusedError(
-                    RefusalReason.BAD_KEY, "what the key is made of is missing in the request"
+            key: str | None = self._derive_key(self.key, arguments or {})
+        else:
+            key = read_key(lines, is_required=self.key == "required")
+        fence = read_fence(lines)
+        if (fence is not None) != (self.fence == "header"):
+            problem = "does not support" if fence else "requires"
+            raise RequestRefusedError(
+                RefusalReason.MALFORMED, f"This route {problem} the Landed-Fence header."
+            )
+        return IdempotentRequest(
+            self.store.scope_of(caller),
+            key,
+            self.store.protect(fingerprint),
+            None if arguments is None else fence or self._derive_fence(arguments),
+            read_expiry(lines),
+        )
+
+    def direct_request(
+        self, key: object, arguments: Mapping[str, Any], caller: object = None
+    ) -> IdempotentRequest:
+        """Identify a call without HTTP. Without ``key``, the function's key function provides it.
+
+        Raises:
+            ConfigurationError: the key is missing or invalid.
+        """
+        defaults = {p.name: p.default for p in self.parameters if p.default is not p.empty}
+        if key is None and callable(self.key):
+            text = self._derive_key(self.key, {**defaults, **arguments})
+        else:
+            parts = _key_parts(key, "key=")
+            text = parts[0] if len(parts) == 1 else _digest(*parts)
+        if self.fence == "header":
+            raise ConfigurationError(
+                f'{self.function.__name__} has fence="header", and this call has no headers. Derive the '
+                "fence from the arguments: fence=lambda id, version: (id, version)."
+            )
+        values = {name: value for name, value in arguments.items() if name != self.session}
+        return IdempotentRequest(
+            self.store.scope_of(caller),
+            text,
+            self.store.protect(digest_parts(self.stable_name.encode(), _to_json(values))),
+            self._derive_fence({**defaults, **arguments}),
+        )
+
+    def _derive_key(self, derive: Callable[..., object], arguments: Mapping[str, Any]) -> str:
+        key = _apply(derive, arguments)
+        if any(
+            part is None or (isinstance(part, str) and not part.strip()) for part in _parts(key)
+        ):
+            raise RequestRefusedError(
+                RefusalReason.BAD_KEY,
+                "A value that the idempotency key is derived from is missing.",
+            )
+        source = f"The key function of {self.function.__name__}"
+        return _digest(self.stable_name, *_key_parts(key, source))
+
+    def _derive_fence(self, arguments: Mapping[str, Any]) -> FenceText | None:
+        if not callable(self.fence):
+            return None
+        source = f"The fence function of {self.function.__name__}"
+        match _apply(self.fence, arguments):
+            case (key, int(version)) if 0 <= version <= _VERSION_MAX:
+                return FenceText(self.stable_name, _digest(*_key_parts(key, source)), version)
+            case (_, int()):
+                raise RequestRefusedError(RefusalReason.MALFORMED, "The version is out of range.")
+            case _:
+                raise ConfigurationError(
+                    f"{source} must return (key, version) with an int version."
                 )
-            key = str(made)
-        elif keys or self.key == "required":
-            try:
-                key = only_key(keys)
-            except BadKeyError as e:
-                raise RequestRefusedError(RefusalReason.BAD_KEY, str(e)) from None
-        content_type = dict(lines).get("content-type", "")
-        fingerprint = request_fingerprint(method, path, query, content_type, body)
-        reading = sessions_of([caller, *given.values()])
-        return Asked(self.store.scope_of(caller), key, fingerprint, reading)
+
+    # --- Calls without FastAPI ------------------------------------------------------------------
 
     def run(
         self,
-        asked: Asked,
-        given: dict[str, Any],
-        answer_of: Callable[[Any], StoredAnswer],
-        refusal_of: Callable[[Exception], StoredAnswer | None],
+        request: IdempotentRequest,
+        arguments: dict[str, Any],
+        render: Render,
+        render_error: RenderError,
         *,
         session: Session | None = None,
+        is_retrying: bool = False,
     ) -> Result:
-        """Call it once for a request.
+        """Call the function once for a request, or return the stored response.
 
         Args:
-            asked: who asks, under which key, for what.
-            given: its arguments; the session only if a dependency gave it.
-            answer_of: makes the answer of what it returns.
-            refusal_of: makes the answer of what it raises; None: an error, which is raised again.
-            session: on the transaction that the function writes to by other means.
+            request: the identity of the call.
+            arguments: the function's arguments. Landed opens the session if they contain none.
+            render: converts the return value to a response.
+            render_error: converts an exception to a response, or returns ``None`` to re-raise it.
+            session: a session on the transaction that the function writes to through Django.
+            is_retrying: retry transient database failures instead of rejecting the call.
+
+        Raises:
+            RequestRefusedError: the key was rejected, or the database is busy.
         """
-        given_session: Session | None = session or given.get(self.session or "")
-        session = given_session or self.store.open_session()
-        arguments = {**given, self.session: session} if self.session else given
-
-        def _work() -> StoredAnswer:
-            try:
-                returned = self.function(**arguments)
-            except Exception as e:
-                if (refusal := refusal_of(e)) is None:
-                    raise
-                raise _undone(e, refusal) from e
-            session.flush()
-            return answer_of(returned)
-
-        try:
-            return self.store.act(session, asked, _work, wait_s=self.wait_s)
-        finally:
-            if given_session is None:
-                session.close()
+        if (background := self.store.unprepared()) is not None:
+            background.prepare()
+        turn = request.key and self.store.turns.taken(_turn_name(request), wait_s=self.wait_s)
+        call = _Call(self, request, arguments, render, render_error, is_retrying)
+        with turn or nullcontext():
+            if (given := session or unwrap_session(arguments.get(self.session or ""))) is not None:
+                return call.with_given_session(given, given)
+            with self._open_session() as db:
+                return call.with_own_session(db, db, time.sleep)
 
     async def run_async(
         self,
-        asked: Asked,
-        given: dict[str, Any],
-        answer_of: Callable[[Any], StoredAnswer],
-        refusal_of: Callable[[Exception], Awaitable[StoredAnswer | None]],
+        request: IdempotentRequest,
+        arguments: dict[str, Any],
+        render: Render,
+        render_error: RenderError,
+        *,
+        is_retrying: bool = False,
     ) -> Result:
-        """``run`` for an async function."""
-        given_session: AsyncSession | None = given.get(self.session or "")
-        session = given_session or self.store.open_session()
-        arguments = {**given, self.session: session} if self.session else given
+        """Call an async function like ``run``."""
+        if (background := self.store.unprepared()) is not None:
+            await asyncio.to_thread(background.prepare)
+        turn = request.key and self.store.turns.taken_async(_turn_name(request), wait_s=self.wait_s)
+        call = _Call(self, request, arguments, render, render_error, is_retrying)
+        result: Result
+        async with turn or nullcontext():
+            given = unwrap_session(arguments.get(self.session or ""))
+            if isinstance(given, Session) or (given is None and not self.store.is_async):
+                raise ConfigurationError(
+                    f"{self.function.__name__} is async and has a sync Session, which only works as a "
+                    "FastAPI route. Use `def`, or an AsyncSession."
+                )
+            if given is not None:
+                result = await given.run_sync(call.with_given_session, given)
+            else:
+                async with self._open_session() as db:
+                    result = await db.run_sync(
+                        call.with_own_session, db, lambda delay: await_only(asyncio.sleep(delay))
+                    )
+        return result
 
-        async def _work() -> StoredAnswer:
-            try:
-                returned = await self.function(**arguments)
-            except Exception as e:
-                if (refusal := await refusal_of(e)) is None:
-                    raise
-                raise _undone(e, refusal) from e
-            await session.flush()
-            return answer_of(returned)
-
-        try:
-            return await self.store.act_async(session, asked, _work, wait_s=self.wait_s)
-        finally:
-            if given_session is None:
-                await session.close()
-
-    # --- Without a web framework ----------------------------------------------------------------
-
-    def asked(self, key: object, arguments: Mapping[str, Any]) -> Asked:
-        """A call of the program's own: its keys belong to no caller.
-
-        Raises:
-            ConfigurationError: the key names nothing, and all such calls would be one.
-        """
-        if not isinstance(key, Key) or not str(key).strip():
+    def _open_session(self) -> Any:
+        if self.session is None:
             raise ConfigurationError(
-                f"key={key!r} names nothing: write a text, a number or an id that belongs to this one call"
+                f"{self.function.__name__} has no session parameter. Add `db: AsyncSession`, or "
+                "`db: Session` to a `def`."
             )
-        told = {name: value for name, value in arguments.items() if name != self.session}
-        fingerprint = digest_parts(self.name.encode(), _to_json(told))
-        return Asked(self.store.scope_of(None), str(key), fingerprint)
+        annotation = next(p.annotation for p in self.parameters if p.name == self.session)
+        return self.store.open_session(session_class(annotation))
+
+    def call(self, key: object, arguments: dict[str, Any], caller: object = None) -> Any:
+        """Call the function once per key without HTTP, and return the first call's result."""
+        request = self.direct_request(key, arguments, caller)
+        with self._explain_renames():
+            result = self.run(request, arguments, self._render, refusal_answer, is_retrying=True)
+        return self.value_of(result.answer)
+
+    async def call_async(
+        self, key: object, arguments: dict[str, Any], caller: object = None
+    ) -> Any:
+        """Call an async function like ``call``."""
+        request = self.direct_request(key, arguments, caller)
+        with self._explain_renames():
+            result = await self.run_async(
+                request, arguments, self._render, refusal_answer, is_retrying=True
+            )
+        return self.value_of(result.answer)
 
     @contextmanager
-    def telling_of_names(self) -> Iterator[None]:
-        """Let a key that is refused say what to write after a rename."""
+    def _explain_renames(self) -> Iterator[None]:
+        """Add a hint to a ``key-reused`` rejection, which a renamed function also causes."""
         try:
             yield
         except Refused as refused:
             if refused.code == RefusalReason.KEY_REUSED:
                 refused.add_note(
-                    f"It is bound to its arguments and to a function's name, now {self.name}: if that was "
-                    "another one, keep it with @landed.once(name=...)"
+                    f"The key is bound to the arguments and the function's name, now {self.stable_name}. "
+                    "If the function was renamed, keep its old name with @landed.once(name=...)."
                 )
             raise
 
-    def value_of(self, answer: StoredAnswer) -> Any:
-        """What the function returned, made of the answer that was kept.
+    def _render(self, returned: Any) -> StoredAnswer:
+        """Convert a return value to a response.
 
         Raises:
-            Refused: it refused.
+            ConfigurationError: the value could not be read back on a retry.
         """
-        if answer.content_type == PROBLEM_TYPE:
-            raise Refused.from_document(answer.body)
-        if not answer.body:
+        response = json_answer(returned)
+        try:
+            self.value_of(response)
+        except (ValueError, TypeError) as e:
+            raise ConfigurationError(
+                f"The result of {self.function.__name__} cannot be read back as its return annotation, "
+                f"so nothing was saved: {e}"
+            ) from e
+        return response
+
+    def value_of(self, response: StoredAnswer) -> Any:
+        """Convert a stored response to the function's return value.
+
+        Raises:
+            Refused: the function rejected the call, or the response was erased.
+        """
+        if not response.body:
             raise Refused(
-                "answer-erased", "it was answered, and how is not known any more", status=410
+                "answer-erased", "The call completed, but its result has been erased.", status=410
             )
+        if response.content_type == PROBLEM_TYPE:
+            try_again = "Retry-After" in dict(response.headers)
+            raise Refused.from_document(response.body, try_again=try_again)
         kind = Any if self.returns is inspect.Signature.empty else self.returns
-        return msgspec.json.decode(answer.body, type=kind, dec_hook=from_plain)
+        return msgspec.json.decode(response.body, type=kind, dec_hook=_load_model)
 
 
-def declare(
-    store: KeyStore,
-    function: Callable[..., Any],
-    *,
-    key: KeyPolicy = "required",
-    wait_s: float = WAIT_S,
-    name: str | None = None,
-) -> OnceFunction:
-    """Read what a function takes and gives.
+@dataclass(frozen=True)
+class _Call:
+    """One call of a function with a session. With an ``AsyncSession`` it runs inside ``run_sync``."""
+
+    once: OnceFunction
+    request: IdempotentRequest
+    arguments: dict[str, Any]
+    render: Render
+    render_error: RenderError
+    is_retrying: bool
+
+    def with_own_session(self, session: Session, db: Any, sleep: Callable[[float], None]) -> Result:
+        before = _to_json(self.arguments) if self.is_retrying else None
+        attempt = 1
+        while True:
+            try:
+                return self._attempt(session, db, is_own=True)
+            except Exception as e:
+                if not is_transient(e, has_key=self.request.key is not None):
+                    raise
+                # A function that modified its arguments would get other ones on its second run.
+                if attempt == _ATTEMPTS_MAX or before is None or before != _to_json(self.arguments):
+                    raise database_busy() from e
+            session.expunge_all()
+            sleep(0.01 * attempt)
+            attempt += 1
+
+    def with_given_session(self, session: Session, db: Any) -> Result:
+        try:
+            return self._attempt(session, db, is_own=False)
+        except Exception as e:
+            if is_transient(e, has_key=self.request.key is not None):
+                raise database_busy() from e
+            raise
+
+    def _attempt(self, session: Session, db: Any, *, is_own: bool) -> Result:
+        had_transaction = session.in_transaction()
+        transaction = IdempotentTransaction(session, auto_migrate=self.once.store.is_migrating)
+        has_run = False
+        try:
+            if has_run := transaction.begin(self.request, wait_s=self.once.wait_s):
+                response = self._call(transaction, session, db, is_own=is_own)
+                if transaction.stored is None:
+                    return Result(response, is_replayed=False)
+        except Exception:
+            if transaction.stored is None:
+                raise
+        finally:
+            if had_transaction and not has_run:
+                transaction.held.release()  # the caller's earlier work is not this call's to undo
+            transaction.close()
+        assert transaction.stored is not None
+        return Result(transaction.stored, is_replayed=True)
+
+    def _call(
+        self, transaction: IdempotentTransaction, session: Session, db: Any, *, is_own: bool
+    ) -> StoredAnswer:
+        once, error = self.once, None
+        arguments = self.arguments if once.session is None else {**self.arguments, once.session: db}
+        try:
+            with opened():
+                returned = once.function(**arguments)
+                if once.is_async:
+                    returned = await_only(returned)
+            if is_own:
+                transaction.commit_session(is_borrowed=False)
+            response = self.render(returned)
+        except Exception as e:
+            if (rejection := self.render_error(e)) is None:
+                raise
+            response, error = rejection, e
+            if once.is_djangos:
+                transaction.held.undo()
+        if is_own:
+            session.rollback()
+        transaction.finish(response, error)
+        return response
+
+
+def declare(store: KeyStore, function: Callable[..., Any], options: Options) -> OnceFunction:
+    """Inspect a function that writes through a session or through Django.
 
     Raises:
-        ConfigurationError: it cannot act once as it is written; the text says what to write.
+        ConfigurationError: the function cannot be made idempotent. The message shows the fix.
     """
-    hints = hints_of(function)
-    signature = inspect.signature(function)
+    hints, signature, name = hints_of(function), inspect.signature(function), function.__name__
     parameters = tuple(
         p.replace(annotation=hints.get(p.name, p.annotation)) for p in signature.parameters.values()
     )
-    sessions = {p.name: kind for p in parameters if (kind := _session_kind(p.annotation))}
+    sessions = [(p, kind) for p in parameters if (kind := session_class(p.annotation))]
     is_async = inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function)
-    if not sessions and not store.has_database and not is_async:
-        return OnceFunction(
-            store=store,
-            function=function,
-            parameters=parameters,
-            returns=hints.get("return"),
-            session=None,
-            opens_session=False,
-            key=key,
-            wait_s=wait_s,
-            name=name or full_name(function),
-        )
-    if len(sessions) != 1:
+    may_be_django = store.sessions is None and not is_async
+    if len(sessions) > 1:
         raise ConfigurationError(
-            f"{function.__name__} must say where it writes: give it one parameter `db: AsyncSession`, or "
-            "`db: Session` in a plain `def`"
+            f"{name} takes {len(sessions)} sessions, and only one transaction can be idempotent. Keep one "
+            "session parameter, and get the other session from a dependency or a sessionmaker."
         )
-    ((session, kind),) = sessions.items()
-    if issubclass(kind, AsyncSession) != is_async:
-        raise ConfigurationError(
-            f"{function.__name__} is {'an `async def`' if is_async else 'a plain `def`'}, so its session is "
-            f"`{session}: {'AsyncSession' if is_async else 'Session'}`"
-        )
-    given = signature.parameters[session]
-    opens_session = (
-        typing.get_origin(hints[session]) is not Annotated and given.default is given.empty
-    )
-    if opens_session and store.is_async != is_async:
-        raise ConfigurationError(
-            f"{function.__name__} takes {'an AsyncSession' if is_async else 'a Session'}, and Landed was given "
-            f"{'an async' if store.is_async else 'a plain'} sessionmaker: change one of them"
-        )
+    if not sessions and not may_be_django and not any(map(dependency_of, parameters)):
+        raise missing_session(function)
+    session, opens_session = None, None
+    for parameter, kind in sessions:
+        is_async_session = issubclass(kind, AsyncSession | async_scoped_session)
+        if is_async_session and not is_async:
+            raise ConfigurationError(
+                f"{name} is a `def`, so it cannot use an AsyncSession. Write `{parameter.name}: Session`."
+            )
+        session = parameter.name
+        if dependency_of(parameter) is None:
+            opens_session = kind
+            if store.is_async != is_async_session:
+                raise ConfigurationError(
+                    f"{name} takes {kind.__name__}, but Landed has {'an async' if store.is_async else 'a sync'} "
+                    f"sessionmaker. Write `{session}: {'AsyncSession' if store.is_async else 'Session'}`, or "
+                    "get the session from a dependency."
+                )
     return OnceFunction(
         store=store,
         function=function,
@@ -282,14 +461,28 @@ def declare(
         returns=hints.get("return", signature.return_annotation),
         session=session,
         opens_session=opens_session,
-        key=key,
-        wait_s=wait_s,
-        name=name or full_name(function),
+        **options,
     )
 
 
+def missing_session(function: Callable[..., Any]) -> ConfigurationError:
+    """Build the error for a function whose session Landed cannot find."""
+    return ConfigurationError(
+        f"Landed cannot tell which session {function.__name__} writes through. Add the parameter "
+        "`db: Annotated[AsyncSession, Depends(get_db)]` with your session dependency, or "
+        "`db: AsyncSession` for a session that Landed opens. Use Session in a `def`."
+    )
+
+
+def unwrap_session(value: object) -> Any:
+    """Return the session that a value is or stands for, or ``None``."""
+    if isinstance(value, scoped_session | async_scoped_session):
+        return value()
+    return value if isinstance(value, Session | AsyncSession) else None
+
+
 def full_name(function: Callable[..., Any]) -> str:
-    """``shop.orders.place``; also where ``shop.orders`` is the program that was started."""
+    """Return a name such as ``shop.orders.place``, even if ``shop.orders`` runs as ``__main__``."""
     module = function.__module__
     if module == "__main__":
         main = sys.modules[module]
@@ -299,12 +492,12 @@ def full_name(function: Callable[..., Any]) -> str:
 
 
 def json_answer(returned: Any) -> StoredAnswer:
-    """The answer of a function that is called without a web framework."""
-    return StoredAnswer(200, msgspec.json.encode(returned, enc_hook=to_plain))
+    """Convert a return value to the response that is stored for a call without HTTP."""
+    return StoredAnswer(200, msgspec.json.encode(returned, enc_hook=_dump_model))
 
 
 def refusal_answer(error: Exception) -> StoredAnswer | None:
-    """The answer of a ``Refused``, or of a web framework's "no" (404, 409); None for an error."""
+    """Convert ``Refused`` or a final HTTP error (404, 409) to a response. Returns ``None`` otherwise."""
     status = getattr(error, "status_code", None)
     if isinstance(status, int) and is_final(status):
         error = Refused(f"http-{status}", str(getattr(error, "detail", "")), status=status)
@@ -313,18 +506,48 @@ def refusal_answer(error: Exception) -> StoredAnswer | None:
     return StoredAnswer(error.status, error.document(), PROBLEM_TYPE, tuple(error.headers.items()))
 
 
-def _undone(error: Exception, answer: StoredAnswer) -> UndoneError:
-    try_again = isinstance(error, Refused) and error.try_again
-    return UndoneError(answer, is_final=is_final(answer.status) and not try_again)
+def _apply(function: Callable[..., object], arguments: Mapping[str, Any]) -> object:
+    return function(**{name: arguments[name] for name in inspect.signature(function).parameters})
 
 
-def _session_kind(annotation: Any) -> type[Session | AsyncSession] | None:
-    if typing.get_origin(annotation) is Annotated:
-        annotation = typing.get_args(annotation)[0]
-    is_session = isinstance(annotation, type) and issubclass(annotation, Session | AsyncSession)
-    return annotation if is_session else None
+def _parts(key: object) -> tuple[object, ...]:
+    return key if isinstance(key, tuple) and key else (key,)
+
+
+def _key_parts(key: object, source: str) -> list[str]:
+    if not all(map(is_identifier, _parts(key))):
+        raise ConfigurationError(
+            f"{source} gave {key!r}, which is not a valid key. Use a non-empty str, an int, a UUID or a "
+            "tuple of them that identifies this one operation."
+        )
+    return [str(part) for part in _parts(key)]
+
+
+def _digest(*parts: str) -> str:
+    # No header can contain this prefix, so a client cannot send a derived key.
+    return "\n" + digest_parts(*(part.encode(errors="surrogatepass") for part in parts)).hex()
+
+
+def _turn_name(request: IdempotentRequest) -> bytes:
+    return key_digest(request.scope, request.key or "")
 
 
 def _to_json(value: Any) -> bytes:
-    """Canonical where order has no meaning, so that one call is one fingerprint."""
-    return msgspec.json.encode(value, enc_hook=to_plain, order="deterministic")
+    """Encode with sorted keys, so that equal calls have equal fingerprints."""
+    return msgspec.json.encode(value, enc_hook=_dump_model, order="deterministic")
+
+
+def _dump_model(value: Any) -> Any:
+    if not hasattr(value, "model_dump"):
+        raise ConfigurationError(
+            f"{type(value).__name__} cannot be stored as JSON. Arguments and results must be strings, "
+            "numbers, lists, dicts, dataclasses or Pydantic models."
+        )
+    return _codec(type(value)).dump(value).value
+
+
+def _load_model(kind: type, value: Any) -> Any:
+    return _codec(kind).decode(Encoded(value))
+
+
+_codec: Final[Callable[[Any], Codec]] = functools.lru_cache(1024)(Codec)

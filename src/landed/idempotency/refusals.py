@@ -62,3 +62,18 @@ class RequestRefusedError(Refused):
             reason, detail, status=STATUS_OF[reason], try_again=reason in _RETRYABLE, **facts
         )
         self.reason = reason
+
+
+def key_in_use() -> RequestRefusedError:
+    """Build the 409 for a duplicate whose original request is still in progress."""
+    return RequestRefusedError(
+        RefusalReason.IN_USE,
+        "A request with this idempotency key is still in progress. Retry with the same key.",
+    )
+
+
+def database_busy() -> RequestRefusedError:
+    """Build the 503 for a deadlock, serialization failure, lock timeout or lost connection."""
+    return RequestRefusedError(
+        RefusalReason.TRY_AGAIN, "The database is busy. Retry with the same idempotency key."
+    )

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import hashlib
 import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, TypeVar
 
 from landed.effects.rules.headers import FenceText, parse_expires, parse_fence
 from landed.idempotency.refusals import RefusalReason, RequestRefusedError
 from landed.shared.fingerprint import NotExactError, canonical_json, digest_parts, parse_json
 from landed.shared.idempotency_key import BadKeyError, key_in_path, only_key
 
+T = TypeVar("T")
+
+_PORT: Final = re.compile(r":\d+$")
 _BOUNDARY: Final = re.compile(r'boundary="?([^";]+)', re.IGNORECASE)
 
 
@@ -44,19 +48,33 @@ def keyed_request(
         RequestRefusedError: the key is missing, or a header is none or comes twice.
     """
     lines = [(name.lower(), value) for name, value in headers]
-    fence, expires = _only(lines, "landed-fence"), _only(lines, "landed-expires")
+    key = read_key(lines, is_required=True)
+    assert key is not None
+    fingerprint = request_fingerprint(method, path, query, _only(lines, "content-type") or "", body)
+    return KeyedRequest(key, fingerprint, read_fence(lines), read_expiry(lines), body)
+
+
+def read_key(lines: list[tuple[str, str]], *, is_required: bool) -> str | None:
+    """Read ``Idempotency-Key`` from headers with lowercase names.
+
+    Raises:
+        RequestRefusedError: the header is invalid, repeated, or required and missing.
+    """
+    values = [value for name, value in lines if name == "idempotency-key"]
     try:
-        return KeyedRequest(
-            only_key([value for name, value in lines if name == "idempotency-key"]),
-            request_fingerprint(method, path, query, _only(lines, "content-type") or "", body),
-            None if fence is None else parse_fence(fence),
-            None if expires is None else parse_expires(expires),
-            body,
-        )
+        return only_key(values) if values or is_required else None
     except BadKeyError as e:
         raise RequestRefusedError(RefusalReason.BAD_KEY, str(e)) from None
-    except ValueError as e:
-        raise RequestRefusedError(RefusalReason.MALFORMED, str(e)) from None
+
+
+def read_fence(lines: list[tuple[str, str]]) -> FenceText | None:
+    """Read ``Landed-Fence``, like ``read_key``."""
+    return _parse(lines, "landed-fence", parse_fence)
+
+
+def read_expiry(lines: list[tuple[str, str]]) -> int | None:
+    """Read ``Landed-Expires`` as microseconds since 1970, like ``read_key``."""
+    return _parse(lines, "landed-expires", parse_expires)
 
 
 def asked_key(segment: str) -> str:
@@ -71,21 +89,63 @@ def asked_key(segment: str) -> str:
         raise RequestRefusedError(RefusalReason.BAD_KEY, str(e)) from None
 
 
-def request_fingerprint(
-    method: str, path: str, query: str, content_type: str, body: bytes
-) -> bytes:
-    """Digest what a key is bound to, 32 bytes (rule K2).
+class BodyDigest:
+    """An incremental digest of a request body (rule K2).
 
-    A JSON body may be spelled otherwise (spaces, order of members) and is still the same request; so is
-    a multipart one with another boundary. Any other byte makes another request.
+    A JSON body with other whitespace or member order has the same digest, and so does a multipart body
+    with another boundary. Only JSON is kept in memory.
     """
-    kind = content_type.partition(";")[0].strip().lower()
-    if kind.endswith("json"):
-        with suppress(NotExactError):  # then it is compared byte for byte
-            body = canonical_json(parse_json(body))
-    elif kind.startswith("multipart/") and (found := _BOUNDARY.search(content_type)):
-        body = body.replace(found[1].encode("latin-1", "replace"), b"")
-    return digest_parts(method.upper().encode(), path.encode(), query.encode(), body)
+
+    def __init__(self, content_type: str) -> None:
+        kind = content_type.partition(";")[0].strip().lower()
+        found = _BOUNDARY.search(content_type) if kind.startswith("multipart/") else None
+        self._boundary = b"--" + found[1].encode("latin-1", "replace") if found else b""
+        self._is_json = kind.endswith("json")
+        self._hash = hashlib.sha256()
+        self._pending = bytearray()
+
+    def update(self, chunk: bytes) -> None:
+        """Add the next part of the body."""
+        self._pending += chunk
+        if self._is_json:
+            return
+        if self._boundary:
+            *parts, self._pending = self._pending.split(self._boundary)
+            for part in parts:
+                self._hash.update(part + b"--boundary")
+        # The end may be the first half of a boundary.
+        settled = max(0, len(self._pending) - len(self._boundary))
+        self._hash.update(self._pending[:settled])
+        del self._pending[:settled]
+
+    def fingerprint(self, method: str, path: str, query: str, *, host: str = "") -> bytes:
+        """Return the 32-byte fingerprint of the request that has this body."""
+        rest, body = bytes(self._pending), self._hash.copy()
+        if self._is_json:
+            with suppress(NotExactError):  # then it is compared byte for byte
+                rest = canonical_json(parse_json(rest))
+        body.update(rest)
+        # Replicas of one site may be reached on different ports.
+        site = _PORT.sub("", host.lower())
+        parts = (method.upper(), site, path, query)
+        return digest_parts(*(part.encode() for part in parts), body.digest())
+
+
+def request_fingerprint(
+    method: str, path: str, query: str, content_type: str, body: bytes, *, host: str = ""
+) -> bytes:
+    """Return the 32-byte digest of everything that an idempotency key is bound to (rule K2)."""
+    digest = BodyDigest(content_type)
+    digest.update(body)
+    return digest.fingerprint(method, path, query, host=host)
+
+
+def _parse(lines: list[tuple[str, str]], name: str, parse: Callable[[str], T]) -> T | None:
+    value = _only(lines, name)
+    try:
+        return None if value is None else parse(value)
+    except ValueError as e:
+        raise RequestRefusedError(RefusalReason.MALFORMED, str(e)) from None
 
 
 def _only(lines: list[tuple[str, str]], name: str) -> str | None:

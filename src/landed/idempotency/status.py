@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Collection, Coroutine, Sequence
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, overload
 
@@ -12,7 +12,7 @@ from sqlalchemy.orm import Session
 
 from landed.effects.database.session import is_among
 from landed.idempotency.guard import WAIT_S, StoredAnswer, keep_record
-from landed.idempotency.locks import connection_of, hold, is_free
+from landed.idempotency.locks import acquire_lock, connection_of, is_free
 from landed.idempotency.tables import key_digest, keys, scope_digest
 from landed.shared.clock import Clock, SystemClock
 from landed.shared.payload_keys import UnreadablePayload, if_readable
@@ -82,7 +82,7 @@ def seal(
 
     def _seal(sync: Connection) -> KeyStatus:
         digest = key_digest(scope, key)
-        hold(sync, digest, wait_s=wait_s)
+        acquire_lock(sync, digest, wait_s=wait_s)
         found = _recorded(sync, digest)
         if found is not None:
             return found
@@ -144,14 +144,14 @@ def erase(conn: Connection, *, older_than_us: int, now_us: int, rows_max: int = 
 
 
 def answers_about(
-    conn: Connection, sought: re.Pattern[bytes] | None, *, scope: str | None = None
+    conn: Connection, sought: re.Pattern[bytes] | None, *, scopes: Collection[str] = ()
 ) -> tuple[list[bytes], int]:
     """Find the answers that speak of something, or were given to one caller.
 
     Args:
         conn: in a transaction that only reads.
         sought: what finds it in an answer; None: nothing is looked for.
-        scope: the caller's, as ``guard`` takes it.
+        scopes: of the caller, as ``guard`` takes them.
 
     Returns:
         What names them to ``erase_answers``; and how many could not be looked through, for want of a key.
@@ -167,7 +167,7 @@ def answers_about(
         last = rows[-1].key_digest
         for row in rows:
             kept = (if_readable(row.headers) or b"") + b"\n" + (if_readable(row.body) or b"")
-            is_theirs = scope is not None and row.scope_digest == scope_digest(scope)
+            is_theirs = any(row.scope_digest == scope_digest(scope) for scope in scopes)
             if is_theirs or (sought is not None and sought.search(kept)):
                 found.append(row.key_digest)
             elif isinstance(row.headers, UnreadablePayload) or isinstance(

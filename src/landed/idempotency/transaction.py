@@ -1,178 +1,294 @@
-"""One transaction for a function's changes and its answer, whatever the function does with its session.
+"""One transaction for an idempotent call's writes and its stored response (rules K6 and K7).
 
-Everything here is synchronous; async code reaches it through ``AsyncSession.run_sync``.
+Every framework integration uses this class, so the rules are written once. It is synchronous: async code
+calls it through ``AsyncSession.run_sync``.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
-from typing import Any, Final, NamedTuple
+import logging
+from typing import Final, NamedTuple
 from weakref import WeakSet
 
-from sqlalchemy import Connection, Engine, inspect
-from sqlalchemy.orm import InstanceState, Session
+from sqlalchemy import Connection, Engine, Pool, select
+from sqlalchemy.exc import DBAPIError
+from sqlalchemy.exc import TimeoutError as PoolTimeoutError
+from sqlalchemy.orm import Session, SessionTransactionOrigin
 
-from landed.effects.errors import RetryTransactionError
-from landed.effects.transactions.kept_open import KeptOpen
-from landed.effects.transactions.under_session import UnderSession, commit_session, opened
+from landed.effects.database.autocommit import refuse_autocommit
+from landed.effects.errors import NotInTransactionError, RetryTransactionError
+from landed.effects.rules.headers import FenceText
 from landed.idempotency.guard import Guard, StoredAnswer, guard
-from landed.idempotency.locks import become_writer
+from landed.idempotency.held import HeldTransaction
+from landed.idempotency.locks import (
+    DURABLE,
+    acquire_write_lock,
+    as_login_role,
+    current_role,
+    set_role,
+    sqlstate,
+)
 from landed.idempotency.refusals import RequestRefusedError
 from landed.idempotency.tables import check_tables, create_tables
 from landed.shared.errors import ConfigurationError
+from landed.shared.refused import Refused, is_final
 
-_with_tables: Final[WeakSet[Engine]] = WeakSet()
+_LOGGER: Final = logging.getLogger("landed")
+_MAKE_DURABLE: Final = select(DURABLE)
+_pools_with_tables: Final[WeakSet[Pool]] = WeakSet()
+"""By pool, because the engines that ``execution_options`` creates share one."""
 
 
-def has_tables(engine: Engine) -> None:
-    """Remember that our tables are there for good, so that no request looks for them again."""
-    _with_tables.add(engine)
-
-
-class Asked(NamedTuple):
-    """Who asks, under which key, for what."""
+class IdempotentRequest(NamedTuple):
+    """The identity of one call."""
 
     scope: str
+    """Separates one caller's keys from another's."""
     key: str | None
-    """None: without one, so that nothing is kept."""
+    """``None`` if the request has no key, so that no response is stored."""
     fingerprint: bytes
-    reading: tuple[Session, ...] = ()
-    """Sessions through which dependencies have read: each holds a connection until it is ended."""
+    fence: FenceText | None = None
+    expires_us: int | None = None
 
 
-class KeyedTransaction:
-    """The transaction of one request. ``begin``, ``running``, then either ``commit`` or ``rollback``.
+class Result(NamedTuple):
+    """The response to a call."""
 
-    Each takes the one session as ``AsyncSession.run_sync`` hands it over.
+    answer: StoredAnswer
+    is_replayed: bool
+
+
+class IdempotentTransaction:
+    """A session's transaction for one call: ``begin``, the function, ``finish``, and always ``close``.
+
+    Args:
+        session: the session that the function writes through.
+        auto_migrate: create the key tables if they are missing.
     """
 
-    def __init__(self, asked: Asked, *, wait_s: float, is_migrating: bool = True) -> None:
-        self._asked = asked
-        self._prepare = create_tables if is_migrating else check_tables
-        self._wait_s = wait_s
-        self._is_key_lost = False
+    def __init__(self, session: Session, *, auto_migrate: bool) -> None:
+        self.session = session
+        self._auto_migrate = auto_migrate
+        self._guard: Guard | None = None
+        self._lost_key: Exception | None = None
+        self.held = HeldTransaction(session, self._claim_again)
+        self.stored: StoredAnswer | None = None
+        """The response of an earlier or concurrent request with this key. It replaces this call's own."""
 
-    def begin(self, session: Session) -> StoredAnswer | None:
-        """Return the answer that is there; else put the session onto the transaction.
+    def begin(self, request: IdempotentRequest, *, wait_s: float) -> bool:
+        """Lock the key and return whether the function must run. If not, ``stored`` is set.
 
         Raises:
-            RequestRefusedError: the request must not act.
+            RequestRefusedError: the key is invalid, reused, tombstoned or in use, or the fence is stale.
+            ConfigurationError: the connection is in autocommit mode.
         """
-        bind = session.get_bind()
-        if isinstance(bind, Engine) and bind not in _with_tables:
-            with bind.begin() as conn:
-                self._prepare(conn)
-            has_tables(bind)
-        self._under = UnderSession(session)
+        if request.key is not None:
+            self._guard = guard(
+                self.held.conn,
+                scope=request.scope,
+                key=request.key,
+                fingerprint=request.fingerprint,
+                fence=request.fence,
+                expires_us=request.expires_us,
+                wait_s=wait_s,
+            )
         try:
-            conn = self._under.conn
-            # Of a test, which will roll them back with everything else.
-            if conn.engine not in _with_tables:
-                self._prepare(conn)
-            self._guard = self._guarded(conn)
-            self._operation = None if self._guard is None else self._guard.__enter__()
-        except BaseException:
-            self._under.end()
+            self._claim()
+        except RetryTransactionError as e:
+            self._find_winner(e)  # it committed after this transaction's snapshot
+        except RequestRefusedError:
+            self.held.mark_start()
             raise
-        if self._operation is None or not self._operation.replayed:
-            self._under.spare_savepoint(self._hold_again)
-            return None
-        self._under.end()
-        return self._operation.answer
+        self.held.mark_start()
+        return self.stored is None
 
-    @contextmanager
-    def running(self) -> Iterator[None]:
-        """Run the function within this block.
+    def commit_session(self, *, is_borrowed: bool) -> None:
+        """Commit a session that Landed manages. Its objects stay loaded for the response."""
+        session, current = self.session, self.session.get_transaction()
+        if current is None:
+            return
+        if is_borrowed and current.origin is SessionTransactionOrigin.BEGIN:
+            session.flush()  # the begin() block of a dependency commits it
+            return
+        expires, session.expire_on_commit = session.expire_on_commit, False
+        try:
+            session.commit()
+        finally:
+            session.expire_on_commit = expires
+
+    def finish(
+        self, response: StoredAnswer, error: BaseException | None, *, has_tasks: bool = False
+    ) -> bool:
+        """Store the response with the call's writes if the rules allow it, and return whether it was stored.
+
+        If the application has not committed yet and its session stays open, the stored response joins the
+        open transaction, so the application commits or rolls back both.
+
+        Args:
+            response: the response that the application produced.
+            error: the exception that it was made from, if any.
+            has_tasks: background tasks are due, so the transaction must be committed now.
 
         Raises:
-            RetryTransactionError: it lost the key by a rollback, whatever it made of that error.
+            ConfigurationError: the writes and the response cannot commit together.
+            RetryTransactionError: a concurrent request interfered. The call can be retried.
         """
+        held, status = self.held, response.status
+        if self.stored is not None or status >= 500 or has_transient_cause(error):
+            return False
+        if isinstance(error, Refused):
+            if error.try_again:
+                return False
+            held.undo()
+        held.recover()
+        if self._lost_key is not None:
+            raise self._lost_key
+        is_pending = held.has_uncommitted_writes()
+        if is_pending and (has_tasks or held.has_commit):
+            raise _uncommitted_writes(has_tasks=has_tasks)
+        if status >= 400 and not is_final(status) and not (is_pending or held.has_writes()):
+            return False
+        if not self._store(response):
+            return False
+        if is_pending:
+            held.release()
+        else:
+            self._commit(keeps_role=has_tasks and not held.has_commit)
+        return True
+
+    def close(self) -> None:
+        """Roll back unless ``finish`` stored the response, and release the session."""
+        self.held.abort()
+
+    def _claim(self) -> None:
+        with self.held.internal() as conn:
+            self.held.is_restarted = False
+            ensure_tables(conn, auto_migrate=self._auto_migrate, inline=self.held.is_external)
+            try:
+                if self._guard is not None:
+                    self.stored = self._guard.acquire(conn)
+                    return
+                if conn.dialect.name == "sqlite":
+                    acquire_write_lock(conn)
+                refuse_autocommit(conn)
+            except NotInTransactionError as e:
+                raise ConfigurationError(
+                    "The session is in autocommit mode, so its writes cannot commit together with the "
+                    "response. Use an engine without isolation_level='AUTOCOMMIT'."
+                ) from e
+
+    def _claim_again(self) -> None:
+        """Lock the key after a rollback released it. The function stops if a duplicate got there first."""
         try:
-            with opened(), KeptOpen(self._under.conn):
-                yield
+            self._claim()
+        except (RequestRefusedError, RetryTransactionError) as e:
+            self._lost_key = RetryTransactionError(f"The key was lost in a rollback: {e}")
+            raise self._lost_key from e
+        if self.stored is not None:
+            self._lost_key = RetryTransactionError("A duplicate request completed first.")
+            raise self._lost_key
+
+    def _find_winner(self, conflict: RetryTransactionError) -> None:
+        if self.held.is_external:  # its snapshot cannot be renewed
+            raise conflict
+        self.held.undo()
+        self._claim()
+        if self.stored is None:
+            raise conflict
+
+    def _store(self, response: StoredAnswer) -> bool:
+        held = self.held
+        try:
+            if held.is_restarted:
+                self._claim()
+            if self.stored is None:
+                with held.internal() as conn:
+                    if self._guard is not None:
+                        self._guard.store(conn, response, check_role=held.may_have_changed_role)
+                    elif conn.dialect.name == "postgresql":
+                        # Also fails in an aborted transaction, where COMMIT would roll back silently.
+                        conn.execute(_MAKE_DURABLE)
+        except RetryTransactionError as e:
+            self._find_winner(e)
+        return self.stored is None
+
+    def _commit(self, *, keeps_role: bool) -> None:
+        held, conn = self.held, self.held.conn
+        is_real = not held.is_external
+        # A background task that continues a dependency's transaction must not gain rights by this commit.
+        role = current_role(conn) if keeps_role and is_real and conn.in_transaction() else None
+        held.commit()
+        if role is not None:
+            set_role(conn, role)
+        if is_real:
+            remember_tables(conn.engine)
+        try:
+            held.call_listeners()
         except Exception:
-            if not self._is_key_lost:
-                raise
-        if self._is_key_lost:
-            raise RetryTransactionError("the key was lost; run the whole transaction again")
-
-    def commit(self, session: Session, answer: StoredAnswer) -> None:
-        """Keep the function's changes and its answer, or neither."""
-        try:
-            commit_session(session)
-            if self._guard and self._operation:
-                self._operation.answer = answer
-                self._guard.__exit__(None, None, None)
-            self._under.commit()
-        finally:
-            self._under.end()
-
-    def rollback(self, _session: Session) -> None:
-        """Undo what the function changed, also what it committed."""
-        self._under.end()
-
-    def _hold_again(self) -> None:
-        """Hold the key after a rollback of the function's own, which let go of it."""
-        self._is_key_lost = True
-        self._guard = self._guarded(self._under.conn)
-        try:
-            self._operation = None if self._guard is None else self._guard.__enter__()
-        except RequestRefusedError as e:
-            raise RetryTransactionError(e.detail) from e
-        if self._operation is not None and self._operation.replayed:
-            raise RetryTransactionError("another copy was first; run the whole transaction again")
-        self._is_key_lost = False
-
-    def _guarded(self, conn: Connection) -> Guard | None:
-        scope, key, fingerprint, _ = self._asked
-        if key is None:
-            if conn.dialect.name == "sqlite":
-                become_writer(conn)
-            return None
-        return guard(conn, scope=scope, key=key, fingerprint=fingerprint, wait_s=self._wait_s)
+            _LOGGER.exception("An after_commit listener failed. The transaction is committed.")
 
 
-def sessions_of(values: Iterable[object]) -> tuple[Session, ...]:
-    """The sessions that the mapped objects among these values were loaded through."""
-    states = [inspect(value, raiseerr=False) for value in values]
-    found = {state.session for state in states if isinstance(state, InstanceState)}
-    return tuple(session for session in found if session is not None)
+def remember_tables(engine: Engine) -> None:
+    """Record that the key tables are committed, so that later requests skip the check."""
+    _pools_with_tables.add(engine.pool)
 
 
-def end_reading(session: Session, others: Iterable[Session] = ()) -> None:
-    """End what dependencies (the current user, for one) have read, and keep their objects as they are.
+def ensure_tables(conn: Connection, *, auto_migrate: bool, inline: bool) -> None:
+    """Create or check the key tables without taking a second connection from the pool.
 
-    A request that kept those connections while it waits for its own would empty the pool with its like.
-
-    Raises:
-        ConfigurationError: the dependency began the transaction in a block of its own.
+    Args:
+        conn: the request's connection.
+        auto_migrate: create missing tables instead of raising.
+        inline: use the request's transaction, which may be a test's and roll back. SQLite always does.
     """
-    if _is_in_block(session):
-        raise ConfigurationError(
-            "the session of this function comes from a dependency that yields within begin(), so its "
-            "transaction would end after the answer: take begin() out of the dependency"
+    engine, prepare = conn.engine, create_tables if auto_migrate else check_tables
+    if engine.pool in _pools_with_tables:
+        return
+    if inline or conn.dialect.name != "postgresql":
+        with as_login_role(conn, current_role(conn)):
+            prepare(conn)
+        return
+    pool = engine.pool.recreate()
+    try:
+        with Connection(engine, pool.connect()) as separate:
+            separate.execution_options(isolation_level="READ COMMITTED")
+            with separate.begin():
+                prepare(separate)
+    finally:
+        pool.dispose()
+    remember_tables(engine)
+
+
+def is_transient(error: BaseException | None, *, has_key: bool = True) -> bool:
+    """Return whether the same call may be retried and then succeed.
+
+    Without a key, a lost connection does not qualify: the commit may have happened.
+    """
+    if isinstance(error, DBAPIError):
+        if error.connection_invalidated:
+            return has_key
+        return sqlstate(error) in ("40001", "40P01") or "database is locked" in str(error.orig)
+    return isinstance(error, RetryTransactionError | PoolTimeoutError)
+
+
+def has_transient_cause(error: BaseException | None) -> bool:
+    """Return whether an exception stands for a transient failure, such as a 409 raised for a deadlock."""
+    seen: set[int] = set()
+    while error is not None and id(error) not in seen:
+        if is_transient(error):
+            return True
+        seen.add(id(error))
+        error = error.__cause__ or error.__context__
+    return False
+
+
+def _uncommitted_writes(*, has_tasks: bool) -> ConfigurationError:
+    if has_tasks:
+        return ConfigurationError(
+            "The session still has uncommitted writes when a background task is due, so nothing was "
+            'saved. Commit in the function, or use Depends(get_db, scope="function").'
         )
-    for each in {session, *others}:
-        if not each.in_transaction() or _is_in_block(each):
-            continue
-        expires, each.expire_on_commit = each.expire_on_commit, False
-        try:
-            each.commit()
-        finally:
-            each.expire_on_commit = expires
-
-
-def _is_in_block(session: Session) -> bool:
-    return getattr(session, "_trans_context_manager", None) is not None
-
-
-def load_again(session: Session, loaded: list[Any]) -> None:
-    """Give a function that runs once more the objects that were there before, as they are now.
-
-    What its first run has added is forgotten; what it changed was undone in the database.
-    """
-    session.expunge_all()
-    session.add_all(loaded)
-    for instance in loaded:
-        session.refresh(instance)
+    return ConfigurationError(
+        "The function committed some writes and left others uncommitted in a session that stays open, "
+        "so nothing was saved. Call db.commit() or db.rollback() before the function returns."
+    )

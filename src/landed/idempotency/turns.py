@@ -1,6 +1,7 @@
-"""Copies of one request take turns within a process, before any of them takes a database connection.
+"""A queue for duplicate requests in one process, which they enter before they take a database connection.
 
-Otherwise the copies of one hot key would empty the connection pool, and every other request would wait.
+Without it, the duplicates of one slow request would exhaust the connection pool. The queue is only an
+optimization: the database decides which request runs.
 """
 
 from __future__ import annotations
@@ -12,11 +13,11 @@ from collections.abc import AsyncIterator, Iterator
 from concurrent.futures import Future, wait
 from contextlib import asynccontextmanager, contextmanager
 
-from landed.idempotency.refusals import RefusalReason, RequestRefusedError
+from landed.idempotency.refusals import key_in_use
 
 
 class Turns:
-    """One turn at a time for each name, among threads and event loops alike."""
+    """Named locks that threads and event loops share."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -24,50 +25,47 @@ class Turns:
 
     @contextmanager
     def taken(self, name: bytes, *, wait_s: float) -> Iterator[None]:
-        """Have the turn of a name for the time of the block.
+        """Lock a name for the duration of the block.
 
         Raises:
-            RequestRefusedError: it did not become free in time.
+            RequestRefusedError: the lock was not released within ``wait_s`` seconds.
         """
         until = time.monotonic() + wait_s
-        while (before := self._take(name)) is not None:
-            wait([before], timeout=_left_s(until))
+        while (holder := self._take(name)) is not None:
+            wait([holder], timeout=_left_s(until))
         try:
             yield
         finally:
-            self._end(name)
+            self._release(name)
 
     @asynccontextmanager
     async def taken_async(self, name: bytes, *, wait_s: float) -> AsyncIterator[None]:
-        """``taken`` for async code."""
+        """Lock a name like ``taken``, without blocking the event loop."""
         until = time.monotonic() + wait_s
-        while (before := self._take(name)) is not None:
-            # Unlike wait_for, this leaves the other's future alone when it gives up.
-            await asyncio.wait([asyncio.wrap_future(before)], timeout=_left_s(until))
+        while (holder := self._take(name)) is not None:
+            # Unlike wait_for, this does not cancel the holder's future at a timeout.
+            await asyncio.wait([asyncio.wrap_future(holder)], timeout=_left_s(until))
         try:
             yield
         finally:
-            self._end(name)
+            self._release(name)
 
     def _take(self, name: bytes) -> Future[None] | None:
-        """Take the turn, or return what ends with the one who has it."""
+        """Take the lock, or return a future that completes when its holder releases it."""
         with self._lock:
-            before = self._taken.get(name)
-            if before is None:
+            holder = self._taken.get(name)
+            if holder is None:
                 self._taken[name] = Future()
-            return before
+            return holder
 
-    def _end(self, name: bytes) -> None:
+    def _release(self, name: bytes) -> None:
         with self._lock:
-            ended = self._taken.pop(name)
-        ended.set_result(None)
+            released = self._taken.pop(name)
+        released.set_result(None)
 
 
 def _left_s(until: float) -> float:
     left_s = until - time.monotonic()
     if left_s <= 0:
-        raise RequestRefusedError(
-            RefusalReason.IN_USE,
-            "the first request with this key is still under way; send it again with the same key",
-        )
+        raise key_in_use()
     return left_s

@@ -60,11 +60,17 @@ class Refused(LandedError):  # noqa: N818  # a decision, not a fault
         return msgspec.json.encode({**self.facts, **told})
 
     @classmethod
-    def from_document(cls, body: bytes) -> Refused:
+    def from_document(cls, body: bytes, *, try_again: bool = False) -> Refused:
         """Read it from an answer that was kept."""
         told = msgspec.json.decode(body)
         told.pop("title")
-        return cls(told.pop("code"), told.pop("detail"), status=told.pop("status"), **told)
+        return cls(
+            told.pop("code"),
+            told.pop("detail"),
+            status=told.pop("status"),
+            try_again=try_again,
+            **told,
+        )
 
 
 def is_final(status: int) -> bool:

@@ -24,7 +24,7 @@ from landed.aggregates.deciding import AggregateStore, Decide, Decision, Outcome
 from landed.aggregates.program_log import ProgramLog
 from landed.decisions import DecidingFunction, declare_deciding
 from landed.idempotency.key_store import KeyStore
-from landed.idempotency.once import WAIT_S, json_answer, refusal_answer
+from landed.idempotency.once import json_answer, refusal_answer
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.client.log import Log, LogInfo, LogRequest, T
 from landed.log.client.options import PoolOptions
@@ -196,9 +196,7 @@ def _calls(
     functions: Sequence[Callable[..., Any]], draw: Mapping[str, Draw], rng: Random
 ) -> list[Call]:
     keys, log = KeyStore(PROGRAM, None), ProgramLog(PROGRAM, "memory:")
-    declared = [
-        declare_deciding(keys, log, unwrap(one), key="required", wait_s=WAIT_S) for one in functions
-    ]
+    declared = [declare_deciding(keys, log, unwrap(one), {}) for one in functions]
     calls = []
     for number in range(REQUESTS):
         function = rng.choice(declared)
@@ -266,7 +264,7 @@ async def _ask(call: Call, store: AggregateStore, run: Run) -> bool:
     async def refusal_of(error: Exception) -> Any:
         return refusal_answer(error)
 
-    asked = call.function.asked(str(call.number), call.arguments)
+    asked = call.function.direct_request(str(call.number), call.arguments)
     noting: Any = _Noting(store, call.number, run)
     try:
         await call.function.act(noting, asked, call.arguments, json_answer, refusal_of)

@@ -347,7 +347,7 @@ class Background:
         if declared and not self._is_started and metadata.read(conn, stored_time.NEWEST) is None:
             _LOG.warning(
                 "what is asked for here waits, since no worker has ever run: write "
-                "FastAPI(lifespan=landed.lifespan), or start `landed worker MODULE:APP` beside this process"
+                "landed.install(app), or start `landed worker MODULE:APP` beside this process"
             )
 
     def _subscriptions(self) -> list[Subscription]:

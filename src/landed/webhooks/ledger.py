@@ -34,11 +34,11 @@ from landed.effects.rules.states import TERMINAL
 from landed.effects.transactions.joined import joined
 from landed.effects.transactions.tx import Tx
 from landed.shared.clock import Clock, SystemClock
+from landed.shared.digest_key import given_digest_key
 from landed.shared.errors import ConfigurationError
 from landed.shared.instrumentation import Note, forget
 from landed.shared.payload_keys import hold
 from landed.webhooks.declaring.declarations import Declarations
-from landed.webhooks.declaring.digest_key import given_digest_key
 from landed.webhooks.deliveries.producers import Producer
 from landed.webhooks.operations.explain import Story, explain
 

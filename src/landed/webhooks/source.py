@@ -20,7 +20,7 @@ from landed.effects.declaring.functions import Taken, taken
 from landed.effects.declaring.limits import LimitOptions, Limits
 from landed.effects.queue.subscriptions import Subscription, event_topic
 from landed.effects.transactions.tx import Tx
-from landed.effects.transactions.under_session import opened, session_in
+from landed.effects.transactions.under_session import opened, session_factory, session_in
 from landed.shared.errors import ConfigurationError
 from landed.webhooks.declaring.declarations import Declarations
 from landed.webhooks.declaring.event_type import check_of
@@ -448,6 +448,7 @@ def in_transaction(
     Raises:
         ConfigurationError: the program has another kind of sessions.
     """
+    sessions = session_factory(sessions, function.session_class)
     if isinstance(sessions, async_sessionmaker):
         if not function.is_async:
             raise _other_kind(function, "async", "async def")

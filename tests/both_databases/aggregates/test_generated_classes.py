@@ -153,6 +153,7 @@ class Release:
         self.oracle = compile_release(features, fee, Plain)["Thing"]
         self.landed = Landed(name, url, caller="everybody")
         self.app = FastAPI()
+        self.landed.install(self.app)
         for function in ("run_sync", "run_async"):
             once = self.landed.once(self.code[function])
             self.app.post(f"/{function}/{{first}}/{{second}}")(once)

@@ -1,17 +1,17 @@
 """A recipient over HTTP: what its answers mean to a sender is what it publishes."""
 
-from __future__ import annotations
-
 from contextlib import asynccontextmanager
 from urllib.parse import quote
 from uuid import uuid4
 
 import httpx
 import pytest
+from fastapi import Depends, FastAPI, Request
+from fastapi.responses import JSONResponse
 from sqlalchemy import Column, Integer, MetaData, Table, Text, func, insert, select
-from starlette.applications import Starlette
-from starlette.routing import Route
+from sqlalchemy.orm import Session
 
+from landed import Landed
 from landed.effects.rules.answers import (
     Fenced,
     InFlight,
@@ -22,7 +22,7 @@ from landed.effects.rules.answers import (
 )
 from landed.effects.rules.contract import check_contract
 from landed.idempotency import Promises, StoredAnswer, contract_from, create_tables, guard, seal
-from landed.idempotency.http import IdempotentService
+from landed.idempotency.key_store import scope_of
 from landed.idempotency.tables import fences, keys
 
 pytestmark = pytest.mark.real_loop
@@ -32,17 +32,21 @@ charges = Table("their_charges", own, Column("id", Integer, primary_key=True), C
 PROMISES = Promises(key_retention_s=86_400.0, refusals=(402,))
 
 
+SCOPE = scope_of("bank", "acct")
+
+
 class Api:
     """The service, and a client of it."""
 
-    def __init__(self, db, client, recipient):
-        self.db, self.client, self.recipient = db, client, recipient
+    def __init__(self, db, client):
+        self.db, self.client = db, client
 
     async def charge(self, key=None, body=b'{"cents":1200}', **headers):
         sent = {name.replace("_", "-"): value for name, value in headers.items()}
         if key is not None:
             sent["Idempotency-Key"] = key
-        return await self.client.post("/charges", content=body, headers=sent)
+        path = "/fenced" if "Landed-Fence" in sent else "/charges"
+        return await self.client.post(path, content=body, headers=sent)
 
     def count(self):
         with self.db.engine.connect() as conn:
@@ -51,33 +55,31 @@ class Api:
 
 @asynccontextmanager
 async def api(db):
-    recipient = IdempotentService(
-        db.engine, PROMISES, scope_of=lambda _request: "acct", wait_s=0.05
-    )
-    recipient.prepare()
+    landed, app = Landed("bank", db.engine, caller="acct"), FastAPI()
+    landed.install(app)
+    app.include_router(landed.key_router(PROMISES))
     with db.engine.begin() as conn:
         own.create_all(conn)
 
-    def work(conn, asked):
-        if b"declined" in asked.body:
-            return StoredAnswer(402, b'{"declined":true}')
-        if b"broken" in asked.body:
+    async def body_of(request: Request) -> bytes:
+        return await request.body()
+
+    def charge(db: Session, body: bytes = Depends(body_of)):
+        if b"declined" in body:
+            return JSONResponse({"declined": True}, 402)
+        db.execute(insert(charges))
+        if b"commits" in body:
+            db.connection().commit()
+        if b"broken" in body:
             raise ZeroDivisionError
-        conn.execute(insert(charges).values(key=asked.key))
-        if b"commits" in asked.body:
-            conn.commit()
-        return StoredAnswer(201, b'{"charge":1}')
+        return JSONResponse({"charge": 1}, 201)
 
-    async def charge(request):
-        return await recipient.act(request, work)
-
-    charging = [
-        Route(path, charge, methods=["POST", "PUT"]) for path in ("/charges", "/charges/{number}")
-    ]
-    app = Starlette(routes=[*charging, *recipient.routes()])
+    for path in ("/charges", "/charges/{number}"):
+        app.api_route(path, methods=["POST", "PUT"])(landed.once(wait_s=0.05)(charge))
+    app.post("/fenced")(landed.once(fence="header")(charge))
     transport = httpx.ASGITransport(app, raise_app_exceptions=False)
     async with httpx.AsyncClient(transport=transport, base_url="http://bank") as client:
-        yield Api(db, client, recipient)
+        yield Api(db, client)
 
 
 async def published(api):
@@ -107,12 +109,12 @@ async def test_what_it_answers_means_to_a_sender_what_it_published(ledger_db):
         assert await meaning("old", Landed_Fence="invoice/i1/1") == Fenced("412")
         assert await meaning("late", Landed_Expires="1") == NotExecuted(None, "408")
         assert await meaning("no", b"declined") == RefusedByRecipient(b'{"declined":true}', "402")
-        assert (await bank.client.post("/landed/keys/never/seal")).status_code == 200
+        assert (await bank.client.post("/idempotency-keys/never/seal")).status_code == 200
         assert await meaning("never") == Fenced("410")
         if ledger_db.is_postgres:
             with (
                 ledger_db.engine.begin() as conn,
-                guard(conn, scope="acct", key="busy", fingerprint=b"") as op,
+                guard(conn, scope=SCOPE, key="busy", fingerprint=b"") as op,
             ):
                 assert await meaning("busy") == InFlight(None, "409")
                 op.answer = StoredAnswer(201)
@@ -124,17 +126,20 @@ async def test_what_cannot_be_read_is_refused_and_what_breaks_leaves_nothing(led
         assert (await bank.charge()).status_code == 400
         assert (await bank.charge("k", Landed_Fence="newest")).status_code == 400
         assert (await bank.charge("k", Landed_Expires="soon")).status_code == 400
-        assert (await bank.charge("k", b"x" * 1024 * 1025)).status_code == 400
+        for path, headers in [("/fenced", {}), ("/charges", {"Landed-Fence": "d/i/1"})]:
+            response = await bank.client.post(path, headers={"Idempotency-Key": "k", **headers})
+            assert (response.status_code, "Landed-Fence" in response.text) == (400, True)
         assert (await bank.charge("k", b"broken")).status_code == 500
-        assert (await bank.client.get("/landed/keys/k")).status_code == 404
+        assert (await bank.client.get("/idempotency-keys/k")).status_code == 404
         assert (await bank.charge("k")).status_code == 201
         assert bank.count() == 1
 
 
 async def test_a_refused_fence_says_what_was_taken_and_a_repeat_says_that_it_is_one(ledger_db):
     async with api(ledger_db) as bank:
-        assert "idempotent-replayed" not in (await bank.charge("k5", Landed_Fence="d/i/5")).headers
-        assert (await bank.charge("k5")).headers["idempotent-replayed"] == "true"
+        for replayed in ("false", "true"):
+            response = await bank.charge("k5", Landed_Fence="d/i/5")
+            assert response.headers["idempotent-replayed"] == replayed
         refused = await bank.charge("k4", Landed_Fence="d/i/4")
         assert refused.json()["current_version"] == 5
 
@@ -142,22 +147,22 @@ async def test_a_refused_fence_says_what_was_taken_and_a_repeat_says_that_it_is_
 async def test_a_sender_in_doubt_asks_and_seals(ledger_db):
     async with api(ledger_db) as bank:
         await bank.charge("k")
-        found = await bank.client.get("/landed/keys/k")
+        found = await bank.client.get("/idempotency-keys/k")
         assert (found.status_code, found.content) == (200, b'{"charge":1}')
         assert found.headers["landed-key-state"] == "acted"
         assert found.headers["landed-answer-status"] == "201"
-        acted = await bank.client.post("/landed/keys/k/seal")
+        acted = await bank.client.post("/idempotency-keys/k/seal")
         assert (acted.status_code, acted.content) == (409, b'{"charge":1}')
-        await bank.client.post("/landed/keys/k2/seal")
-        assert (await bank.client.get("/landed/keys/k2")).json() == {"state": "sealed"}
+        await bank.client.post("/idempotency-keys/k2/seal")
+        assert (await bank.client.get("/idempotency-keys/k2")).json() == {"state": "sealed"}
 
 
 async def test_a_stored_refusal_is_never_mistaken_for_an_act(ledger_db):
     async with api(ledger_db) as bank:
         assert (await bank.charge("k", b"declined")).status_code == 402
-        found = await bank.client.get("/landed/keys/k")
+        found = await bank.client.get("/idempotency-keys/k")
         assert (found.status_code, found.headers["landed-key-state"]) == (404, "refused")
-        sealed = await bank.client.post("/landed/keys/k/seal")
+        sealed = await bank.client.post("/idempotency-keys/k/seal")
         assert (sealed.status_code, sealed.headers["landed-key-state"]) == (200, "refused")
         assert (await bank.charge("k", b"declined")).headers["idempotent-replayed"] == "true"
         assert bank.count() == 0
@@ -212,7 +217,7 @@ async def test_a_header_that_comes_twice_is_refused(ledger_db, name):
 async def test_every_key_that_can_act_can_be_asked_about_and_sealed(ledger_db, key):
     """Guards against a look-up that answers "not found" for a key that acted."""
     header = key if key != "%2F" else '"%2F"'
-    path = f"/landed/keys/{quote(key, safe='')}"
+    path = f"/idempotency-keys/{quote(key, safe='')}"
     async with api(ledger_db) as bank:
         absent = await bank.client.get(path)
         assert (absent.status_code, absent.headers["landed-key-state"]) == (404, "absent")
@@ -224,7 +229,11 @@ async def test_every_key_that_can_act_can_be_asked_about_and_sealed(ledger_db, k
 async def test_a_question_about_what_is_no_key_is_refused_and_not_answered_absent(ledger_db):
     """Guards against "absent" as the answer to a question that was not understood."""
     async with api(ledger_db) as bank:
-        for path in ("/landed/keys/", f"/landed/keys/{'x' * 256}", "/landed/keys/k%C3%A4se"):
+        for path in (
+            "/idempotency-keys/",
+            f"/idempotency-keys/{'x' * 256}",
+            "/idempotency-keys/k%C3%A4se",
+        ):
             assert (await bank.client.get(path)).status_code == 400
 
 
@@ -244,5 +253,5 @@ async def test_a_caller_is_kept_as_a_digest_only(ledger_db):
 
 async def test_work_cannot_commit_its_rows_without_their_key(ledger_db):
     async with api(ledger_db) as it:
-        assert (await it.charge("k", b'"commits"')).status_code == 500
+        assert (await it.charge("k", b'"commits, then is broken"')).status_code == 500
         assert it.count() == 0

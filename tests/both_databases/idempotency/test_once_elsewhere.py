@@ -49,6 +49,7 @@ def add(what: str, db: Session) -> dict:
 def test_a_plain_def_route_acts_once(ledger_db, landed):
     """Guards against a synchronous twin that does less than the async one."""
     app = FastAPI()
+    landed.install(app)
     app.post("/rows/{what}", status_code=201)(landed.once(add))
 
     @app.post("/none/{what}")
@@ -201,7 +202,7 @@ def test_a_renamed_function_keeps_its_keys_and_no_other_function_gets_them(ledge
 def test_do_sync_acts_once(ledger_db, landed):
     """Guards against scripts that run twice."""
     for nothing in (None, "", " "):
-        with pytest.raises(ConfigurationError, match="names nothing"):
+        with pytest.raises(ConfigurationError, match="not a valid key"):
             landed.do_sync(add, key=nothing, what="tea")
     assert landed.do_sync(add, key=7, what="salt") == landed.do_sync(add, key="7", what="salt")
     assert landed.do_sync(add, key="1", what="tea") == landed.do_sync(add, key="1", what="tea")

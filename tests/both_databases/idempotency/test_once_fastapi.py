@@ -24,7 +24,6 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 from landed import Landed, Refused
-from landed.shared.errors import ConfigurationError
 from tests.support.async_drivers import ASYNC_DRIVERS, async_url
 
 ON_EACH_DRIVER = pytest.mark.parametrize(
@@ -58,6 +57,7 @@ class Shop:
         self.sessions = async_sessionmaker(engine)
         self.app = FastAPI()
         self.landed = Landed("shop", self.sessions, **{"caller": "everybody", **settings})
+        self.landed.install(self.app)
         transport = httpx.ASGITransport(self.app, raise_app_exceptions=False)
         self.http = httpx.AsyncClient(transport=transport, base_url="http://shop")
 
@@ -139,7 +139,7 @@ async def test_a_refusal_is_kept_as_the_answer_and_what_was_changed_is_undone(le
         async def add(how: str, db: AsyncSession) -> dict:
             called.append(how)
             db.add(Row(what=how))
-            await db.commit()
+            await (db.commit() if how in ("refused", "later", "503") else db.flush())
             if how == "refused":
                 raise Refused("sold_out", "nothing is left", left=0)
             if how == "later":
@@ -455,10 +455,8 @@ async def test_an_error_that_is_returned_is_not_kept_either(ledger_db, driver):
 
 
 @pytest.mark.parametrize(("ledger_db", "driver"), ASYNC_DRIVERS[1:], indirect=["ledger_db"])
-async def test_a_transaction_that_the_database_refuses_runs_again_with_fresh_objects(
-    ledger_db, driver
-):
-    """Guards against a deadlock that reaches a customer, and against objects of the undone run."""
+async def test_a_deadlock_gives_503_and_the_function_is_not_run_again(ledger_db, driver):
+    """A second run would get arguments, such as an upload, that the first has consumed."""
     async with shop(ledger_db, driver) as made:
         session_of = Annotated[AsyncSession, Depends(made.session)]
 
@@ -480,6 +478,8 @@ async def test_a_transaction_that_the_database_refuses_runs_again_with_fresh_obj
 
         async with made.sessions.begin() as session:
             session.add(Row(what="ann"))
+        busy = await made.post("/rows")
+        assert (busy.status_code, busy.headers["retry-after"], len(runs)) == (503, "1", 1)
         assert (await made.post("/rows")).json() == {"runs": 2}
         assert await made.rows() == ["ann", "by ann"]
 
@@ -526,23 +526,3 @@ async def test_a_request_never_holds_one_connection_while_it_waits_for_another(l
         assert {answer.status_code for answer in answers} == {200}
         assert await made.rows() == ["ann"] + ["by ann"] * 3
         await engine.dispose()
-
-
-@ON_EACH_DATABASE
-async def test_a_dependency_that_yields_within_begin_is_refused_with_a_sentence(ledger_db, driver):
-    """Guards against a transaction that ends after the answer was sent."""
-    async with shop(ledger_db, driver) as made:
-
-        async def begun():
-            async with made.sessions.begin() as session:
-                yield session
-
-        @made.app.post("/rows")
-        @made.landed.once
-        async def add(db: Annotated[AsyncSession, Depends(begun)]) -> None:
-            db.add(Row(what="tea"))
-
-        made.http._transport.raise_app_exceptions = True
-        with pytest.raises(ConfigurationError, match="take begin"):
-            await made.post("/rows")
-        assert await made.rows() == []

@@ -57,6 +57,7 @@ async def test_a_program_is_tested_in_one_transaction_that_leaves_nothing(
         await db.execute(note("reminded"))
 
     app = FastAPI()
+    landed.install(app)
 
     @app.post("/orders")
     @landed.once

@@ -140,7 +140,7 @@ async def test_nor_can_a_function_end_the_one_that_keeps_its_answer(ledger_db, w
 
     pay = program.landed.once(awaited if program.is_async else plain)
     async with program:
-        for end in ENDS:
+        for end in ("COMMIT", "END", "ROLLBACK"):  # the connection's own methods are held back
             with pytest.raises(ConfigurationError, match=r"db\.commit\(\)"):
                 await program.landed.do(pay, key=end, end=end)
     assert program.notes() == []

@@ -73,6 +73,7 @@ def test_a_flask_view_decides_once(landed):
 def test_any_route_can_answer_with_aggregates(landed):
     """Guards against a program that does not start, because a route that only reads says what it gives."""
     app = fastapi.FastAPI()
+    landed.install(app)
 
     @app.get("/cards/{card}")
     async def show(card: str) -> Card:
@@ -263,7 +264,8 @@ def test_a_server_erases_old_answers_by_itself():
 
 def test_a_route_takes_the_version_that_its_caller_saw(landed):
     """Guards against a promise that holds without HTTP only."""
-    app = fastapi.FastAPI(lifespan=landed.lifespan)
+    app = fastapi.FastAPI()
+    landed.install(app)
 
     @app.post("/cards/{card}/add")
     @landed.once

@@ -7,10 +7,9 @@ from typing import Any, cast
 
 import pytest
 from starlette.exceptions import HTTPException
-from starlette.requests import Request
 
 from landed.console import Console
-from landed.fastapi.once import _body
+from landed.fastapi.body import RecordedBody
 
 
 async def test_who_leaves_while_a_button_is_pressed_is_no_error():
@@ -42,5 +41,7 @@ async def test_who_leaves_in_the_middle_of_a_request_to_act_once_is_no_error():
     async def receive() -> dict[str, str]:
         return {"type": "http.disconnect"}
 
-    with pytest.raises(HTTPException, match="cut off"):
-        await _body(Request({"type": "http", "method": "POST", "headers": []}, receive))
+    body = RecordedBody({"type": "http", "method": "POST", "headers": []}, receive)
+    with pytest.raises(HTTPException, match="incomplete"):
+        await body.fingerprint()
+    body.close()

@@ -97,7 +97,7 @@ async def aggregate_and_forgotten_return(card: Card) -> dict:
         (perhaps_a_stream, "return a value"),
         (rows_one_by_one, "return a value"),
         (generator, "return a value"),
-        (method, "write a function"),
+        (method, "Decorate a function"),
         (unknown_type, "outside of `if TYPE_CHECKING:`"),
         (session_and_aggregate, "use one of them"),
     ],
@@ -116,7 +116,7 @@ def test_a_route_without_a_caller_stops_the_program(caller):
 
 
 @pytest.mark.parametrize(
-    ("key", "says"), [("requird", "optional"), (lambda cart: cart, "no argument of plain")]
+    ("key", "says"), [("requird", "optional"), (lambda cart: cart, "not a parameter of plain")]
 )
 def test_a_key_that_no_request_can_have_stops_the_program(key, says):
     """Guards against a misspelt setting that lets requests without a key pass."""
@@ -136,7 +136,7 @@ class User:
 def test_a_caller_who_is_another_one_each_time_is_refused(caller):
     """Guards against keys that belong to an address in memory or to the time of a login."""
     keys = KeyStore("shop", create_engine("sqlite://"))
-    with pytest.raises(ConfigurationError, match="the same one each time"):
+    with pytest.raises(ConfigurationError, match="same caller on a retry"):
         keys.scope_of(caller)
 
 

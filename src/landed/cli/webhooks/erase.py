@@ -106,19 +106,21 @@ def _in_database(
     """Events, effects, jobs and answers; returns how many of each. They are erased unless ``erasing`` is None."""
     from landed.effects.database.migrations import version
     from landed.effects.database.session import overwrite_erased
-    from landed.idempotency.key_store import scope_of
+    from landed.idempotency.key_store import name_of, scope_of
     from landed.idempotency.status import answers_about, erase_answers
     from landed.idempotency.tables import TABLES
     from landed.shared.mentions import mentions_of
     from landed.webhooks.operations.explain import stories
     from landed.webhooks.operations.forgetting import forget, kept_of
 
-    scope = None if caller is None else scope_of(*caller)
+    # A name such as "Customer:7" can be an object's, or a string that contains a colon.
+    names = () if caller is None else (caller[1], name_of(caller[1]))
+    scopes = {scope_of(caller[0], name) for name in names if caller is not None}
 
     def answers(conn: Connection) -> tuple[list[bytes], int]:
         if not version(conn, TABLES):
             return [], 0
-        return answers_about(conn, mentions_of(what), scope=scope)
+        return answers_about(conn, mentions_of(what), scopes=scopes)
 
     kept = db.read(lambda conn: kept_of(conn, what))
     given, unreadable = db.read(answers)

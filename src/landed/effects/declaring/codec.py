@@ -42,7 +42,7 @@ class Codec:
         # A default need not pass its own field's validation, though; then it is left out.
         for omit_defaults in (False, True):
             try:
-                encoded = self._dump(value, omit_defaults=omit_defaults)
+                encoded = self.dump(value, omit_defaults=omit_defaults)
                 restored = self.decode(
                     Encoded(json.loads(canonical_json(encoded.value)), encoded.unset)
                 )
@@ -70,7 +70,8 @@ class Codec:
             model.model_fields_set.difference_update(names)
         return value
 
-    def _dump(self, value: Any, *, omit_defaults: bool) -> Encoded:
+    def dump(self, value: Any, *, omit_defaults: bool = False) -> Encoded:
+        """Return the JSON form of ``value`` without verifying it."""
         if self._adapter is None:
             builtins = msgspec.to_builtins(
                 value, str_keys=True, order="deterministic", enc_hook=_dump_model

@@ -9,6 +9,7 @@ from __future__ import annotations
 import dis
 import inspect
 import json
+import types
 import typing
 from collections.abc import Callable, Mapping, MutableMapping, Sequence
 from dataclasses import dataclass
@@ -19,8 +20,8 @@ from string import Formatter
 from typing import Any
 from uuid import UUID
 
-from sqlalchemy.ext.asyncio import AsyncSession
-from sqlalchemy.orm import Session
+from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
+from sqlalchemy.orm import Session, scoped_session
 
 from landed.effects.declaring.codec import Codec, Encoded, describe
 from landed.effects.declaring.limits import Limits
@@ -29,6 +30,7 @@ from landed.shared.fingerprint import Json
 
 RESERVED = {"after": "how long it waits first", "wait_s": "how long its answer is waited for"}
 """The keywords that ``later`` and ``now`` take for themselves."""
+_SESSIONS = (Session, AsyncSession, scoped_session, async_scoped_session)
 _UNSET = "$unset"
 """The member of a stored document that lists the unset fields of its Pydantic models."""
 
@@ -44,6 +46,8 @@ class Taken:
     parameters: tuple[inspect.Parameter, ...]
     """All others, with resolved annotations."""
     limits: Limits
+    session_class: type | None = None
+    """The class that the session parameter is annotated with."""
 
     def call(self, session: object, *first: Any, **given: Any) -> Any:
         """Call it; ``first`` are its first parameters besides the session."""
@@ -66,10 +70,10 @@ def taken(
         p.replace(annotation=hints.get(p.name, Any))
         for p in inspect.signature(function).parameters.values()
     ]
-    sessions = [p for p in parameters if _is_session(p.annotation)]
+    sessions = [p for p in parameters if session_class(p.annotation)]
     is_async = inspect.iscoroutinefunction(function)
     for session in sessions:
-        if issubclass(session.annotation, AsyncSession) != is_async:
+        if issubclass(session_class(session.annotation) or Session, AsyncSession) != is_async:
             raise ConfigurationError(
                 f"{function.__name__} is {'an `async def`' if is_async else 'a plain `def`'}, so its "
                 f"session is `{session.name}: {'AsyncSession' if is_async else 'Session'}`"
@@ -79,6 +83,7 @@ def taken(
         name=name or function.__name__,
         is_async=is_async,
         session=sessions[0].name if sessions else None,
+        session_class=session_class(sessions[0].annotation) if sessions else None,
         parameters=tuple(p for p in parameters if p not in sessions),
         limits=Limits.parse(name or function.__name__, limits or {}),
     )
@@ -242,5 +247,15 @@ def _in_key(value: object) -> object:
     return value if isinstance(value, str | int | UUID | date | Decimal) else _NoKey()
 
 
-def _is_session(annotation: Any) -> bool:
-    return isinstance(annotation, type) and issubclass(annotation, Session | AsyncSession)
+def session_class(annotation: Any) -> type | None:
+    """Return the session class that an annotation names, through ``Annotated``, ``NewType`` and aliases."""
+    if isinstance(annotation, type) and issubclass(annotation, _SESSIONS):
+        return annotation
+    origin = typing.get_origin(annotation)
+    if origin in (typing.Union, types.UnionType):
+        members = [member for member in typing.get_args(annotation) if member is not type(None)]
+        return session_class(members[0]) if len(members) == 1 else None
+    for inner in ("__supertype__", "__origin__", "__value__"):
+        if hasattr(annotation, inner):
+            return session_class(getattr(annotation, inner))
+    return None

@@ -14,7 +14,7 @@ from sqlalchemy.exc import SQLAlchemyError
 from landed.shared.errors import ConfigurationError, StorageError
 
 _START: Final = r"(?>\s|--[^\n]*|/\*.*?\*/)*"
-_ENDS: Final = re.compile(
+ENDS_TRANSACTION: Final = re.compile(
     rf"{_START}(?:commit|end|abort|rollback)\b(?!\s+(?:\w+\s+)?to\b)", re.DOTALL
 )
 
@@ -70,7 +70,7 @@ class KeptOpen:
     def _look(self, _conn: Connection, _cursor: Any, statement: str, *_rest: Any) -> None:
         self._check_open()
         statement = statement.lower()
-        if _ENDS.match(statement):
+        if ENDS_TRANSACTION.match(statement):
             self._refuse()
 
     def _refuse(self) -> NoReturn:

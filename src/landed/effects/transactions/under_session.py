@@ -7,10 +7,12 @@ The session is put onto a connection whose commit comes last, so the program's o
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+import copy
+import functools
+from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from sqlalchemy import Connection, Engine
 from sqlalchemy.orm import Session, sessionmaker
@@ -33,7 +35,6 @@ class UnderSession:
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self._is_ending = False
         self._own = session.bind, session.join_transaction_mode
         bind = session.get_bind()
         self._is_connected_here = isinstance(bind, Engine)
@@ -41,30 +42,7 @@ class UnderSession:
         is_inner = self.conn.in_transaction()
         self._transaction = self.conn.begin_nested() if is_inner else self.conn.begin()
         session.bind, session.join_transaction_mode = self.conn, "create_savepoint"
-        _keep_on(session, self.conn, bind)
-
-    def spare_savepoint(self, begun_again: Callable[[], None]) -> None:
-        """Make no savepoint before the program's first ``commit()``: most functions need none at all.
-
-        What they undo by then is the whole transaction, so there may be no changes in it yet.
-
-        Args:
-            begun_again: called when it was undone and begun anew; what was locked is free again.
-        """
-
-        def whole() -> _WholeTransaction:
-            del self.conn.begin_nested  # the next one is a savepoint
-            return _WholeTransaction(lambda: self._begin_again(begun_again))
-
-        if self._is_connected_here:
-            self.conn.begin_nested = whole  # type: ignore[method-assign,assignment]
-
-    def _begin_again(self, begun_again: Callable[[], None]) -> None:
-        if self._is_ending or self.conn.invalidated:
-            return
-        self._transaction.rollback()
-        self._transaction = self.conn.begin()
-        begun_again()
+        pin_connection(session, self.conn, bind)
 
     def commit(self) -> None:
         """Keep everything."""
@@ -72,7 +50,6 @@ class UnderSession:
 
     def end(self) -> None:
         """Undo what was not committed, also what the session has committed; the session is as it was."""
-        self._is_ending = True
         has_failed = self.conn.get_transaction() is not None and not self.conn.in_transaction()
         try:
             if has_failed and (savepoint := self._session.get_transaction()) is not None:
@@ -87,31 +64,35 @@ class UnderSession:
                 self._transaction.rollback()
 
 
-class _WholeTransaction:
-    """What a session takes for its savepoint, as long as that would be the beginning of the transaction."""
+def session_factory(sessions: Any, kind: type | None) -> Any:
+    """Return a sessionmaker whose sessions are instances of ``kind``, such as SQLModel's ``Session``.
 
-    def __init__(self, undo: Callable[[], None]) -> None:
-        self.is_active = True
-        self._undo = undo
+    That is ``sessions`` itself if possible. Otherwise it has the same settings, and a sync one also the same
+    event listeners.
+    """
+    if kind is None or issubclass(sessions.class_, kind):
+        return sessions
+    if isinstance(sessions, sessionmaker) and issubclass(kind, Session):
+        derived = copy.copy(sessions)
+        derived.class_ = _combined_class(cast("Any", sessions.class_), cast("Any", kind))
+        return derived
+    if issubclass(kind, sessions.class_):
+        derived = copy.copy(sessions)
+        derived.class_ = kind
+        return derived
+    return sessions
 
-    def commit(self) -> None:
-        """Keep it for as long as the transaction."""
-        self.is_active = False
 
-    def rollback(self) -> None:
-        """Undo it."""
-        if self.is_active:
-            self.is_active = False
-            self._undo()
-
-    close = rollback
+@functools.cache
+def _combined_class(own: Any, kind: Any) -> Any:
+    return type(kind.__name__, (own, kind), {})
 
 
 @contextmanager
 def session_in(tx: Tx, sessions: sessionmaker[Session]) -> Iterator[Session]:
     """A plain session of the program in a handler's transaction, committed with the end of the block."""
     with sessions(bind=tx.conn, join_transaction_mode="create_savepoint") as session:
-        _keep_on(session, tx.conn, sessions.kw["bind"])
+        pin_connection(session, tx.conn, sessions.kw["bind"])
         lend(session, tx)
         yield session
         commit_session(session)
@@ -123,15 +104,15 @@ def commit_session(session: Session) -> None:
         session.commit()
 
 
-def _keep_on(session: Session, conn: Connection, own: Engine | Connection) -> None:
+def pin_connection(session: Session, conn: Connection, own: Engine | Connection) -> None:
     """Give a session this connection for its ``own`` engine, also if its class ignores ``bind``."""
     chosen = session.get_bind
 
     def get_bind(*given: Any, **named: Any) -> Connection:
         if chosen(*given, **named).engine not in (conn.engine, own.engine):
             raise ConfigurationError(
-                "this session turns to a second engine, which Landed's transaction does not cover: "
-                "give Landed a sessionmaker with one engine"
+                "This session uses a second engine, which Landed's transaction does not cover. Use a "
+                "session with one engine here."
             )
         return conn
 

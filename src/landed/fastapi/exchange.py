@@ -1,0 +1,472 @@
+"""One request to an idempotent route. FastAPI handles it as usual, while Landed holds back the commit.
+
+``ExchangeMiddleware`` wraps the router. It buffers the response, lets the dependencies exit, commits the
+response together with the request's writes, and only then sends it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import re
+import threading
+import time
+from collections.abc import Callable
+from contextlib import AsyncExitStack
+from contextvars import ContextVar
+from typing import Any, ClassVar, Final, Protocol, TypeVar
+
+import anyio
+from fastapi import BackgroundTasks, Request, Response
+from fastapi.exceptions import RequestValidationError
+from sqlalchemy.ext.asyncio import AsyncSession, async_session
+from sqlalchemy.orm import Session, SessionTransaction
+from starlette.datastructures import Headers
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+from landed.fastapi.body import RecordedBody
+from landed.idempotency.checks import no_stream
+from landed.idempotency.guard import StoredAnswer
+from landed.idempotency.once import OnceFunction
+from landed.idempotency.refusals import RequestRefusedError, database_busy, key_in_use
+from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
+from landed.shared.errors import LandedError
+from landed.shared.fingerprint import digest_parts
+from landed.shared.refused import PROBLEM_TYPE, Refused, is_final
+
+T = TypeVar("T")
+
+SCOPE_KEY: Final = "landed.exchange"
+ROUTE_ATTRIBUTE: Final = "landed_route"
+_HEADERS_DIGEST: Final = "landed-request-headers"
+"""Stored with the response and never sent: a digest of the headers that the original request had."""
+_VOLATILE_HEADER: Final = re.compile(
+    r"accept|b3$|baggage$|cf-|connection$|content-(length|type)$|date$|forwarded$|host$|idempotency-key$"
+    r"|landed-|transfer-encoding$|user-agent$|via$|x-(amzn|b3|datadog|envoy|forwarded|real)-"
+    r"|.*(attempt|correlation|request-id|request-start|retry|trace)"
+)
+"""Headers that clients and proxies change between the attempts of one request."""
+_LOGGER: Final = logging.getLogger("landed")
+_CURRENT: Final[ContextVar[Exchange | None]] = ContextVar(SCOPE_KEY, default=None)
+_in_progress: Final[set[tuple[str, str | None]]] = set()
+"""The scopes and keys whose function runs in this process."""
+
+
+class Route(Protocol):
+    """What an exchange needs from an idempotent route."""
+
+    once: OnceFunction
+    has_callers: bool
+    """False if all requests share one caller."""
+
+    async def find_response(self, exchange: Exchange) -> None:
+        """Look up the stored response without the route's other dependencies, and replay it if allowed."""
+
+
+class ExchangeMiddleware:
+    """ASGI middleware around the router of ``owner``."""
+
+    def __init__(self, app: ASGIApp, owner: object) -> None:
+        self._app, self._owner = app, owner
+        self.is_checked = False
+        """The application's routes have been validated."""
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if scope["type"] == "http":
+            await Exchange(self._owner, scope, receive, send).run(self._app)
+        else:
+            await self._app(scope, receive, send)
+
+
+def note_session(session: Session, transaction: SessionTransaction) -> None:
+    """Record the transactions that a request's dependencies begin. Listens to ``after_transaction_create``."""
+    exchange = _CURRENT.get()
+    if exchange is not None and transaction.parent is None and exchange.route is not None:
+        exchange.begun[session] = transaction
+
+
+class Exchange:
+    """The state of one request. Requests to other routes pass through unchanged."""
+
+    def __init__(self, app: object, scope: Scope, receive: Receive, send: Send) -> None:
+        scope[SCOPE_KEY] = self
+        self.app, self.scope, self._receive, self._send = app, scope, receive, send
+        self._body: RecordedBody | None = None
+        self._messages: list[Message] = []
+        self._cleanup = AsyncExitStack()
+        self._transaction: IdempotentTransaction | None = None
+        self._replacement: Response | None = None
+        """Sent instead of FastAPI's response: a stored response, or a rejection by Landed."""
+        self._failure: Exception | None = None
+        self._queued_s = 0.0
+        self._has_key = self._is_finished = self._is_sent = self._has_timed_out = False
+        self.begun: dict[Session, SessionTransaction] = {}
+        self.caller: object = None
+        self.fingerprint = b""
+        self.tasks = BackgroundTasks()
+        self.injected = Response()
+        """Where dependencies and the function set the status and headers."""
+        self.returned: Response | None = None
+        self.error: BaseException | None = None
+        self.db: Any = None
+        self.owns_session = self.is_blocking = False
+        self.has_started = self.has_returned = self.is_closed = False
+        self.thread_lock = threading.Lock()
+        """Held while a thread uses the session. A cancelled request does not stop its thread."""
+
+    @property
+    def route(self) -> Route | None:
+        """``None`` before routing, for other routes, and where a mounted application has its own exchange."""
+        if self.scope[SCOPE_KEY] is not self:
+            return None
+        return getattr(self.scope.get("endpoint"), ROUTE_ATTRIBUTE, None)
+
+    @property
+    def _route(self) -> Route:
+        route = self.route
+        assert route is not None
+        return route
+
+    @property
+    def body(self) -> RecordedBody:
+        if self._body is None:
+            self._body = RecordedBody(self.scope, self._receive)
+        return self._body
+
+    @property
+    def transaction(self) -> IdempotentTransaction:
+        assert self._transaction is not None
+        return self._transaction
+
+    @property
+    def is_committing(self) -> bool:
+        """Whether the function has ended and the request still holds its transaction."""
+        return self.has_returned and not self._is_finished
+
+    # --- ASGI -----------------------------------------------------------------------------------
+
+    async def run(self, app: ASGIApp) -> None:
+        """Let FastAPI handle the request, including the exit of its dependencies. Then commit or roll back."""
+        token = _CURRENT.set(self)
+        try:
+            try:
+                await app(self.scope, self._receive_message, self._send_message)
+            except Exception as e:
+                if self.route is None or self._is_sent:
+                    raise
+                await self._handle(e)
+            if self.route is not None and not self._is_sent:
+                await self._finish(has_tasks=False)
+                await self._close()
+                await self._respond()
+        finally:
+            _CURRENT.reset(token)
+            if self.route is not None:
+                await self._close()
+            if self._body is not None:
+                self._body.close()
+
+    async def _receive_message(self) -> Message:
+        return await (self._receive() if self.route is None else self.body.receive())
+
+    async def _buffer(self, message: Message) -> None:
+        self._messages.append(message)
+
+    async def _send_message(self, message: Message) -> None:
+        if (route := self.route) is None or self._is_sent:
+            await self._send(message)
+            return
+        self._messages.append(message)
+        if message["type"] == "http.response.start":
+            return
+        if message.get("more_body"):
+            if self.has_started:
+                raise no_stream(route.once.function)
+            return
+        # Background tasks start when this call returns. They need the commit and open dependencies.
+        tasks = self.tasks if self.returned is None else self.returned.background
+        has_tasks = self.error is None and tasks is not None and bool(getattr(tasks, "tasks", True))
+        is_due = has_tasks or self.error is not None or await self._must_not_wait()
+        if self.has_started and is_due and await self._finish(has_tasks=has_tasks):
+            await self._respond()
+        elif self.error is None:
+            self.tasks.tasks.clear()
+            if self.returned is not None:
+                self.returned.background = None
+
+    async def _must_not_wait(self) -> bool:
+        """Return whether to commit before the event loop runs a request that may block on this one's locks."""
+        if not self.is_blocking or not self.has_started:
+            return False
+        try:
+            self.transaction.held.recover()
+            return not self.transaction.held.has_uncommitted_writes()
+        except LandedError:
+            return True  # finishing raises it again
+
+    async def _respond(self) -> None:
+        self._is_sent = True
+        await self._cleanup.aclose()
+        if self._failure is not None:
+            raise self._failure
+        if self._replacement is not None:
+            await self._replacement(self.scope, self._receive, self._send)
+            return
+        for message in self._messages:
+            await self._send(message)
+
+    async def _handle(self, error: Exception) -> None:
+        """Deal with an exception for which the application has no handler."""
+        if self._replacement is not None:
+            return
+        if isinstance(error, Refused) and not self._is_finished:
+            self.error, self._messages = error, []
+            await problem(error)(self.scope, self._receive, self._buffer)
+        else:
+            self._fail(error)
+
+    def _fail(self, error: Exception) -> None:
+        self._is_finished = True
+        if self._transaction is not None and self._transaction.stored is not None:
+            self.replay(self._transaction.stored)
+        elif isinstance(error, Refused):
+            self._replacement = problem(error)
+        elif is_transient(error, has_key=self._has_key):
+            _LOGGER.warning("The transaction failed, and the client is asked to retry: %s", error)
+            self._replacement = problem(database_busy())
+        else:
+            self._failure = self._failure or error
+
+    # --- Before the function --------------------------------------------------------------------
+
+    async def wait_for_duplicates(self) -> None:
+        """Queue behind identical requests in this process, before taking a connection, snapshot or lock."""
+        once, key = self._route.once, Headers(scope=self.scope).get("idempotency-key")
+        if not key or callable(once.key):
+            return
+        # The caller is not known yet. Other callers have other headers, or at worst wait for the timeout.
+        name = digest_parts(self.scope["path"].encode(), self._headers_digest().encode())
+        began = time.monotonic()
+        try:
+            await self.lock(name, once.wait_s)
+        except RequestRefusedError:
+            self._has_timed_out = True
+        self._queued_s = time.monotonic() - began
+
+    async def lock(self, name: bytes, wait_s: float) -> None:
+        """Hold an in-process lock until the response is ready."""
+        turn = self._route.once.store.turns.taken_async(name, wait_s=wait_s)
+        await self._cleanup.enter_async_context(turn)
+
+    def identify(self, arguments: dict[str, Any] | None) -> IdempotentRequest:
+        """Return the request's identity. A lookup has no arguments.
+
+        Raises:
+            Refused: there is no caller, or no valid key.
+        """
+        headers = Headers(scope=self.scope).items()
+        request = self._route.once.http_request(self.caller, headers, self.fingerprint, arguments)
+        self._has_key = request.key is not None
+        return request
+
+    def open_session(self) -> Any:
+        """Return a session for a bare parameter. It is a dependency's if that avoids a second connection."""
+        once = self._route.once
+        own = once.store.open_session(once.opens_session)
+        is_async = isinstance(own, AsyncSession)
+        for session in self.begun:
+            found = async_session(session) if is_async else session
+            if (
+                session.in_transaction()
+                and isinstance(found, once.opens_session or object)
+                and once.store.is_interchangeable(session, own.sync_session if is_async else own)
+            ):
+                return found
+        self.owns_session = True
+        return own
+
+    def begin(self, session: Session, arguments: dict[str, Any]) -> bool:
+        """Hold the session's transaction, lock the key, and return whether the function must run."""
+        once = self._route.once
+        self._transaction = IdempotentTransaction(session, auto_migrate=once.store.is_migrating)
+        try:
+            request = self.identify(arguments)
+            identity = request.scope, request.key
+            if self._has_timed_out and identity in _in_progress:
+                raise key_in_use()
+            wait_s = max(0, once.wait_s - self._queued_s)
+            self.has_started = self._transaction.begin(request, wait_s=wait_s)
+        except Refused as refused:
+            self._transaction.held.mark_start()
+            self.reject(refused)
+            return False
+        if self._transaction.stored is not None:
+            self.replay(self._transaction.stored)
+        elif request.key is not None:
+            _in_progress.add(identity)
+            self._cleanup.callback(_in_progress.discard, identity)
+        return self.has_started
+
+    def reject(self, refused: Refused) -> None:
+        """Respond with one of Landed's own rejections."""
+        self._replacement = problem(refused)
+
+    def replay(self, stored: StoredAnswer) -> None:
+        """Respond with a stored response."""
+        self._replacement = response = Response(stored.body, stored.status)
+        if stored.content_type:
+            response.headers["content-type"] = stored.content_type
+        for name, value in stored.headers:
+            if name != _HEADERS_DIGEST:
+                response.headers.append(name, value)
+        response.headers["idempotent-replayed"] = "true"
+
+    # --- After the function ---------------------------------------------------------------------
+
+    def to_stored(self, status: int, body: bytes, headers: list[tuple[str, str]]) -> StoredAnswer:
+        """Convert a response to the form that is stored."""
+        if not self._route.has_callers and not callable(self._route.once.key):
+            headers = [*headers, (_HEADERS_DIGEST, self._headers_digest())]
+        return StoredAnswer.of_headers(status, body, headers)
+
+    async def call(self, db: Any, work: Callable[[Session], T]) -> T:
+        """Run ``work`` with a session to its end, even if the request is cancelled meanwhile."""
+
+        def in_thread() -> T:
+            with self.thread_lock:
+                return work(db)
+
+        if self.is_blocking and self.has_started:
+            return work(db)
+        if isinstance(db, AsyncSession):
+            task = asyncio.ensure_future(db.run_sync(work))
+        else:  # not on a shared thread, because all of them may be waiting for this connection
+            limiter = anyio.CapacityLimiter(1)
+            task = asyncio.ensure_future(anyio.to_thread.run_sync(in_thread, limiter=limiter))
+        with anyio.CancelScope(shield=True):
+            try:
+                return await asyncio.shield(task)
+            except asyncio.CancelledError:
+                await asyncio.gather(task, return_exceptions=True)
+                raise
+        raise AssertionError("unreachable")
+
+    async def _finish(self, *, has_tasks: bool) -> bool:
+        """Commit if the response allows it, and return whether it did. Otherwise ``_close`` rolls back."""
+        if self._is_finished or self._replacement is not None or not self._messages:
+            return False
+        self._is_finished = True
+        start, *rest = self._messages
+        try:
+            if not self.has_started:
+                await self._replay_if_completed(start["status"])
+                return False
+            if self._transaction is None:  # an aggregate's events are in the log already
+                return bool(start["status"] < 500)
+            body = b"".join(message.get("body", b"") for message in rest)
+            headers = Headers(raw=list(start.get("headers", ()))).items()
+            response, transaction = (
+                self.to_stored(start["status"], body, headers),
+                self._transaction,
+            )
+            is_stored = await self.call(
+                self.db, lambda _: transaction.finish(response, self.error, has_tasks=has_tasks)
+            )
+        except Exception as e:  # noqa: BLE001  # raised again after the rollback
+            self._fail(e)
+            return False
+        if transaction.stored is not None:
+            self.replay(transaction.stored)
+        elif is_stored or isinstance(self.error, Refused):
+            start["headers"] = [*start.get("headers", ()), (b"idempotent-replayed", b"false")]
+        return is_stored
+
+    async def _replay_if_completed(self, status: int) -> None:
+        """Replay the stored response if a dependency or validator rejected the retry of a completed request."""
+        route = self._route
+        if not is_final(status) or status in (405, 413):
+            return
+        # A derived key is no secret, so it must not get past a check that rejects with 400 or 404.
+        if callable(route.once.key) or "idempotency-key" not in Headers(scope=self.scope):
+            return
+        self._has_key = True
+        await route.find_response(self)
+
+    def may_replay(self, stored: StoredAnswer) -> bool:
+        """Return whether a rejected request has shown that it comes from the original request's sender."""
+        if self._route.has_callers:
+            return True
+        if isinstance(self.error, RequestValidationError) and all(
+            each["loc"][0] == "body" for each in self.error.errors()
+        ):
+            return True
+        return (_HEADERS_DIGEST, self._headers_digest()) in stored.headers
+
+    async def _close(self) -> None:
+        def close(session: Session) -> None:
+            try:
+                if self._transaction is not None:
+                    self._transaction.close()
+            finally:
+                if self.owns_session:
+                    session.close()
+
+        was_closed, self.is_closed = self.is_closed, True
+        self._is_finished = True
+        is_held = self._transaction is not None and not self._transaction.held.is_released
+        try:
+            if not was_closed and (is_held or self.owns_session or self.thread_lock.locked()):
+                await self.call(self.db, close)
+        finally:
+            await self._cleanup.aclose()
+
+    def _headers_digest(self) -> str:
+        headers = Headers(scope=self.scope)
+        stable = sorted(each for each in headers.items() if not _VOLATILE_HEADER.match(each[0]))
+        # The key is not stored, so it keeps credentials from being guessed.
+        parts = [headers.get("idempotency-key", ""), *(part for each in stable for part in each)]
+        return digest_parts(*(part.encode() for part in parts)).hex()
+
+
+def exchange_of(request: Request) -> Exchange:
+    """Return the exchange of a request to an idempotent route."""
+    exchange: Exchange = request.scope[SCOPE_KEY]
+    return exchange
+
+
+def problem(refused: Refused) -> Response:
+    """Convert a rejection to an RFC 9457 response."""
+    return Response(refused.document(), refused.status, refused.headers, PROBLEM_TYPE)
+
+
+def exempt_from_thread_limit() -> None:
+    """Let a request that is about to commit use a worker thread even if the shared limit is reached.
+
+    FastAPI validates the response of a ``def`` route on a shared thread. Under load, all of them can be
+    waiting for the connection or the row locks that this request holds until its commit.
+    """
+    limiter = anyio.to_thread.current_default_thread_limiter()
+    if not hasattr(limiter, "exempt_tasks"):
+        limiter.__class__ = _with_exemption(limiter.__class__)
+
+
+def _with_exemption(base: Any) -> Any:
+    """Subclass the limiter of one event loop, overriding only its public methods."""
+
+    class Limiter(base):  # type: ignore[misc]
+        __slots__ = ()
+        exempt_tasks: ClassVar[set[object]] = set()
+
+        async def acquire(self) -> None:
+            if (exchange := _CURRENT.get()) is not None and exchange.is_committing:
+                self.exempt_tasks.add(asyncio.current_task())
+            else:
+                await super().acquire()
+
+        def release(self) -> None:
+            if (task := asyncio.current_task()) in self.exempt_tasks:
+                self.exempt_tasks.remove(task)
+            else:
+                super().release()
+
+    return Limiter

@@ -1,0 +1,165 @@
+"""``landed.install(app)``, and the validation of an application's idempotent routes."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from typing import Any, Final
+
+from fastapi import FastAPI, routing
+from fastapi.responses import FileResponse, StreamingResponse
+from sqlalchemy import event
+from sqlalchemy.orm import Session
+from starlette.applications import Starlette
+from starlette.routing import Match, Mount, Router
+from starlette.types import ASGIApp, Receive, Scope, Send
+
+from landed.fastapi.exchange import ROUTE_ATTRIBUTE, ExchangeMiddleware, note_session
+from landed.idempotency.checks import no_stream
+from landed.shared.errors import ConfigurationError
+
+STREAMS: Final = (StreamingResponse, FileResponse)
+_PATH: Final = "/landed"
+_LOGGER: Final = logging.getLogger("landed")
+
+
+def install(
+    app: FastAPI,
+    lifespan: Callable[[Any], AbstractAsyncContextManager[None]],
+    build_asgi: Callable[[], ASGIApp | None],
+) -> None:
+    """Wrap the router, join the lifespan, and mount what ``build_asgi`` returns."""
+    if not isinstance(app, FastAPI):
+        raise ConfigurationError(
+            f"install() takes a FastAPI application, not {type(app).__name__}."
+        )
+    router, own_lifespan = app.router, app.router.lifespan_context
+    # The router is inside all middleware, whenever that is added.
+    if not isinstance(router.middleware_stack, ExchangeMiddleware):
+        router.middleware_stack = ExchangeMiddleware(router.middleware_stack, app)
+    if not event.contains(Session, "after_transaction_create", note_session):
+        event.listen(Session, "after_transaction_create", note_session)
+
+    @asynccontextmanager
+    async def joined(running: Any) -> AsyncIterator[Any]:
+        # The application's own lifespan comes first, because it may create the engine or the tables.
+        async with own_lifespan(running) as state, lifespan(running):
+            yield state
+
+    router.lifespan_context = joined
+    router.routes.insert(0, _LazyMount(router, build_asgi))  # ahead of any catch-all route
+
+
+class _LazyMount(Mount):
+    """The mount at ``/landed``. It is built at the first request, when everything has been registered."""
+
+    def __init__(self, router: Router, build_asgi: Callable[[], ASGIApp | None]) -> None:
+        super().__init__(_PATH, self._serve, name="landed")
+        self._router, self._build_asgi = router, build_asgi
+        self._asgi: ASGIApp | None = None
+
+    def matches(self, scope: Scope) -> tuple[Match, Scope]:
+        match, child_scope = super().matches(scope)
+        if match is not Match.NONE and self._asgi is None and not self._is_replaced():
+            self._asgi = self._build_asgi()
+        return (Match.NONE, {}) if self._asgi is None else (match, child_scope)
+
+    def _is_replaced(self) -> bool:
+        """Return whether the application has mounted something at the same path itself."""
+        return any(type(route) is Mount and route.path == _PATH for route in self._router.routes)
+
+    async def _serve(self, scope: Scope, receive: Receive, send: Send) -> None:
+        assert self._asgi is not None
+        await self._asgi(scope, receive, send)
+
+
+def check_app(app: object) -> None:
+    """Validate the idempotent routes of an application and of those mounted in it, once.
+
+    Raises:
+        ConfigurationError: ``install`` was not called, or a route's response class is a stream.
+    """
+    if not isinstance(app, Starlette):
+        return
+    middleware: Any = app.router.middleware_stack
+    is_installed = isinstance(middleware, ExchangeMiddleware)
+    if is_installed and middleware.is_checked:
+        return
+    for route in _routes(app.router):
+        check_app(getattr(route, "app", None))
+        if (idempotent := getattr(getattr(route, "endpoint", None), ROUTE_ATTRIBUTE, None)) is None:
+            continue
+        function = idempotent.once.function
+        check_response_class(function, response_class_of_route(route))
+        if not is_installed:
+            raise missing_install(function)
+        if _adds_caller(route.dependant, idempotent):
+            _LOGGER.warning(
+                "@landed.once may add authentication to %s, because the route does not use %s itself. If the "
+                'route is public, write @landed.once(caller="everybody").',
+                route.path,
+                getattr(idempotent.caller, "__name__", "the caller dependency"),
+            )
+    if is_installed:
+        middleware.is_checked = True
+
+
+def missing_install(function: Callable[..., Any]) -> ConfigurationError:
+    """Build the error for an idempotent route in an application without ``install``."""
+    return ConfigurationError(
+        f"{function.__name__} uses @landed.once, but Landed is not installed on its application. Write "
+        "landed.install(app) after app = FastAPI(...). A mounted application needs its own call."
+    )
+
+
+def is_routed(function: Callable[..., Any], places: Iterable[object]) -> bool:
+    """Return whether any of ``places`` is an application or router with this function as an endpoint."""
+    routers = [place for place in places if issubclass(type(place), Starlette | Router)]
+    return any(_has_endpoint(router, function) for router in routers)
+
+
+def response_class_of_route(route: Any) -> Any:
+    """Return a route's response class."""
+    kind = getattr(route, "response_class", None)
+    return getattr(kind, "value", kind)  # a default is wrapped
+
+
+def check_response_class(function: Callable[..., Any], kind: Any) -> None:
+    """Raise ``ConfigurationError`` if a response class streams."""
+    if isinstance(kind, type) and issubclass(kind, STREAMS):
+        raise no_stream(function, by=f"response_class={kind.__name__}")
+
+
+def _routes(router: Any) -> Iterable[Any]:
+    """Return the routes, including those of included routers, which newer FastAPI versions keep apart."""
+    routes: Iterable[Any] = getattr(routing, "iter_route_contexts", list)(router.routes)
+    return routes
+
+
+def _has_endpoint(router: Any, endpoint: object) -> bool:
+    return any(
+        getattr(route, "endpoint", None) is endpoint
+        or (getattr(route, "routes", None) and _has_endpoint(route, endpoint))
+        for route in _routes(router)
+    )
+
+
+def _adds_caller(dependant: Any, idempotent: Any) -> bool:
+    """Return whether the caller dependency does anything that the route would not do without Landed."""
+
+    def calls(node: Any) -> Iterator[Any]:
+        for child in node.dependencies:
+            if getattr(child.call, ROUTE_ATTRIBUTE, None) is not idempotent:
+                yield child.call
+                yield from calls(child)
+
+    own = list(calls(dependant))
+    if not idempotent.has_callers or idempotent.caller in own:
+        return False
+    # A caller such as `lambda user=Depends(current_user): user.id` adds nothing to a route with that user.
+    last = next(
+        d for d in dependant.dependencies if getattr(d.call, ROUTE_ATTRIBUTE, None) is idempotent
+    )
+    inner = last.dependencies[0].dependencies
+    return not inner or any(child.call not in own for child in inner)

@@ -1,0 +1,473 @@
+"""Keep a session's database transaction open past the application's own commit, rollback and close.
+
+The session keeps its connection, locks and settings. SQLAlchemy's transaction objects go through their
+normal life cycle; only the calls that would reach the driver are intercepted, on this one connection.
+All run-time patching for idempotent functions is in this module. It is synchronous: async code calls it
+through ``AsyncSession.run_sync``.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any, Final
+
+from sqlalchemy import Connection, Engine, RootTransaction, event, inspect, text
+from sqlalchemy.exc import DBAPIError, UnboundExecutionError
+from sqlalchemy.orm import Session, SessionTransaction
+from sqlalchemy.orm.attributes import set_committed_value
+
+from landed.effects.transactions.kept_open import ENDS_TRANSACTION
+from landed.effects.transactions.under_session import pin_connection
+from landed.shared.errors import ConfigurationError, StorageError
+
+_HELD: Final = "landed.held"
+_LAST_COMMIT: Final = "landed_last_commit"
+_START: Final = "landed_start"
+_CHANGES_SETTINGS: Final = re.compile(r"\brole\b|set_config")
+# A transaction or savepoint locks its own id once it has written, and keeps a RowExclusiveLock on each
+# table that it wrote. This also sees writes in stored functions and before the transaction was held.
+_WRITE_LOCKS: Final = text(
+    "SELECT count(*) FILTER (WHERE l.locktype = 'transactionid'),"
+    " count(*) FILTER (WHERE l.mode = 'RowExclusiveLock' AND c.relkind IN ('r', 'p', 'f'))"
+    " FROM pg_catalog.pg_locks l LEFT JOIN pg_catalog.pg_class c ON c.oid = l.relation"
+    " WHERE l.pid = pg_catalog.pg_backend_pid()"
+)
+
+
+class HeldTransaction:
+    """The database transaction of one session, until ``commit``, ``release`` or ``abort``.
+
+    While it is held, the application's commit only sets a mark. A savepoint follows if more SQL does, and a
+    rollback returns to it. Before the first commit, a rollback is real.
+
+    Args:
+        session: a session in any state.
+        on_restart: called before the first statement after a real rollback, which released all locks.
+
+    Raises:
+        ConfigurationError: the session is already held, or has no single engine.
+    """
+
+    def __init__(self, session: Session, on_restart: Callable[[], None]) -> None:
+        if _HELD in session.info:
+            raise ConfigurationError(
+                "This session already belongs to an idempotent call. Call the undecorated function "
+                "(`function.__wrapped__`), or omit the session so that Landed opens another one."
+            )
+        try:
+            bind = session.get_bind()
+        except UnboundExecutionError:
+            raise ConfigurationError(
+                "The session has no default engine, so it has no single transaction. Create it with "
+                "sessionmaker(engine) instead of binds=."
+            ) from None
+        self._session, self._on_restart = session, on_restart
+        self._must_close = isinstance(bind, Engine) and not session.in_transaction()
+        if session.in_transaction():
+            self.conn = session.connection()
+        else:
+            self.conn = bind.connect() if isinstance(bind, Engine) else bind
+        self.is_external = self.conn.in_transaction() and not _owns_transaction(session, self.conn)
+        """The transaction belongs to code around the session, such as a test or Django's ``atomic()``."""
+        if self.is_external and session.autoflush and session.in_transaction():
+            session.flush()  # a test's fixtures must not be rolled back with the request
+        self.has_commit = False
+        """The application has committed, and that commit is not real yet."""
+        self.is_restarted = False
+        """The transaction was really rolled back, and ``on_restart`` is still due."""
+        self.may_have_changed_role = False
+        self.is_released = False
+        self._is_sqlite = self.conn.dialect.name == "sqlite"
+        self._is_open = self.conn.in_transaction()
+        self._outer_savepoint = self.conn.get_nested_transaction()
+        self._has_start = self._has_savepoint = self._has_failed = self._is_internal = False
+        self._fatal: Exception | None = None
+        self._has_committed_changes = False
+        self._changes_at_commit = self._total_changes()
+        if self._is_sqlite and self._driver.isolation_level is not None:
+            # In this mode sqlite3 begins a transaction at the first write, so there was one.
+            self._changes_at_commit -= self._driver.in_transaction and not self.is_external
+        self._listeners = _DeferredListeners(session)
+        self._install(bind)
+
+    # --- For Landed -----------------------------------------------------------------------------
+
+    @contextmanager
+    def internal(self) -> Iterator[Connection]:
+        """Run Landed's own statements, without leaving a trace in SQLAlchemy's transaction state."""
+        conn, was_internal, before = self.conn, self._is_internal, self.conn.get_transaction()
+        self._is_internal, changes = True, self._total_changes()
+        try:
+            if before is not None and before.is_active:
+                self._begin_impl(before)
+            yield conn
+        finally:
+            if before is None and (begun := conn.get_transaction()) is not None:
+                begun.close()
+            self._is_internal = was_internal
+            if not was_internal:
+                self._changes_at_commit += self._total_changes() - changes
+
+    def mark_start(self) -> None:
+        """Limit rollbacks of an external transaction to the work that follows."""
+        if self.is_external and not self._has_start:
+            with self.internal() as conn:
+                conn._savepoint_impl(_START)
+            self._has_start = True
+
+    def recover(self) -> None:
+        """Return to the last commit if a failed statement aborted the transaction.
+
+        Raises:
+            ConfigurationError: the application tried to end the transaction with raw SQL.
+            StorageError: the transaction was lost after the application had committed.
+        """
+        if not self.is_external and self._is_aborted():
+            self._session.rollback()
+            if self._has_failed:  # the failure was not in the session's transaction
+                self._rollback_impl()
+        if self._fatal is not None:
+            raise self._fatal
+
+    def has_uncommitted_writes(self) -> bool:
+        """Return whether the session has changes that the application may still commit or roll back."""
+        session = self._session
+        if self.is_external or not session.is_active:
+            return False
+        if session.new or session.deleted or any(map(session.is_modified, session.dirty)):
+            return True
+        if not self.conn.in_transaction():
+            return False
+        if self._is_sqlite:
+            return self._total_changes() != self._changes_at_commit
+        ids, tables = self._write_locks()
+        return tables > 0 and ids > (1 if self.has_commit else 0)
+
+    def has_writes(self) -> bool:
+        """Return whether a real commit would persist any change of the application's."""
+        if not self._is_open:
+            return False
+        if self._is_sqlite:
+            return self._has_committed_changes or self._total_changes() != self._changes_at_commit
+        ids, tables = self._write_locks()
+        return tables > 0 and ids > (1 if self.is_external else 0)
+
+    def undo(self) -> None:
+        """Roll back everything, including the application's commits, and keep holding."""
+        session, conn = self._session, self.conn
+        self._listeners.clear()
+        self.has_commit = self._has_savepoint = self._has_committed_changes = False
+        self._fatal = None
+        if not self.is_external:
+            session.rollback()
+            self._restart()
+        elif conn.invalidated:
+            return
+        elif conn.get_nested_transaction() not in (None, self._outer_savepoint):
+            session.rollback()  # only the session's own savepoint
+        if self.is_external and self._has_start:
+            for pending in list(session.new):
+                session.expunge(pending)
+            with self.internal():
+                conn._rollback_to_savepoint_impl(_START)
+            self._changes_at_commit = self._total_changes()
+        self._has_failed = False
+        session.expire_all()
+
+    def commit(self) -> None:
+        """Really commit, and release the session. After an error, the transaction is still held."""
+        conn = self.conn
+        if self.is_external:
+            # The session's open savepoint must not take the stored response with it when it closes.
+            savepoint = conn.get_nested_transaction()
+            if savepoint is not None and self._listeners.has_commit:
+                Connection._release_savepoint_impl(conn, savepoint._savepoint)
+                conn._savepoint_impl(savepoint._savepoint)
+        else:
+            with self.internal():
+                Connection._commit_impl(conn)
+            self._is_open = False
+            if (continued := conn.get_transaction()) is not None:
+                self._begin_impl(continued)
+        self._uninstall()
+
+    def release(self) -> None:
+        """Return the open transaction to the application, which will commit or roll it back."""
+        if self._session.in_transaction() and self._session.is_active:
+            self._session.connection()
+        self._uninstall()
+
+    def abort(self) -> None:
+        """Roll back everything and release the session, unless it is already released."""
+        if not self.is_released:
+            try:
+                self.undo()
+            finally:
+                self._uninstall()
+
+    def call_listeners(self) -> None:
+        """Call the session's ``after_commit`` listeners that were deferred."""
+        self._listeners.call()
+
+    # --- In place of the connection's methods ---------------------------------------------------
+
+    def _begin(self) -> RootTransaction:
+        transaction = Connection.begin(self.conn)
+        if self._is_internal:
+            return transaction
+        try:
+            with self.internal() as conn:
+                if self.is_restarted:
+                    self._on_restart()
+                if self.has_commit and not self._has_savepoint:
+                    conn._savepoint_impl(_LAST_COMMIT)
+                    self._has_savepoint = True
+        except BaseException:
+            transaction.close()
+            raise
+        return transaction
+
+    def _begin_impl(self, transaction: RootTransaction) -> None:
+        if not self._is_open:
+            self._is_open = True
+            Connection._begin_impl(self.conn, transaction)
+
+    def _commit_impl(self) -> None:
+        if self._is_aborted():
+            # PostgreSQL would turn this COMMIT into a rollback.
+            self._rollback_impl()
+            return
+        self.has_commit, self.is_external = True, False
+        self._has_committed_changes |= self._total_changes() != self._changes_at_commit
+        self._changes_at_commit = self._total_changes()
+        if self._has_savepoint:
+            self._has_savepoint = False
+            self._end_savepoint(Connection._release_savepoint_impl)
+
+    def _rollback_impl(self) -> None:
+        if self._is_internal:
+            return
+        self.is_external = False
+        if self.has_commit and not self._is_lost():
+            self._end_savepoint(Connection._rollback_to_savepoint_impl)
+        else:
+            if self.has_commit:
+                self._fatal = _lost_transaction()
+            self.has_commit = self._has_savepoint = False
+            self._restart()
+        self._has_failed = False
+        self._changes_at_commit = self._total_changes()
+
+    def _close(self) -> None:
+        self._must_close = True
+        if (transaction := self.conn.get_transaction()) is not None:
+            transaction.close()
+
+    def _release_savepoint_impl(self, name: str) -> None:
+        # Releasing an older savepoint would release ours too. On SQLite it can even commit.
+        if self._outer_savepoint is None or name != self._outer_savepoint._savepoint:
+            Connection._release_savepoint_impl(self.conn, name)
+
+    def _rollback_to_savepoint_impl(self, name: str) -> None:
+        Connection._rollback_to_savepoint_impl(self.conn, name)
+        if self._outer_savepoint is not None and name == self._outer_savepoint._savepoint:
+            self.is_restarted = True  # the locks that were taken since are released
+            self._has_start = False
+            self.mark_start()
+
+    def _before_execute(self, _conn: Connection, _cursor: Any, statement: str, *_rest: Any) -> None:
+        if self._is_internal:
+            return
+        if self._is_sqlite and self._has_failed and self._is_lost():
+            self._fatal = _lost_transaction()
+            raise self._fatal
+        statement = statement.lower()
+        if ENDS_TRANSACTION.match(statement):
+            self._fatal = ConfigurationError(
+                "Raw COMMIT or ROLLBACK cannot be used in an idempotent function. Call db.commit() or "
+                "db.rollback() on the session."
+            )
+            raise self._fatal
+        self.may_have_changed_role |= _CHANGES_SETTINGS.search(statement) is not None
+        self._has_failed = True
+
+    def _after_execute(self, *_rest: Any) -> None:
+        if not self._is_internal:
+            self._has_failed = False
+
+    def _before_options(self, conn: Connection, options: dict[str, Any]) -> None:
+        """Restart for a new isolation level. Some drivers would otherwise roll back silently."""
+        if conn.in_transaction() or "isolation_level" not in options:
+            return
+        if options["isolation_level"] == conn.get_execution_options().get("isolation_level"):
+            del options["isolation_level"]
+        elif self.has_commit:
+            raise ConfigurationError(
+                "The isolation level cannot change after a commit in an idempotent function. Set it on "
+                "the engine, in a dependency, or before the first statement."
+            )
+        else:
+            self._restart()
+
+    # --- Internals ------------------------------------------------------------------------------
+
+    def _install(self, bind: Engine | Connection) -> None:
+        session, conn = self._session, self.conn
+        self._methods = {
+            "begin": self._begin,
+            "close": self._close,
+            "_begin_impl": self._begin_impl,
+            "_commit_impl": self._commit_impl,
+            "_rollback_impl": self._rollback_impl,
+            "_release_savepoint_impl": self._release_savepoint_impl,
+            "_rollback_to_savepoint_impl": self._rollback_to_savepoint_impl,
+        }
+        self._events: dict[str, Callable[..., None]] = {
+            "before_cursor_execute": self._before_execute,
+            "after_cursor_execute": self._after_execute,
+            "set_connection_execution_options": self._before_options,
+        }
+        vars(conn).update(self._methods)
+        for name, listener in self._events.items():
+            event.listen(conn, name, listener)
+        self._get_bind = vars(session).get("get_bind")
+        pin_connection(session, conn, bind)
+        session.info[_HELD] = True
+
+    def _uninstall(self) -> None:
+        session, conn = self._session, self.conn
+        self.is_released = True
+        for name in self._methods:
+            del vars(conn)[name]
+        for name, listener in self._events.items():
+            event.remove(conn, name, listener)
+        self._listeners.uninstall()
+        del session.info[_HELD], vars(session)["get_bind"]
+        if self._get_bind is not None:
+            vars(session)["get_bind"] = self._get_bind
+        if not conn.in_transaction() and self._is_open and not self._must_close:
+            conn._rollback_impl()  # SQLAlchemy does not know that the database transaction is open
+        if not self._must_close:
+            return
+        if not conn.in_transaction() or not session.in_transaction():
+            conn.close()
+            return
+
+        @event.listens_for(session, "after_transaction_end")
+        def close_connection(_session: Session, ended: SessionTransaction) -> None:
+            if ended.parent is None:
+                conn.close()
+
+    def _restart(self) -> None:
+        self.is_restarted = True
+        if self._is_open:
+            self._is_open = False
+            Connection._rollback_impl(self.conn)
+        self._changes_at_commit = self._total_changes()
+
+    def _end_savepoint(self, end: Callable[[Connection, str], None]) -> None:
+        try:
+            with self.internal() as conn:
+                end(conn, _LAST_COMMIT)
+        except BaseException:
+            self._fatal = _lost_transaction()
+            raise
+
+    def _is_lost(self) -> bool:
+        """Return whether the connection broke, or SQLite rolled everything back at an error."""
+        return self.conn.invalidated or (self._is_sqlite and not self._driver.in_transaction)
+
+    def _is_aborted(self) -> bool:
+        if self.conn.invalidated:
+            self._fatal = _lost_transaction()
+            raise self._fatal
+        if not self._has_failed or self._is_sqlite:
+            return self._has_failed and self._is_lost()
+        try:  # the driver may have failed before it sent anything
+            with self.internal() as conn:
+                conn.exec_driver_sql("SELECT 1")
+        except DBAPIError:
+            return True
+        self._has_failed = False
+        return False
+
+    def _write_locks(self) -> tuple[int, int]:
+        with self.internal() as conn:
+            ids, tables = conn.execute(_WRITE_LOCKS).one()
+        return ids, tables
+
+    @property
+    def _driver(self) -> Any:
+        return self.conn.connection.driver_connection
+
+    def _total_changes(self) -> int:
+        return self._driver.total_changes if self._is_sqlite and not self.conn.invalidated else 0
+
+
+def _owns_transaction(session: Session, conn: Connection) -> bool:
+    """Return whether the session's commit would commit the connection's transaction."""
+    transaction = session.get_transaction()
+    entry = None if transaction is None else transaction._connections.get(conn)
+    return entry is not None and entry[1] is conn.get_transaction() and entry[2]
+
+
+def _lost_transaction() -> StorageError:
+    return StorageError("The database transaction was lost, so the call's changes were not saved.")
+
+
+class _DeferredListeners:
+    """A replacement for a session's ``after_commit`` dispatcher that waits for the real commit."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._dispatcher = session.dispatch.after_commit.for_modify(session.dispatch)
+        self.clear()
+        session.dispatch.after_commit = self  # type: ignore[attr-defined]
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._dispatcher, name)
+
+    def __call__(self, session: Session) -> None:
+        if session.get_nested_transaction() is not None:
+            return
+        self.has_commit = True
+        if not self._dispatcher:
+            return
+        self._due.update(dict.fromkeys(self._dispatcher))
+        # Listeners expect to read objects before the commit expires them.
+        self._loaded.update({id(each): (each, dict(vars(each))) for each in session})
+        # They also queue work in session.info, which other listeners clear when a transaction ends.
+        for name, queue in session.info.items():
+            if type(queue) in (list, set, dict) and not str(name).startswith("landed."):
+                self._queues[name] = _merge_queues(self._queues.get(name), queue)
+
+    def clear(self) -> None:
+        self.has_commit = False
+        self._due: dict[Callable[[Session], None], None] = {}
+        self._loaded: dict[int, tuple[Any, dict[str, Any]]] = {}
+        self._queues: dict[Any, Any] = {}
+
+    def uninstall(self) -> None:
+        self._session.dispatch.after_commit = self._dispatcher  # type: ignore[attr-defined]
+
+    def call(self) -> None:
+        for instance, values in self._loaded.values():
+            for name in inspect(instance).unloaded & values.keys():
+                set_committed_value(instance, name, values[name])
+        self._session.info.update(self._queues)
+        for listener in self._due:
+            listener(self._session)
+
+
+def _merge_queues(earlier: Any, current: Any) -> Any:
+    """Combine the items queued at two commits, whether or not the queue was cleared between them."""
+    if type(earlier) is not type(current):
+        return current.copy()
+    if not isinstance(current, list):
+        return earlier | current
+    was_kept = len(current) >= len(earlier) and all(
+        a is b for a, b in zip(earlier, current, strict=False)
+    )
+    return current.copy() if was_kept else earlier + current
