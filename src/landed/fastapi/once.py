@@ -42,7 +42,7 @@ from landed.idempotency.checks import dependency_of, kinds_of, no_stream, respon
 from landed.idempotency.guard import StoredAnswer
 from landed.idempotency.once import OnceFunction, missing_session, unwrap_session
 from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
-from landed.shared.errors import ConfigurationError, LandedError
+from landed.shared.errors import ConfigurationError, StorageError
 from landed.shared.refused import Refused, is_final
 
 _FIRST: Final = "landed_first"
@@ -167,7 +167,7 @@ class _Route:
             check_app(request.app)  # for an application whose lifespan did not run
             if (background := self.once.store.unprepared()) is not None:
                 # Tests may override the session. If this database matters, later() reports the failure.
-                with suppress(LandedError):
+                with suppress(StorageError):
                     await asyncio.to_thread(background.prepare)
             exempt_from_thread_limit()
             await exchange.wait_for_duplicates()
