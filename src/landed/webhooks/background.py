@@ -24,11 +24,11 @@ from landed.effects.database.engines import (
     derive_engine,
     sync_engine_of,
     use_running_loop,
+    watch_errors,
 )
 from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import (
     LedgerConnection,
-    discard_read_only_connections,
     read,
     transact,
 )
@@ -221,9 +221,7 @@ class Background:
                 "events and effects outlive a process, so a database in memory cannot hold them: write "
                 "sqlite+aiosqlite:///app.sqlite"
             )
-        discard_read_only_connections(
-            sync_engine_of(bind)
-        )  # the bind may have been configured late
+        watch_errors(sync_engine_of(bind))  # the bind may have been configured late
         if self._worker_engine is None:
             return bind
         check_worker_engine(self._worker_engine, bind)

@@ -469,3 +469,29 @@ def test_a_transaction_that_is_read_only_on_purpose_stays_usable(empty_postgres:
             conn.execute(text("CREATE TABLE orders ()"))
         assert conn.scalar(text("SELECT 1")) == 1
     engine.dispose()
+
+
+async def test_a_task_cancelled_in_a_statement_releases_the_sqlite_write_lock(tmp_path):
+    engine = create_async_engine(f"sqlite+aiosqlite:///{tmp_path}/app.db")
+    sessions, loop = async_sessionmaker(engine), asyncio.get_running_loop()
+    Landed("shop", sessions)
+
+    def cancel() -> None:
+        loop.call_soon_threadsafe(task.cancel)
+
+    async def write() -> None:
+        async with sessions() as db:
+            raw = await (await db.connection()).get_raw_connection()
+            await raw.driver_connection.create_function("cancel", 0, cancel)
+            await db.execute(text("CREATE TABLE orders (id)"))
+            await db.execute(text("INSERT INTO orders VALUES (1)"))
+            await db.execute(text("SELECT cancel()"))
+
+    task = asyncio.create_task(write())
+    # The traceback keeps the cursor alive, as a log record or a reference cycle would.
+    with pytest.raises(asyncio.CancelledError) as _kept:
+        await task
+    await engine.dispose()
+    with closing(sqlite3.connect(tmp_path / "app.db", timeout=0)) as other:
+        other.execute("BEGIN IMMEDIATE")
+        assert other.execute("SELECT * FROM orders").fetchall() == []

@@ -21,6 +21,7 @@ from typing import Any, Final
 from weakref import WeakKeyDictionary
 
 from sqlalchemy import Connection, Engine, QueuePool, create_engine, event
+from sqlalchemy.engine import ExceptionContext
 from sqlalchemy.exc import DisconnectionError, MissingGreenlet
 from sqlalchemy.ext.asyncio import AsyncEngine
 from sqlalchemy.pool import ConnectionPoolEntry
@@ -79,11 +80,34 @@ def use_running_loop(engine: Engine | AsyncEngine) -> None:
 
 
 def watch_engine(engine: Engine | AsyncEngine) -> None:
-    """Install Landed's listeners on the application's engine: for failovers, and to find its event loop."""
+    """Install Landed's listeners on the application's engine: for errors, and to find its event loop."""
     source = sync_engine_of(engine)
-    discard_read_only_connections(source)
+    watch_errors(source)
     if source.dialect.is_async:
         event.listen(source, "connect", lambda *_: use_running_loop(source))
+
+
+def watch_errors(engine: Engine) -> None:
+    """Install the listeners for failovers and cancelled statements. Repeating the call has no effect."""
+    discard_read_only_connections(engine)
+    dialect = engine.dialect
+    is_async_sqlite = dialect.name == "sqlite" and dialect.is_async
+    if is_async_sqlite and not event.contains(dialect, "handle_error", _roll_back_cancelled):
+        event.listen(dialect, "handle_error", _roll_back_cancelled)
+
+
+def _roll_back_cancelled(context: ExceptionContext) -> None:
+    """Release SQLite's write lock when a task is cancelled during a statement.
+
+    SQLAlchemy closes the connection but not the cursor. SQLite then keeps the transaction open until the
+    cursor is garbage collected, which blocks every other writer.
+    """
+    conn = context.connection
+    is_cancelled = isinstance(context.original_exception, asyncio.CancelledError)
+    if is_cancelled and conn is not None and not conn.invalidated and not conn.closed:
+        # After a second cancellation, the driver's thread still runs the rollback that it has queued.
+        with suppress(sqlite3.Error, asyncio.CancelledError):
+            conn.connection.rollback()
 
 
 def check_worker_engine(worker_engine: object, engine: Engine | AsyncEngine) -> None:
