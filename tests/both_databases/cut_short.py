@@ -21,7 +21,7 @@ from landed.webhooks.declaring.registry import Handler, Registry
 from landed.webhooks.deliveries.events import IdentityRule
 from landed.webhooks.deliveries.producers import Producer
 from landed.webhooks.operations import actions
-from landed.webhooks.records import quarantine, retention
+from landed.webhooks.records import retention
 from landed.webhooks.replays.backfill import RunContext, go
 from landed.webhooks.replays.sources import DeliveryFile
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
@@ -83,8 +83,8 @@ SHOP = Producer(
 )
 
 
-def route(_event: object, _data: object) -> tuple[quarantine.Route, ...]:
-    return (quarantine.Route("bill"),)
+def route(_event: object) -> tuple[str, ...]:
+    return ("bill",)
 
 
 def release(

@@ -361,7 +361,7 @@ async def test_no_connection_is_held_while_a_send_waits(ledger_db):
             assert acme.see(effect_id).state is EffectState.CONFIRMED
 
 
-async def test_an_effect_costs_two_statements_to_begin_and_three_to_end(ledger_db):
+async def test_an_effect_costs_two_statements_to_begin_and_four_to_end(ledger_db):
     with fake_recipients() as far:
         async with workers.acme(ledger_db, far) as acme:
             acme.collect.settled_handlers.clear()  # each costs its outbox row and its place
@@ -370,11 +370,12 @@ async def test_an_effect_costs_two_statements_to_begin_and_three_to_end(ledger_d
             with worker_lives.statements(ledger_db.engine) as ran:
                 (piece,) = await executor.take(1)
                 await executor.work(piece)
-            assert [statement.split()[0] for statement in ran[-5:]] == [
+            assert [statement.split()[0] for statement in ran[-6:]] == [
                 "UPDATE",
                 "INSERT",
                 "UPDATE",
                 "UPDATE",
+                "SELECT",  # the `done` functions of other releases, once for each batch
                 "DELETE",
             ]
 
