@@ -175,11 +175,6 @@ class Effect(Generic[P]):
                 f'effect {self.name}: on_unknown is "incident" or "retry", not {self._on_unknown!r}'
             )
         function, api = self._function.function, self._function.parameters[0].name
-        inner = inspect.unwrap(function)
-        if inspect.isgeneratorfunction(inner) or inspect.isasyncgenfunction(inner):
-            raise ConfigurationError(
-                f"effect {self.name} is a generator, so its body would never run. Remove `yield`"
-            )
         needs_key = self._provider.contract.is_same_key_safe and self._on_unknown != "retry"
         if needs_key and not uses_parameter(function, api):
             raise ConfigurationError(

@@ -454,7 +454,10 @@ def in_transaction(
             raise _other_kind(function, "async", "async def")
 
         async def run_async(session: AsyncSession, argument: Any) -> None:
-            await call(session, argument)
+            returned = call(session, argument)
+            while inspect.isawaitable(returned):  # including `return helper(db)` without `await`
+                returned = await returned
+            _check_finished(returned)
 
         return InSession(run_async, sessions, function.limits)
     if function.is_async:
@@ -472,7 +475,22 @@ class _SyncHandler:
 
     def __call__(self, tx: Tx, argument: Any) -> None:
         with session_in(tx, self.sessions) as session, opened():
-            self.call(session, argument)
+            _check_finished(self.call(session, argument))
+
+
+def _check_finished(returned: object) -> None:
+    """Raise if a function returned its work instead of doing it, so that it is not marked as done."""
+    if inspect.iscoroutine(returned):
+        returned.close()
+    if (
+        inspect.isawaitable(returned)
+        or inspect.isgenerator(returned)
+        or inspect.isasyncgen(returned)
+    ):
+        raise TypeError(
+            f"The function returned an unfinished {type(returned).__name__}, so its work was not done. "
+            "Remove `yield`. With a synchronous session, write the function and its helpers with `def`."
+        )
 
 
 def _other_kind(function: Taken, kind: str, write: str) -> ConfigurationError:

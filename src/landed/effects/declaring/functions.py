@@ -71,7 +71,16 @@ def taken(
         for p in inspect.signature(function).parameters.values()
     ]
     sessions = [p for p in parameters if session_class(p.annotation)]
-    is_async = inspect.iscoroutinefunction(function)
+    inner = inspect.unwrap(function)
+    if inspect.isgeneratorfunction(inner) or inspect.isasyncgenfunction(inner):
+        raise ConfigurationError(
+            f"{function.__name__} is a generator, so its body would never run. Remove `yield`"
+        )
+    # A decorator's synchronous wrapper may return the coroutine of an `async def`.
+    is_async = inspect.iscoroutinefunction(function) or (
+        inspect.iscoroutinefunction(inner)
+        and any(issubclass(session_class(p.annotation) or Session, AsyncSession) for p in sessions)
+    )
     for session in sessions:
         if issubclass(session_class(session.annotation) or Session, AsyncSession) != is_async:
             raise ConfigurationError(

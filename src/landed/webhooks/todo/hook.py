@@ -44,8 +44,10 @@ class TodoHook:
         for entry in await asyncio.to_thread(read, self._ledger.engine, find):
             if inspect.iscoroutinefunction(self._function):
                 await self._function(entry)
-            else:
-                await on_thread(partial(self._function, entry), name="landed incident")
+                continue
+            returned = await on_thread(partial(self._function, entry), name="landed incident")
+            if inspect.isawaitable(returned):  # an `async def` under a synchronous decorator
+                await returned
         return Delivered({})
 
     async def close(self) -> None:

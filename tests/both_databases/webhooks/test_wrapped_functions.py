@@ -1,0 +1,78 @@
+"""Work is never marked as done while the function's body has not run."""
+
+import functools
+from typing import Any
+
+import pytest
+from sqlalchemy import select
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
+
+from landed import ConfigurationError, ReceivedEvent
+from landed.effects.database.tables import outbox
+from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
+from tests.both_databases.programs import Program, note
+
+pytestmark = pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+
+
+@pytest.fixture(autouse=True)
+def _key(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+
+
+def logged(function: Any) -> Any:
+    @functools.wraps(function)
+    def wrapper(*args: Any, **kwargs: Any) -> Any:
+        return function(*args, **kwargs)
+
+    return wrapper
+
+
+def test_a_generator_is_rejected_at_startup(ledger_db: LedgerDb) -> None:
+    program = Program(ledger_db)
+
+    def paid(event: ReceivedEvent, db: Session) -> Any:
+        yield
+
+    def expire(db: Session, order: int) -> Any:
+        yield
+
+    with pytest.raises(ConfigurationError, match="paid is a generator"):
+        program.stripe.on("paid")(paid)
+    with pytest.raises(ConfigurationError, match="expire is a generator"):
+        program.landed.job(logged(expire))
+
+
+async def test_a_coroutine_that_a_sync_handler_returns_is_a_failure(ledger_db: LedgerDb) -> None:
+    program = Program(ledger_db)
+
+    @program.stripe.on("paid", retries=0)
+    @logged
+    async def paid(event: ReceivedEvent, db: Session) -> None:
+        db.execute(note("paid"))
+
+    async with program:
+        await program.deliver("paid", {})
+        await program.work()
+    with ledger_db.engine.connect() as conn:
+        query = select(outbox.c.state, outbox.c.last_error).where(outbox.c.kind != "alert")
+        state, error = conn.execute(query).one()
+    assert state == "parked"
+    assert "unfinished coroutine" in error
+
+
+async def test_a_coroutine_that_an_async_handler_or_its_decorator_returns_is_awaited(
+    ledger_db: LedgerDb,
+) -> None:
+    program = Program(ledger_db, "sqlite+aiosqlite")
+
+    @program.stripe.on("paid")
+    @logged
+    async def paid(event: ReceivedEvent, db: AsyncSession) -> Any:
+        return db.execute(note("paid"))
+
+    async with program:
+        await program.deliver("paid", {})
+        await program.work()
+    assert program.notes() == ["paid"]
