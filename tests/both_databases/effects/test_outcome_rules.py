@@ -1,9 +1,11 @@
 """Effect outcomes that the generated test does not cover: startup checks, incidents and the client."""
 
 import gzip
+import smtplib
 import threading
 from datetime import timedelta
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from types import SimpleNamespace
 from typing import Any
 
 import httpx
@@ -13,7 +15,7 @@ from sqlalchemy import select
 
 from landed import Api, ConfigurationError
 from landed.effects.database.tables import schedule
-from landed.providers import Stripe
+from landed.providers import Smtp, Stripe
 from landed.webhooks import Answers, Contract, Key
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program
@@ -243,3 +245,25 @@ async def test_a_contract_adjusts_the_default_and_keeps_the_other_options(progra
     assert states == ["confirmed", "refused", "retry", "retry"]
     with pytest.raises(ConfigurationError, match="retention_s"):
         Api("bank", idempotency_ttl=DAY, contract=Contract(key=Key(retention_s=3600)))
+
+
+@on_sqlite
+async def test_errors_that_a_wrapper_of_smtplib_returns_or_raises(program: Program) -> None:
+    endings = [
+        (SimpleNamespace(status_code=250), "confirmed"),
+        (SimpleNamespace(status_code=None), "unknown"),
+        (SimpleNamespace(status_code=451), "unknown"),
+        (smtplib.SMTPDataError(451, b"later"), "retry"),
+        (smtplib.SMTPRecipientsRefused({"ann@example.org": (550, b"no such user")}), "refused"),
+    ]
+
+    @program.landed.effect(Smtp(), backoff=60)
+    def thank(api: Any, order: int) -> object:
+        ending = endings[order][0]
+        if isinstance(ending, Exception):
+            raise ending
+        return ending
+
+    async with program:
+        states = await run(program, thank, *range(len(endings)))
+    assert states == [state for _, state in endings]

@@ -20,7 +20,7 @@ from landed.effects.sending.api import Api, told
 from landed.effects.sending.client import Exchange, Recorder
 from landed.effects.sending.sdk_errors import (
     classify_error,
-    classify_response,
+    classify_returned,
     iter_causes,
     omit_result,
 )
@@ -49,7 +49,7 @@ def conclude_attempt(
     """
     sends, call = recorder.close(), recorder.call
     if error is None:
-        unrecorded = classify_response(call.contract, returned)
+        unrecorded = classify_returned(provider, call.contract, returned)
     else:
         unrecorded = classify_error(provider, call.contract, error)
     is_chained = error is not None and (error.__cause__ or error.__context__) is not None

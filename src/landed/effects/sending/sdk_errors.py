@@ -81,6 +81,20 @@ def classify_response(contract: Contract, response: Any) -> Send | None:
     return send
 
 
+def classify_returned(api: Api | None, contract: Contract, returned: Any) -> Send | None:
+    """Classify a function's return value. Return ``None`` if it is not a response."""
+    if not isinstance(api, Smtp):
+        return classify_response(contract, returned)
+    try:
+        status = returned.status_code
+    except Exception:  # noqa: BLE001  # a return value may be anything
+        return None
+    # Libraries such as ``emails`` return their errors, with an SMTP code or none. It is no HTTP status.
+    if isinstance(status, int) and 200 <= status < 300:
+        return classify_response(contract, returned)
+    return Send(Ambiguous(f"the mail library returned status {status} instead of raising an error"))
+
+
 def classify_error(api: Api | None, contract: Contract, error: BaseException) -> Send | None:
     """Classify an exception and its causes. Return ``None`` if none of them is recognized.
 
@@ -116,7 +130,9 @@ def _classify_one(api: Api | None, contract: Contract, error: Any) -> Send | Non
     frames = traceback.walk_tb(error.__traceback__)
     smtp_calls = {f.f_code.co_name for f, _ in frames if f.f_globals.get("__name__") == "smtplib"}
     libraries = {kind.__module__.partition(".")[0] for kind in type(error).__mro__}
-    if smtp_calls:
+    # Wrappers of smtplib raise its rejections from their own code.
+    is_smtp = bool(smtp_calls) or type(error).__name__ in _SMTP_REJECTIONS
+    if is_smtp:
         send = _classify_smtp(error, smtp_calls)
     elif "stripe" in libraries:
         send = _classify_stripe(contract, error)
@@ -127,7 +143,7 @@ def _classify_one(api: Api | None, contract: Contract, error: Any) -> Send | Non
     else:
         return None
     # An error of another protocol than the declared provider's is not about the declared write.
-    is_other_protocol = api is not None and isinstance(api, Smtp) != bool(smtp_calls)
+    is_other_protocol = api is not None and isinstance(api, Smtp) != is_smtp
     return Send(Ambiguous(told(error))) if send is None or is_other_protocol else send
 
 
