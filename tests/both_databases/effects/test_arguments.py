@@ -15,6 +15,7 @@ from pydantic import BaseModel, ConfigDict, Field, HttpUrl, SecretStr, field_val
 from sqlalchemy import select, update
 from sqlalchemy.orm import Session
 
+from landed import Api
 from landed.effects.database.tables import effects, outbox, reviews, schedule
 from landed.effects.errors import PayloadMismatchError
 from landed.sinks import Delivered, OutgoingMessage
@@ -255,3 +256,33 @@ async def test_work_that_a_release_cannot_call_stays_pending_with_an_incident(
         assert "missing a required argument: 'reason'" in notes
         await work_when_due(old)
     assert (sorted(called), open_incidents(ledger_db)) == (["expire", "thank"], [])
+
+
+@pytest.mark.parametrize("provider", ["acme", "added"])
+async def test_an_effect_that_no_release_has_is_an_incident_after_a_minute(
+    ledger_db: LedgerDb, provider: str
+) -> None:
+    old, new, called = Program(ledger_db), Program(ledger_db), []
+    for program in (old, new):
+        program.landed.effect(program.api, name="refund")(lambda api, order: None)
+
+    @new.landed.effect(new.api if provider == "acme" else Api(provider))
+    def thank(api: object, order: int) -> None:
+        called.append(order)
+
+    def an_hour_passes(conn: Any) -> None:
+        conn.execute(update(schedule).values(ready_at=1))
+
+    async with old, new:
+        with new.sessions.begin() as db:
+            thank.later(db, 7)
+        await old.work()
+        assert open_incidents(ledger_db) == []
+        for _ in range(8):
+            ledger_db.transact(an_hour_passes)
+            await old.work()
+        (incident,) = open_incidents(ledger_db)
+        assert f"no effect thank for {provider}" in incident
+        ledger_db.transact(an_hour_passes)
+        await new.work()
+    assert (called, open_incidents(ledger_db)) == ([7], [])

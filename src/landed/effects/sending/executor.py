@@ -34,6 +34,8 @@ W = TypeVar("W")
 
 UNDECLARED_US: Final = 60_000_000
 """How long an effect waits whose type or contract this program does not know."""
+UNDECLARED_CLAIMS: Final = 6
+"""How often such an effect is postponed before it becomes an incident. That takes about a minute."""
 WAIT_US: Final = 1_000_000
 """How long a newer effect waits before it is looked at again behind an older one."""
 HOSTS_MAX: Final = 32
@@ -163,9 +165,7 @@ class Executor(RecipientAgent[AttemptToSend]):
             worker_context.note(
                 "effect.undeclared", {"recipient": effect.recipient, "type": effect.effect_type}
             )
-            await worker_context.transact(
-                lambda db: schedule.rearm(db, attempt.claim, delay_us=UNDECLARED_US)
-            )
+            await worker_context.transact(lambda db: self._postpone(db, attempt.claim, effect))
             return
         if attempt.begun is None:
             await worker_context.transact(lambda db: self._reschedule(db, attempt, effect))
@@ -242,6 +242,21 @@ class Executor(RecipientAgent[AttemptToSend]):
             is_host_blocked=self._rate_limiter.is_host_blocked(effect.effect_id),
         )
 
+    def _postpone(self, db: LedgerConnection, claim: schedule.Claim, seen: EffectView) -> None:
+        """Leave an effect that this release does not have to another release."""
+        effect = view(db.conn, seen.effect_id)
+        if effect is None or effect.state in TERMINAL:
+            schedule.finish(db.conn, [claim])
+            return
+        if self._retry_soon(db, claim) and claim.claims - effect.attempt_no > UNDECLARED_CLAIMS:
+            report_undeclared(db, effect)
+
+    def _retry_soon(self, db: LedgerConnection, claim: schedule.Claim) -> bool:
+        # Soon at first: during a rolling deploy, a worker of the other release can execute it.
+        longest_us = min(WAIT_US << min(claim.claims - 1, 32), UNDECLARED_US)
+        delay_us = self._worker_context.chance.randint(longest_us // 2, longest_us)
+        return schedule.rearm(db, claim, delay_us=delay_us)
+
     def _reschedule(self, db: LedgerConnection, attempt: AttemptToSend, seen: EffectView) -> None:
         """Say where claimed work belongs that could not be begun, by what stands now."""
         worker_context, claim = self._worker_context, attempt.claim
@@ -278,11 +293,7 @@ class Executor(RecipientAgent[AttemptToSend]):
                 settle.review(
                     db, effect, MISMATCH, attempt.mismatch, severity="warning", cause=cause
                 )
-            # Soon at first: during a rolling deploy, a worker of the other release can execute it.
-            longest_us = min(WAIT_US << min(claim.claims - 1, 32), UNDECLARED_US)
-            schedule.rearm(
-                db, claim, delay_us=worker_context.chance.randint(longest_us // 2, longest_us)
-            )
+            self._retry_soon(db, claim)
         else:
             if contract is not None and contract.seal is not None:
                 deadlines.wake_older(db, effect)
@@ -304,6 +315,13 @@ def _within_limits(
             free[name] -= 1
     schedule.release(db.conn, excess)
     return kept
+
+
+def report_undeclared(db: LedgerConnection, effect: EffectView) -> None:
+    """Open an incident for an effect that this release does not have. Effects of one type share it."""
+    note = f"This release has no effect {effect.effect_type} for {effect.recipient}. Deploy one that has it"
+    cause = reviews.cause_of(MISMATCH, effect.recipient, effect.effect_type)
+    settle.review(db, effect, MISMATCH, note, severity="warning", cause=cause)
 
 
 def mismatch_of(effect: EffectView, effect_type: EffectType[Any] | None) -> str | None:

@@ -59,14 +59,16 @@ class Housekeeper:
         if self._is_due(self._gauged_ms, self._worker_context.worker_settings.gauge_every_s):
             self._gauged_ms = self._now_ms()
             changed += await self._look_at_doubt()
-            changed += await self._worker_context.transact(
-                lambda db: unclaimed.report_unclaimed(db, self._destinations, limit=10 * BATCH),
-                is_durable=False,
-            )
+            changed += await self._worker_context.transact(self._report_unclaimed, is_durable=False)
             await self._gauge()
         if self._is_due(self._erased_ms, self._worker_context.worker_settings.erase_every_s):
             changed += await self._erase()
         return changed
+
+    def _report_unclaimed(self, db: LedgerConnection) -> int:
+        providers = self._worker_context.registry.recipients
+        handlers = unclaimed.report_unclaimed(db, self._destinations, limit=10 * BATCH)
+        return handlers + unclaimed.report_unclaimed_effects(db, providers, limit=BATCH)
 
     # --- Deadlines -----------------------------------------------------------------------------
 
