@@ -413,6 +413,7 @@ class Landed:
         owner: str | None = None,
         max_body_bytes: int | None = None,
         rate_limit: float | None = None,
+        max_event_age: timedelta | None = None,
     ) -> Source:
         """Receive a provider's webhooks at ``/landed/NAME``. Register handlers with ``@source.on(…)``.
 
@@ -430,6 +431,8 @@ class Landed:
             owner: The team or person named in this source's incidents and alerts.
             max_body_bytes: The largest body. Defaults to 1 MiB, or 25 MiB for GitHub. A larger one gets status 413.
             rate_limit: Authentic deliveries per second and process. Further ones get status 429.
+            max_event_age: The retention boundary. An event whose signed time is older gets status 400 and is not
+                stored. It must exceed the provider's retry period. By default, events of any age are accepted.
 
         Raises:
             ConfigurationError: An option is invalid, or the name is already in use.
@@ -444,6 +447,7 @@ class Landed:
             owner=owner,
             max_body_bytes=max_body_bytes,
             rate_limit=rate_limit,
+            max_event_age=max_event_age,
         )
         self.background.add_source(source)
         return source

@@ -8,6 +8,7 @@ import re
 import typing
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
+from datetime import timedelta
 from functools import partial
 from typing import Any, Final, Protocol, TypeVar, Unpack
 from uuid import UUID
@@ -122,6 +123,7 @@ class Source:
         owner: str | None = None,
         max_body_bytes: int | None = None,
         rate_limit: float | None = None,
+        max_event_age: timedelta | None = None,
     ) -> None:
         self.vendor = vendor
         self.name = name = vendor.name
@@ -135,6 +137,7 @@ class Source:
                 raise ConfigurationError(f"{name}: {option}={value!r} must be a positive number.")
         self._max_body_bytes = int(max_body_bytes or vendor.max_body_bytes)
         self._rate_limit = rate_limit
+        self._max_age_s = None if max_event_age is None else _max_age_s(vendor, max_event_age)
 
     def on(
         self,
@@ -289,6 +292,8 @@ class Source:
             rate_per_s=self._rate_limit,
             webhook_origins=vendor.origins,
             has_signed_event_time=bool(vendor.time_member),
+            max_age_s=self._max_age_s,
+            retry_s=self._max_age_s,  # no later retry is accepted
         )
         for handler in self._handlers:
             ledger.registry.add_handler(
@@ -363,6 +368,18 @@ def _strings(source: str, option: str, given: Iterable[str]) -> tuple[str, ...]:
     if not all(isinstance(value, str) and value for value in values):
         raise ConfigurationError(f"{source}: {option} must be non-empty strings, not {given!r}.")
     return tuple(dict.fromkeys(map(str, values)))
+
+
+def _max_age_s(vendor: Vendor, given: object) -> float:
+    if not isinstance(given, timedelta) or given <= timedelta(0):
+        raise ConfigurationError(
+            f"{vendor.name}: max_event_age={given!r} must be a positive timedelta, such as timedelta(days=30)."
+        )
+    if not vendor.time_member:
+        raise ConfigurationError(
+            f"{vendor.name}: the provider signs no event time, so max_event_age cannot be applied. Remove it."
+        )
+    return given.total_seconds()
 
 
 def _check_sync_function(source: str, option: str, given: object) -> None:

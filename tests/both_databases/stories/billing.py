@@ -1,38 +1,61 @@
-"""A small billing service as a user would write it, whole: receiver, handlers, publisher, effects.
+"""A small billing service written with ``Landed``: a source, handlers, an outbox and effects.
 
-The shop sends "invoice finalized" and "terms changed"; the service keeps a row, publishes an event,
-and charges at a bank. The bank is ``landed.testing.FaultyRecipient``; the bus is a file.
+The shop sends "invoice finalized" and "terms changed". The service stores a row, publishes an event
+and charges at a bank. The bank is ``landed.testing.FaultyRecipient``, and the bus is a file.
 """
 
 from __future__ import annotations
 
-import json
+import os
 import random
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import httpx
-from sqlalchemy import Column, Integer, MetaData, Table, Text, func, insert, select, update
+from sqlalchemy import (
+    Column,
+    Engine,
+    Integer,
+    MetaData,
+    Table,
+    Text,
+    create_engine,
+    func,
+    insert,
+    select,
+    update,
+)
+from sqlalchemy.orm import Session, sessionmaker
 
+from landed import (
+    Api,
+    ApiClient,
+    Found,
+    InProgress,
+    Landed,
+    NotFound,
+    ReceivedEvent,
+    Result,
+    Tombstoned,
+)
 from landed.effects.database.tables import effects, receipts, reviews, schedule
-from landed.effects.publishing.sink import Delivered
-from landed.effects.records.effect_view import EffectView
-from landed.effects.rules.ordering import OrderPolicy
-from landed.effects.sending import HttpOut
 from landed.effects.sending.context import WorkerContext, WorkerSettings
+from landed.providers import CloudEvents
 from landed.shared.instrumentation import Note, forget
+from landed.sinks import Delivered, OutgoingMessage
 from landed.testing import FaultyRecipient
-from landed.webhooks import Ledger, Order, Ordering, StandardScheme
-from landed.webhooks.deliveries.events import IdentityRule
 from landed.webhooks.worker import Worker, agents_of
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
-from tests.both_databases.delivering import KEY, TYPE, Door, door
 from tests.both_databases.worker_lives import invariants
 
-TERMS = "terms.changed"
+INVOICE, TERMS = "invoice.finalized", "terms.changed"
+SECRET = "whsec_dGhlIHNlY3JldCBvZiB0aGUgc2hvcCBpbiB0ZXN0cw=="
+MAX_EVENT_AGE = timedelta(days=30)
 _AT_ONCE = WorkerSettings(retry_us=0, retry_max_us=0, question_us=0, question_max_us=0)
 
 own = MetaData()
@@ -53,166 +76,183 @@ class Terms:
 
 
 class FileBus:
-    """A destination that outlives every process: one line a message."""
-
-    proof = "a line in the file"
-    dedup_window_s = None
+    """A sink that outlives every process. It writes one line per message."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
 
-    async def send(self, message: Any) -> Delivered:
+    async def send(self, message: OutgoingMessage) -> Delivered:
         with self.path.open("a") as file:
             file.write(message.message_id + "\n")
-        return Delivered({"line": True})
-
-    async def close(self) -> None:
-        """Nothing is open."""
+        return Delivered()
 
 
-@dataclass
+async def _lookup(api: ApiClient) -> Found | NotFound | InProgress:
+    response = await api.get(f"/effects/{api.key}")
+    if response.headers["landed-key-state"] == "acted":
+        return Found(response.json())
+    return NotFound() if response.status_code == 404 else InProgress()
+
+
+async def _tombstone(api: ApiClient) -> Found | Tombstoned:
+    response = await api.post(f"/effects/{api.key}/seal")
+    if response.status_code == 409:
+        return Found(response.json())
+    response.raise_for_status()
+    return Tombstoned()
+
+
+async def run_worker(landed: Landed, *queues: str) -> int:
+    """Run the real worker, without its delays, until it is idle. No ``queues`` means all of them."""
+    runtime = landed.ledger
+    context = WorkerContext(
+        engine=runtime.engine,
+        ledger_context=runtime.ledger_context,
+        registry=runtime.registry,
+        worker="w",
+        note=runtime.note,
+        chance=random.Random(1),
+        worker_settings=_AT_ONCE,
+    )
+    return await Worker(
+        agents_of(context, queues=queues or None), note=runtime.note
+    ).run_until_idle()
+
+
 class Billing:
-    """One life of the service, from a start to a stop or a crash."""
+    """One run of the service, from its start to a stop or a crash."""
 
-    db: LedgerDb
-    bank: FaultyRecipient
-    bus: FileBus
-    ledger: Ledger
-    door: Door
-    collect: Any
-    terms: Any
-    note: Note
+    def __init__(self, engine: Engine, bank: FaultyRecipient, bus: Path, note: Note) -> None:
+        self.bank, self.bus = bank, bus
+        self.sessions = sessionmaker(engine)
+        self.landed = landed = Landed(LEDGER, self.sessions)
+        self._shop = CloudEvents(SECRET, name="shop")
+        shop = landed.webhooks(self._shop, owner="team-billing", max_event_age=MAX_EVENT_AGE)
+        opened = landed.outbox("bus", FileBus(bus))
+        acme = Api("bank", bank.url, contract=bank.contract())
 
-    # --- What others do -------------------------------------------------------------------------
+        async def trace(step: str, _info: object) -> None:
+            if step.endswith("send_request_headers.complete"):  # the body is not written yet
+                note("crash_point", {"point": "crash-17"})
+
+        @landed.effect(acme)
+        async def collect(api: ApiClient, id: str, cents: int) -> httpx.Response:
+            body = {"id": id, "cents": cents}
+            return await api.post("/effects", json=body, extensions={"trace": trace})
+
+        @landed.effect(
+            acme, key="{id}/{version}", order_by="{id}", version="{version}", latest_wins=True
+        )
+        async def set_terms(api: ApiClient, id: str, version: int, days: int) -> httpx.Response:
+            return await api.post("/effects", json={"id": id, "days": days})
+
+        @collect.lookup
+        async def find_charge(api: ApiClient, id: str, cents: int) -> object:
+            return await _lookup(api)
+
+        @collect.tombstone
+        async def forbid_charge(api: ApiClient, id: str, cents: int) -> object:
+            return await _tombstone(api)
+
+        @set_terms.lookup
+        async def find_terms(api: ApiClient, id: str, version: int, days: int) -> object:
+            return await _lookup(api)
+
+        @set_terms.tombstone
+        async def forbid_terms(api: ApiClient, id: str, version: int, days: int) -> object:
+            return await _tombstone(api)
+
+        @shop.on(INVOICE)
+        def bill(event: ReceivedEvent[Invoice], db: Session) -> None:
+            invoice = event.data
+            db.execute(insert(bills).values(event=event.id, cents=invoice.cents))
+            collect.later(db, invoice.id, invoice.cents)
+            opened.publish(db, "billing.invoice.opened", {"id": invoice.id}, key=invoice.id)
+
+        @shop.on(TERMS)
+        def agree(event: ReceivedEvent[Terms], db: Session) -> None:
+            set_terms.later(db, event.data.id, event.data.version, event.data.days)
+
+        self.collect, self._set_terms = collect, set_terms
+        landed.ledger.note = note  # crash points are reported as log events
+        self.client = httpx.AsyncClient(
+            transport=httpx.ASGITransport(landed.app()), base_url="http://billing"
+        )
 
     async def invoice(
         self, event: str = "e1", *, id: str = "481", cents: int = 1200, **attributes: str
     ) -> httpx.Response:
-        """The shop delivers "invoice finalized"."""
-        body = json.dumps({"id": id, "cents": cents}).encode()
-        return await self.door.post(self.door.cloudevent(event, body, TYPE, **attributes))
+        """Deliver "invoice finalized"."""
+        return await self._deliver(
+            INVOICE, event, {"data": {"id": id, "cents": cents}, **attributes}
+        )
 
     async def change_terms(self, event: str, version: int) -> httpx.Response:
-        """The shop delivers "terms changed"."""
-        body = json.dumps({"id": "481", "version": version, "days": 10 * version}).encode()
-        return await self.door.post(self.door.cloudevent(event, body, TERMS))
+        """Deliver "terms changed"."""
+        terms = {"id": "481", "version": version, "days": 10 * version}
+        return await self._deliver(TERMS, event, {"data": terms})
 
-    async def work(self) -> int:
-        """Workers do what is due."""
-        return await self.work_on()
+    async def _deliver(self, type: str, id: str, document: dict[str, Any]) -> httpx.Response:
+        headers, body = self._shop.sign_document(type, document, id)
+        return await self.client.post("/shop", content=body, headers=headers)
 
-    async def work_on(self, *queues: str) -> int:
-        """Workers of these queues do what is due; without any, of all."""
-        worker_context = WorkerContext(
-            engine=self.ledger.engine,
-            ledger_context=self.ledger.ledger_context,
-            registry=self.ledger.registry,
-            worker="w",
-            note=self.note,
-            chance=random.Random(1),
-            worker_settings=_AT_ONCE,
-        )
-        agents = agents_of(worker_context, queues=queues or None)
-        return await Worker(agents, note=self.note).run_until_idle()
+    async def work(self, *queues: str) -> int:
+        return await run_worker(self.landed, *queues)
 
     async def recover(self) -> None:
-        """Time passes: leases and send deadlines of the dead are over, and others work on."""
+        """Expire the leases and send deadlines of dead workers, and continue their work."""
         for _ in range(3):
-            with self.ledger.engine.begin() as conn:
+            with self.landed.ledger.engine.begin() as conn:
                 conn.execute(update(schedule).values(lease_until=1, ready_at=1))
                 conn.execute(update(effects).values(send_deadline=1))
             await self.work()
 
-    # --- What there is to see -------------------------------------------------------------------
-
-    async def charge(self, key: str = "invoice/481/collect") -> EffectView:
-        found = await self.ledger.effect(self.collect, key)
+    async def charge(self) -> Result:
+        found = await self.collect.get("481")
         assert found is not None
         return found
 
-    async def terms_effect(self, version: int) -> EffectView:
-        found = await self.ledger.effect(self.terms, f"invoice/481/terms/{version}")
+    async def terms_effect(self, version: int) -> Result:
+        found = await self._set_terms.get(f"481/{version}")
         assert found is not None
         return found
+
+    def stored(self, key: str = "481") -> Any:
+        """Return the row of an effect, for what ``Result`` does not include."""
+        with self.sessions() as db:
+            return db.execute(select(effects).where(effects.c.effect_key == key)).one()
 
     def count(self, table: Table) -> int:
-        with self.ledger.engine.connect() as conn:
-            return conn.execute(select(func.count()).select_from(table)).scalar_one()
+        with self.sessions() as db:
+            return db.execute(select(func.count()).select_from(table)).scalar_one()
 
     def receipts(self) -> int:
         return self.count(receipts)
 
-    def reviews(self) -> list[str]:
-        with self.ledger.engine.connect() as conn:
-            return list(conn.execute(select(reviews.c.kind)).scalars())
+    def incidents(self) -> int:
+        return self.count(reviews)
 
     def published(self) -> list[str]:
-        return self.bus.path.read_text().split() if self.bus.path.exists() else []
+        return self.bus.read_text().split() if self.bus.exists() else []
 
     def check(self) -> None:
-        invariants(self.ledger)
+        invariants(self.landed.ledger)
 
 
 @asynccontextmanager
 async def billing(
     db: LedgerDb, bank: FaultyRecipient, bus: Path, *, note: Note = forget
 ) -> AsyncIterator[Billing]:
-    """Start the service; its end is an ordinary stop."""
-    ledger = Ledger(LEDGER, db.given or db.url, digest_key=DIGEST_KEY, note=note)
-    shop = ledger.producer(
-        "shop",
-        authentication=StandardScheme(keys=(KEY,)),
-        types={TYPE: Invoice, TERMS: Terms},
-        owner="team-billing",
-        identity=IdentityRule.CLOUDEVENTS,
-        accepts_unsigned_attributes=True,
-        has_signed_event_time=True,
-    )
-    acme = ledger.recipient("bank", bank.contract())
-    collect = acme.effect("collect", Invoice)
-    latest = Ordering(domain="terms", policy=OrderPolicy.LATEST_WINS)
-    terms = acme.effect("terms", Terms, ordered=latest)
-    file_bus = FileBus(bus)
-    ledger.destination("bus", file_bus)
-
-    @ledger.on(shop, TYPE, name="bill")
-    def bill(tx: Any, event: Any) -> None:
-        invoice = event.data
-        tx.conn.execute(insert(bills).values(event=event.id, cents=invoice.cents))
-        tx.request(collect, f"invoice/{invoice.id}/collect", invoice)
-        tx.publish("billing.invoice.opened", {"id": invoice.id}, to="bus", key=invoice.id)
-
-    @ledger.on(shop, TERMS, name="agree")
-    def agree(tx: Any, event: Any) -> None:
-        new = event.data
-        key = f"invoice/{new.id}/terms/{new.version}"
-        tx.request(terms, key, new, order=Order(new.id, version=new.version))
-
-    async with HttpOut(note=note, verify=False) as out, httpx.AsyncClient(verify=False) as client:
-        for effect_type in (collect, terms):
-            _reach(effect_type, bank, out, client)
-        with db.engine.begin() as conn:
-            own.create_all(conn)
-        async with door(db, ledger=(ledger, shop), note=note) as at:
-            yield Billing(db, bank, file_bus, ledger, at, collect, terms, note)
-
-
-def _reach(
-    effect_type: Any, bank: FaultyRecipient, out: HttpOut, client: httpx.AsyncClient
-) -> None:
-    async def send(call: Any) -> Any:
-        return await out.send(call, f"{bank.url}/effects")
-
-    async def look(ask: Any) -> Any:
-        found = await client.get(f"{bank.url}/effects/{ask.idempotency_key}")
-        if found.headers.get("landed-key-state") == "in_progress":
-            return ask.in_progress()
-        return ask.present(found.content) if found.status_code == 200 else ask.absent()
-
-    async def seal(ask: Any) -> Any:
-        answer = await client.post(f"{bank.url}/effects/{ask.idempotency_key}/seal")
-        return ask.sealed() if answer.status_code == 200 else ask.already_acted(answer.content)
-
-    effect_type.send(send)
-    effect_type.lookup(look)
-    effect_type.seal(seal)
+    """Start the service, and stop it at the end of the block."""
+    with db.engine.begin() as conn:
+        own.create_all(conn)
+    engine = db.given or create_engine(db.url)
+    service = Billing(engine, bank, bus, note)
+    try:
+        with patch.dict(os.environ, LANDED_DIGEST_KEY=DIGEST_KEY.decode()):
+            await service.landed.start()
+        async with service.client:
+            yield service
+    finally:
+        await service.landed.close()
+        engine.dispose()

@@ -52,7 +52,7 @@ def killed(
         process.join(60)
     assert process.exitcode == -9, f"{point} was never passed"
     try:
-        return reader.poll(30) and reader.recv() == 202
+        return reader.poll(30) and reader.recv() == 200
     except EOFError:
         return False
     finally:

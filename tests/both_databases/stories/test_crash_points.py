@@ -4,16 +4,13 @@ from __future__ import annotations
 
 import re
 from pathlib import Path
-from uuid import uuid4
 
 import pytest
 from sqlalchemy import delete, event, select, update
 
 from landed.effects.database.tables import attempts, effects, schedule
-from landed.effects.records.settle import Delays
-from landed.effects.rules.states import EffectState
 from landed.testing import FaultyRecipient
-from landed.webhooks.operations import actions, effect_actions, rebuild
+from landed.webhooks.operations import rebuild
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.stories.billing import billing
 from tests.both_databases.stories.mortal import asleep, killed
@@ -55,7 +52,7 @@ async def test_killed_between_a_lookups_answer_and_its_record_it_is_asked_again(
     bank.next("lose")
     killed("crash-23", ledger_db, bank, bus)
     async with billing(ledger_db, bank, bus) as service:
-        assert (await service.charge()).state is EffectState.UNKNOWN
+        assert (await service.charge()).state == "unknown"
         await service.recover()
         await is_done_once(service)
         assert len(bank.requests) == 1
@@ -69,7 +66,7 @@ async def test_killed_while_rescuing_it_is_rescued_once(
     ledger_db.transact(lambda conn: conn.execute(update(effects).values(send_deadline=1)))
     killed("crash-25", ledger_db, bank, bus)
     async with billing(ledger_db, bank, bus) as service:
-        assert (await service.charge()).state is EffectState.UNKNOWN
+        assert (await service.charge()).state == "unknown"
         await service.recover()
         await is_done_once(service)
 
@@ -81,21 +78,17 @@ async def test_a_seal_whose_answer_is_lost_is_asked_for_again_and_is_one_seal(
     bank.next("drop")
     killed("crash-16", ledger_db, bank, bus, passes=1)  # dropped first; it dies before the resend
     async with billing(ledger_db, bank, bus) as service:
-        effect = await service.charge()
-        case = effect_actions.EffectToChange(effect.effect_id, bank.contract(), Delays())
-        act = actions.Action(action_id=uuid4(), actor="ann", reason="the order was withdrawn")
+        key = str(service.stored().idempotency_key)
         _pass_time(ledger_db)
-        await service.work_on("rescue")
-        ledger_db.transact(
-            lambda conn: effect_actions.cancel(service.ledger.ledger_context.on(conn), act, case)
-        )
+        await service.work("rescue")
+        with service.sessions.begin() as db:
+            assert service.collect.cancel(db, "481") is False, "it may have been executed"
     killed("crash-24", ledger_db, bank, bus)
-    key = str(effect.idempotency_key)
     assert bank._seal(key).state == "sealed", "the seal was there, and its answer lost"
     async with billing(ledger_db, bank, bus) as service:
-        assert (await service.charge()).state is EffectState.UNKNOWN
+        assert (await service.charge()).state == "unknown"
         await service.recover()
-        assert (await service.charge()).state is EffectState.CANCELLED
+        assert (await service.charge()).state == "cancelled"
         assert bank.effects == 0
         assert bank._seal(key).state == "sealed"
         service.check()
@@ -107,7 +100,7 @@ async def test_a_worker_that_slept_through_its_rescue_makes_no_second_charge(
 ):
     with asleep("crash-16", ledger_db, bank, bus):
         async with billing(ledger_db, bank, bus) as service:
-            assert (await service.charge()).state is EffectState.SENDING
+            assert (await service.charge()).state == "sending"
             await service.recover()
             await is_done_once(service)
             assert len(bank.requests) == 1
@@ -116,7 +109,7 @@ async def test_a_worker_that_slept_through_its_rescue_makes_no_second_charge(
         await is_done_once(service)
         assert len({seen.key for seen in bank.requests}) == 1
         assert len(bank.requests) == 2, "the sleeper sent as well, under the same key"
-        with service.ledger.engine.connect() as conn:
+        with service.landed.ledger.engine.connect() as conn:
             first, second = conn.execute(select(attempts).order_by(attempts.c.attempt_no)).all()
         assert (first.outcome, second.outcome) == ("abandoned", "success")
         assert first.late_outcome == "success", "its late answer is on record"
@@ -130,12 +123,12 @@ async def test_a_worker_that_slept_with_an_older_version_is_refused(
         async with billing(ledger_db, bank, bus) as service:
             await service.change_terms("terms 2", version=2)
             await service.work()
-            assert (await service.terms_effect(2)).state is EffectState.CONFIRMED
+            assert (await service.terms_effect(2)).state == "confirmed"
             assert bank.effects == 1
     async with billing(ledger_db, bank, bus) as service:
         await service.recover()
-        assert [seen.fence for seen in bank.requests] == ["terms/481/2", "terms/481/1"]
-        assert (await service.terms_effect(1)).state is EffectState.FENCED
+        assert [seen.fence for seen in bank.requests] == ["bank/481/2", "bank/481/1"]
+        assert (await service.terms_effect(1)).state == "fenced"
         standing = bank.newest("481")
         assert standing is not None
         assert (standing[0], bank.effects) == (2, 1)
@@ -150,7 +143,7 @@ async def test_a_schedule_that_is_lost_with_the_process_costs_nothing(
     killed(point, ledger_db, bank, bus)
     ledger_db.transact(lambda conn: conn.execute(delete(schedule)))
     async with billing(ledger_db, bank, bus) as service:
-        ledger_context = service.ledger.ledger_context
+        ledger_context = service.landed.ledger.ledger_context
         ledger_db.transact(lambda conn: rebuild.rebuild_schedule(ledger_context.on(conn)))
         await service.recover()
         await is_done_once(service)
@@ -161,7 +154,7 @@ async def test_a_full_disk_is_no_acknowledgement_and_leaves_no_half_rows(
     ledger_db: LedgerDb, bank: FaultyRecipient, bus: Path
 ):
     async with billing(ledger_db, bank, bus) as service:
-        engine = service.ledger.engine
+        engine = service.landed.ledger.engine
         pages = 0
 
         def bound(conn: object) -> None:
@@ -175,7 +168,7 @@ async def test_a_full_disk_is_no_acknowledgement_and_leaves_no_half_rows(
         assert service.receipts() == 1
         service.check()
         pages = 0
-        assert (await service.invoice()).status_code == 202
+        assert (await service.invoice()).status_code == 200
         await service.work()
         assert bank.effects == 2
         service.check()

@@ -7,15 +7,22 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
+import httpx
 import pytest
+from sqlalchemy import create_engine
+from sqlalchemy.orm import sessionmaker
 
-from landed.effects.rules.states import Certainty, EffectState
+from landed import Landed
+from landed.effects.rules.states import Certainty
+from landed.providers import GitHub, Stripe
+from landed.shared.clock import SystemClock
+from landed.shared.errors import ConfigurationError
 from landed.testing import FaultyRecipient
-from landed.webhooks.records import retention
 from tests.both_databases.conftest import LedgerDb
-from tests.both_databases.stories.billing import Billing, billing, bills
+from tests.both_databases.stories.billing import MAX_EVENT_AGE, Billing, billing, bills
 from tests.both_databases.stories.mortal import killed
 
 pytestmark = pytest.mark.real_loop
@@ -40,8 +47,8 @@ def bus(tmp_path: Path) -> Path:
 async def is_done_once(service: Billing) -> None:
     """One receipt, one row, one effect at the bank, one message under one id, nothing broken."""
     effect = await service.charge()
-    assert effect.state is EffectState.CONFIRMED
-    assert service.bank.acted == {str(effect.idempotency_key): 1}
+    assert effect.state == "confirmed"
+    assert service.bank.acted == {str(service.stored().idempotency_key): 1}
     assert (service.receipts(), service.count(bills)) == (1, 1)
     assert len(set(service.published())) == 1
     service.check()
@@ -52,7 +59,7 @@ async def test_the_same_event_at_once_and_after_a_restart_is_one_receipt_and_one
 ):
     async with billing(ledger_db, bank, bus) as service:
         answers = await asyncio.gather(*[service.invoice() for _ in range(20)])
-        assert {answer.status_code for answer in answers} == {202}
+        assert {answer.status_code for answer in answers} == {200}
         dispositions = [answer.headers["landed-disposition"] for answer in answers]
         assert sorted(dispositions) == ["accepted"] + ["duplicate"] * 19
         await service.work()
@@ -97,7 +104,7 @@ async def crash_and_recover(point: str, db: LedgerDb, bank: FaultyRecipient, bus
         assert service.receipts() == (0 if point == "crash-1" else 1)
         if not is_acknowledged:
             answer = await service.invoice()  # the shop knows no better
-            assert answer.status_code == 202
+            assert answer.status_code == 200
         await service.recover()
         await is_done_once(service)
 
@@ -111,9 +118,9 @@ async def test_an_old_event_after_a_newer_one_is_refused_by_the_bank(
         await service.change_terms("e1", version=1)
         await service.work()
         newer, older = await service.terms_effect(2), await service.terms_effect(1)
-        assert (newer.state, older.state) == (EffectState.CONFIRMED, EffectState.FENCED)
-        assert bank.acted == {str(newer.idempotency_key): 1}
-        assert [seen.fence for seen in bank.requests] == ["terms/481/2", "terms/481/1"]
+        assert (newer.state, older.state) == ("confirmed", "fenced")
+        assert bank.acted == {str(service.stored("481/2").idempotency_key): 1}
+        assert [seen.fence for seen in bank.requests] == ["bank/481/2", "bank/481/1"]
         standing = bank.newest("481")
         assert standing is not None
         assert standing[0] == 2
@@ -126,14 +133,14 @@ async def test_a_changed_payload_under_a_known_key_fails_and_reuses_nothing(
     async with billing(ledger_db, bank, bus) as service:
         await service.invoice("e1", cents=1200)
         await service.work()
-        before = await service.charge()
+        before = await service.charge(), service.stored()
         await service.invoice("e2", cents=9900)
         await service.work()
-        assert await service.charge() == before
+        assert (await service.charge(), service.stored()) == before
         assert bank.effects == 1
         assert service.count(bills) == 1, "the second handling was rolled back whole"
         assert len(service.published()) == 1
-        assert len(service.reviews()) == 1, "and a person is told"
+        assert service.incidents() == 1
         service.check()
 
 
@@ -146,7 +153,7 @@ async def test_an_unknown_result_is_reconciled_and_not_charged_again(
         await service.invoice()
         await service.work()
         await is_done_once(service)
-        assert (await service.charge()).certainty == Certainty.PROVEN
+        assert service.stored().certainty == Certainty.PROVEN
         assert len(bank.requests) == 1, "it was asked about, and not sent again"
 
 
@@ -163,22 +170,41 @@ async def test_an_unknown_result_of_nothing_is_sent_again_under_the_same_key(
 
 
 async def test_a_retained_event_replayed_is_a_repeat_and_beyond_the_boundary_is_refused(
-    ledger_db: LedgerDb, bank: FaultyRecipient, bus: Path
+    ledger_db: LedgerDb, bank: FaultyRecipient, bus: Path, monkeypatch: pytest.MonkeyPatch
 ):
-    old = "2001-02-03T04:05:06Z"
+    day, wall_ms = timedelta(days=1), SystemClock.wall_ms
+    now = datetime.fromtimestamp(SystemClock().wall_ms() / 1000, UTC)
+    old = (now - MAX_EVENT_AGE + day).isoformat()
     async with billing(ledger_db, bank, bus) as service:
         await service.invoice("e1", time=old)
         await service.work()
         replayed = await service.invoice("e1", time=old)
         assert replayed.headers["landed-disposition"] == "duplicate"
         await service.work()
-        now_us = service.ledger.ledger_context.now_us()
-        ledger_db.transact(
-            lambda conn: retention.raise_floor(conn, service.door.producer, now_us - 10**9)
-        )
+        two_days_ms = 2 * day // timedelta(milliseconds=1)
+        monkeypatch.setattr(SystemClock, "wall_ms", lambda self: wall_ms(self) + two_days_ms)
         for event in ("e1", "e0"):
-            refused = await service.invoice(event, time=old)
-            assert refused.status_code == 400
-            assert refused.json()["type"] == "urn:landed:problem:beyond-retention"
+            rejected = await service.invoice(event, time=old)
+            assert rejected.status_code == 400
+            assert rejected.json()["type"] == "urn:landed:problem:beyond-retention"
         await service.work()
         await is_done_once(service)
+        receiver = httpx.ASGITransport(await service.landed.background.receiving())
+        async with httpx.AsyncClient(transport=receiver) as client:  # as `landed receive` serves it
+            published = (await client.get("http://billing/.well-known/landed?producer=shop")).json()
+        assert published["replay_floor_us"] > datetime.fromisoformat(old).timestamp() * 1e6
+        assert published["retention_s"] > MAX_EVENT_AGE.total_seconds()
+
+
+@pytest.mark.parametrize(
+    ("provider", "age", "message"),
+    [
+        (Stripe, 30, "must be a positive timedelta"),
+        (Stripe, timedelta(0), "must be a positive timedelta"),
+        (GitHub, MAX_EVENT_AGE, "signs no event time"),
+    ],
+)
+def test_a_retention_boundary_that_cannot_be_applied_fails_at_startup(provider, age, message):
+    landed = Landed("shop", sessionmaker(create_engine("sqlite://")))
+    with pytest.raises(ConfigurationError, match=message):
+        landed.webhooks(provider(), max_event_age=age)

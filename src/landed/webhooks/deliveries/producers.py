@@ -112,8 +112,14 @@ class Producer:
     """How long a delivery may be under way after it was sent."""
     replay_s: float | None = 0.0
     """How far back its own console lets a person replay."""
+    max_age_s: float | None = None
+    """Deliveries of events that are older than this are rejected."""
     replay_floor_us: int | None = None
     """Events older than this are refused: a repeat could not be told from a first."""
+
+    def age_floor_us(self, now_us: int) -> int | None:
+        """Return the oldest event time that ``max_age_s`` allows, in microseconds since 1970."""
+        return None if self.max_age_s is None else now_us - int(self.max_age_s * 1_000_000)
 
     def __post_init__(self) -> None:
         if self.identity is IdentityRule.DERIVED and self.repeats_equal_events:

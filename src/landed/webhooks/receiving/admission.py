@@ -111,7 +111,7 @@ class DeliveryVerifier:
 
         Used as it is where the transport itself is the proof, as for a log that is followed.
         """
-        if is_beyond_floor(event, producer):
+        if is_beyond_floor(event, producer, floor_us=producer.age_floor_us(self.now_us())):
             return beyond_retention(producer.namespace)
         event = replace(event, headers=kept_headers(delivery.headers, producer))
         routes = self.registry.routes(producer.namespace)
@@ -189,7 +189,7 @@ def beyond_retention(namespace: str) -> RejectedDelivery:
     return RejectedDelivery(
         status=400,
         reason="beyond-retention",
-        detail=f"older than the replay floor of {namespace}: a repeat could not be told from a first",
+        detail=f"the event is older than the retention boundary of {namespace}",
     )
 
 

@@ -213,7 +213,9 @@ class WebhookApp:
         name = parse_qs(query.decode("latin-1")).get("producer", [""])[0]
         intake = self.intake
         try:
-            described = await asyncio.to_thread(describe, intake.engine, intake.registry, name)
+            described = await asyncio.to_thread(
+                describe, intake.engine, intake.registry, name, intake.now_us()
+            )
         except LandedError:
             return problem(RejectedDelivery(status=503, reason="unavailable", retry_after_s=1))
         if described is None:

@@ -16,7 +16,9 @@ LEVELS = (
 )
 
 
-def describe(engine: Engine, registry: Registry, name: str) -> dict[str, object] | None:
+def describe(
+    engine: Engine, registry: Registry, name: str, now_us: int
+) -> dict[str, object] | None:
     """The document of ``/.well-known/landed?producer=NAME``; None if there is no such producer.
 
     Each is told of itself only: who else delivers here is nobody's business.
@@ -30,7 +32,7 @@ def describe(engine: Engine, registry: Registry, name: str) -> dict[str, object]
         return None
 
     def work(conn: Connection) -> int | None:
-        floors = (producer.replay_floor_us, replay_floor(conn, name))
+        floors = (producer.replay_floor_us, replay_floor(conn, name), producer.age_floor_us(now_us))
         return max((floor for floor in floors if floor is not None), default=None)
 
     floor = transact(engine, work, is_durable=False)

@@ -1,0 +1,182 @@
+"""Essential tests with ``Landed`` on both sides: an ordered effect, and a route with ``@landed.once``."""
+
+import shutil
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager
+from datetime import timedelta
+from pathlib import Path
+from typing import Annotated, Any
+
+import httpx
+import pytest
+from fastapi import Body, FastAPI
+from sqlalchemy import create_engine, select
+from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
+from sqlalchemy.orm import Session, sessionmaker
+
+from landed import Api, ApiClient, Contract, Fence, Found, InProgress, Landed, NotFound, Tombstoned
+from landed.idempotency import Promises
+from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
+from tests.both_databases.programs import note, notes
+from tests.both_databases.stories.billing import run_worker
+
+pytestmark = pytest.mark.real_loop
+
+
+class Crm(httpx.AsyncBaseTransport):
+    """The recipient, and the network in front of it."""
+
+    def __init__(self, url: str) -> None:
+        self.engine = create_engine(url)
+        notes.create(self.engine)
+        landed = Landed(LEDGER, sessionmaker(self.engine), caller="everybody")
+        app = FastAPI()
+        landed.install(app)
+        app.include_router(landed.key_router(Promises(key_retention_s=86_400)))
+
+        @app.put("/fenced")
+        @landed.once(fence="header")
+        def fenced(plan: Annotated[str, Body(embed=True)], db: Session) -> dict:
+            db.execute(note(plan))
+            return {"plan": plan}
+
+        @app.put("/unfenced")
+        @landed.once
+        def unfenced(plan: Annotated[str, Body(embed=True)], db: Session) -> dict:
+            db.execute(note(plan))
+            return {"plan": plan}
+
+        self._app = httpx.ASGITransport(app)
+        self.writes: list[httpx.Request] = []
+        self.first_write = "arrives"
+
+    async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
+        if request.method == "PUT":
+            self.writes.append(request)
+            if len(self.writes) == 1 and self.first_write != "arrives":
+                if self.first_write == "loses its response":
+                    await self._app.handle_async_request(request)
+                raise httpx.ReadTimeout("no response", request=request)
+        return await self._app.handle_async_request(request)
+
+    async def deliver_delayed_request(self) -> int:
+        return (await self._app.handle_async_request(self.writes[0])).status_code
+
+    def plans(self) -> list[str]:
+        """Return every plan that was applied, in order."""
+        with self.engine.connect() as conn:
+            return list(conn.execute(select(notes.c.text).order_by(notes.c.id)).scalars())
+
+
+class Shop:
+    """The sender. The recipient deduplicates, but no contract says so, so nothing is resent."""
+
+    def __init__(self, path: Path, crm: Crm) -> None:
+        self.engine = create_async_engine(f"sqlite+aiosqlite:///{path}")
+        self.sessions = async_sessionmaker(self.engine)
+        self.landed = Landed(LEDGER, self.sessions)
+        self._crm = crm
+
+    @asynccontextmanager
+    async def running(self, *controls: str) -> AsyncIterator[None]:
+        has_fence = "fence" in controls
+        provider = Api("crm", "http://crm", contract=Contract(fence=Fence() if has_fence else None))
+        provider.transport = self._crm
+        order: dict[str, Any] = {"version": "{revision}", "latest_wins": True} if has_fence else {}
+
+        @self.landed.effect(provider, key="{user}/{revision}", order_by="{user}", **order)
+        async def set_plan(api: ApiClient, user: int, revision: int, plan: str) -> httpx.Response:
+            path = "/fenced" if has_fence else "/unfenced"
+            return await api.put(path, json={"plan": plan}, headers={"idempotency-key": api.key})
+
+        async def find(api: ApiClient, user: int, revision: int, plan: str) -> object:
+            response = await api.get(f"/idempotency-keys/{api.key}")
+            if response.headers["landed-key-state"] == "acted":
+                return Found(response.json())
+            return NotFound() if response.status_code == 404 else InProgress()
+
+        async def forbid(api: ApiClient, user: int, revision: int, plan: str) -> object:
+            response = await api.post(f"/idempotency-keys/{api.key}/seal")
+            if response.status_code == 409:
+                return Found(response.json())
+            response.raise_for_status()
+            return Tombstoned()
+
+        if "lookup" in controls:
+            set_plan.lookup(find)
+        if "tombstone" in controls:
+            set_plan.tombstone(forbid)
+        self.set_plan = set_plan
+        await self.landed.start()
+        try:
+            yield
+        finally:
+            await self.landed.close()
+            await self.engine.dispose()
+
+    async def change_plan(self, revision: int, plan: str) -> None:
+        async with self.sessions.begin() as db:
+            await self.set_plan.later(db, 7, revision, plan)
+        await run_worker(self.landed)
+        async with self.sessions.begin() as db:  # an effect behind an older one polls once a second
+            await self.set_plan.reschedule(db, f"7/{revision}", after=timedelta(0))
+        await run_worker(self.landed)
+
+    async def states(self) -> list[str]:
+        return [(await self.set_plan.get(f"7/{revision}")).state for revision in (1, 2)]
+
+
+@pytest.fixture
+def crm(ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch) -> Iterator[Crm]:
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+    recipient = Crm(ledger_db.url)
+    yield recipient
+    recipient.engine.dispose()
+
+
+@pytest.fixture
+def shop(crm: Crm, sqlite_template: Path, tmp_path: Path) -> Shop:
+    return Shop(shutil.copy(sqlite_template, tmp_path / "shop.db"), crm)
+
+
+async def test_a_delayed_old_request_is_rejected_by_the_recipients_fence(shop: Shop, crm: Crm):
+    async with shop.running("fence"):
+        crm.first_write = "is delayed"
+        await shop.change_plan(1, "pro")
+        await shop.change_plan(2, "free")
+        assert [write.headers["landed-fence"] for write in crm.writes] == ["crm/7/1", "crm/7/2"]
+        assert await crm.deliver_delayed_request() == 412
+        assert crm.plans() == ["free"]
+        assert (await shop.set_plan.get("7/1")).happened is None, (
+            "the sender never saw the rejection"
+        )
+        assert (await shop.set_plan.get("7/2")).happened is True
+
+
+async def test_an_old_version_that_is_enqueued_late_ends_as_fenced(shop: Shop, crm: Crm):
+    async with shop.running("fence"):
+        await shop.change_plan(2, "free")
+        await shop.change_plan(1, "pro")
+        assert await shop.states() == ["fenced", "confirmed"]
+        assert (len(crm.writes), crm.plans()) == (2, ["free"])
+
+
+async def test_a_delayed_old_request_is_rejected_by_a_tombstone(shop: Shop, crm: Crm):
+    async with shop.running("tombstone"):
+        crm.first_write = "is delayed"
+        await shop.change_plan(1, "pro")
+        await shop.change_plan(2, "free")
+        assert await shop.states() == ["fenced", "confirmed"]
+        assert await crm.deliver_delayed_request() == 410
+        assert crm.plans() == ["free"]
+
+
+@pytest.mark.parametrize("control", ["lookup", "tombstone"])
+async def test_a_lost_response_is_recovered_from_the_key_router(shop: Shop, crm: Crm, control: str):
+    async with shop.running(control):
+        crm.first_write = "loses its response"
+        await shop.change_plan(1, "pro")
+        await shop.change_plan(2, "free")
+        assert await shop.states() == ["confirmed", "confirmed"]
+        assert (await shop.set_plan.get("7/1")).answer == {"plan": "pro"}
+        assert (len(crm.writes), crm.plans()) == (2, ["pro", "free"])
