@@ -20,25 +20,27 @@ from tests.support import forked
 from tests.support.async_drivers import ASYNC_DRIVERS, async_url
 
 COPIES = 3
+ATTEMPTS_MAX = 100
 AT_ONCE = 8
 """Keys under way at a time."""
 FATES = ["ok"] * 14 + ["raise"] * 4 + ["die", "die after the commit"]
 
 
 async def ask(http, ports, key, dice, counted):
-    """Send one copy of a request until it has an answer, as a client should."""
-    while True:
+    """Retry a request until it succeeds. A failure that was not injected fails the test instead of looping."""
+    for _ in range(ATTEMPTS_MAX):
         fate, port = dice.choice(FATES), dice.choice(ports)
         try:
             url = f"http://127.0.0.1:{port}/orders/{key}"
             answer = await http.post(url, headers={"idempotency-key": key, "x-fate": fate})
-        except httpx.HTTPError:
+        except (httpx.NetworkError, httpx.RemoteProtocolError):  # a timeout means a stuck server
             counted["lost"] += 1
             continue
         counted[answer.status_code] += 1
         if answer.status_code == 201:
             return answer.content
-        assert answer.status_code in (409, 500, 503), answer.text
+        assert answer.status_code in (409, 503) or (answer.status_code, fate) == (500, "raise")
+    pytest.fail(f"{key} did not succeed in {ATTEMPTS_MAX} attempts: {dict(counted)}")
 
 
 async def asked(ports, keys):
