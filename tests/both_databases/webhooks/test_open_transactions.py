@@ -5,60 +5,75 @@ from __future__ import annotations
 import asyncio
 
 import pytest
+from sqlalchemy import func, select, text
+from sqlalchemy.orm import Session
 
-from landed.webhooks import Ledger
-from landed.webhooks.receiving import Acknowledged
-from tests.both_databases.conftest import LedgerDb
-from tests.both_databases.declarations import begun
-from tests.both_databases.delivering import TYPE, Door, door
+from landed import ReceivedEvent
+from landed.effects.database.tables import receipts
+from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
+from tests.both_databases.programs import Program
 
 pytestmark = [
     pytest.mark.real_loop,
     pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True),
 ]
-INVOICE = {"type": TYPE, "data": {"id": "481", "cents": 1200}}
+TYPE = "invoice.finalized"
 HANGS_S = 30.0
 """Nothing here waits for so long, unless it waits for the open transaction."""
 
 
-def received_within(ledger: Ledger, tx, at: Door, id: str):
-    """Take an event in a transaction of the caller's own."""
-    made = at.webhook(INVOICE, id=id)
-    return ledger.receive_within(tx, at.producer, headers=made["headers"], body=made["content"])
+@pytest.fixture
+def program(ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch) -> Program:
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+    program = Program(ledger_db)
+
+    @program.stripe.on(TYPE)
+    def bill(event: ReceivedEvent, db: Session) -> None: ...
+
+    return program
 
 
-async def test_an_open_transaction_holds_up_its_own_event_and_nobody_else(ledger_db: LedgerDb):
+def delivery(program: Program, id: str) -> tuple[dict[str, str], bytes]:
+    return program.stripe.vendor.sign(TYPE, {"id": "481"}, id)
+
+
+async def test_an_open_transaction_holds_up_its_own_event_and_nobody_else(program: Program):
     """Guards against one transaction that, as long as it is open, stops all receiving."""
-    async with door(ledger_db) as at:
-        with begun(at.ledger) as tx:
-            assert isinstance(received_within(at.ledger, tx, at, "held"), Acknowledged)
+    stripe = program.stripe
+    async with program:
+        deliveries = {id: delivery(program, id) for id in ("held", "a", "b", "c", "d")}
+        with program.sessions.begin() as db:
+            assert stripe.receive_sync(*deliveries["held"], db).status_code == 200
             async with asyncio.timeout(HANGS_S):
                 # The first is alone in its group; the others and a second repeat share the next.
-                answers = await asyncio.gather(
-                    *(at.post(at.webhook(INVOICE, id=id)) for id in ("held", "a", "held", "b", "c"))
+                responses = await asyncio.gather(
+                    *(stripe.receive(*deliveries[id]) for id in ("held", "a", "held", "b", "c"))
                 )
-                later = [await at.post(at.webhook(INVOICE, id=id)) for id in ("held", "d")]
-            assert [answer.status_code for answer in answers] == [503, 202, 503, 202, 202]
-            assert [answer.status_code for answer in later] == [503, 202]
-            assert answers[0].headers["retry-after"] == "5"
-            assert "still open" in answers[0].json()["detail"]
-    async with door(ledger_db) as at:
-        again = await at.post(at.webhook(INVOICE, id="held"))
+                later = [await stripe.receive(*deliveries[id]) for id in ("held", "d")]
+            assert [response.status_code for response in responses] == [503, 200, 503, 200, 200]
+            assert [response.status_code for response in later] == [503, 200]
+            assert responses[0].headers["retry-after"] == "5"
+            assert b"still open" in responses[0].body
+    async with program:  # a restart, because a receiver remembers a held event for a few seconds
+        again = await stripe.receive(*deliveries["held"])
         assert again.headers["landed-disposition"] == "duplicate"
 
 
-async def test_a_transaction_that_would_wait_for_another_one_can_go_on(ledger_db: LedgerDb):
+async def test_a_transaction_that_would_wait_for_another_one_can_go_on(program: Program):
     """Guards against a program's own transaction that hangs, or is lost, at an event held by another."""
-    async with door(ledger_db) as at:
-        with begun(at.ledger) as first, begun(at.ledger) as second:
-            assert isinstance(received_within(at.ledger, first, at, "held"), Acknowledged)
-            before = second.conn.exec_driver_sql("SHOW lock_timeout").scalar_one()
+    receive = program.stripe.receive_sync
+    async with program:
+        held = delivery(program, "held")
+        with program.sessions.begin() as first, program.sessions.begin() as second:
+            assert receive(*held, first).status_code == 200
+            before = second.scalar(text("SHOW lock_timeout"))
             async with asyncio.timeout(HANGS_S):
-                refused = await asyncio.to_thread(received_within, at.ledger, second, at, "held")
-            assert (refused.status, refused.retry_after_s) == (503, 5)
-            assert isinstance(received_within(at.ledger, second, at, "other"), Acknowledged)
-            assert second.conn.exec_driver_sql("SHOW lock_timeout").scalar_one() == before
-        assert at.counts()["receipts"] == 2
+                rejected = await asyncio.to_thread(receive, *held, second)
+            assert (rejected.status_code, rejected.headers["retry-after"]) == (503, "5")
+            assert receive(*delivery(program, "other"), second).status_code == 200
+            assert second.scalar(text("SHOW lock_timeout")) == before
+        with program.sessions() as db:
+            assert db.scalar(select(func.count()).select_from(receipts)) == 2
 
 
 def test_sessions_of_ours_notice_a_machine_that_vanished(ledger_db: LedgerDb):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import base64
 import hashlib
 from collections.abc import Iterator
@@ -21,7 +22,7 @@ from landed.effects.database.metadata import DIGEST_KEY_CHECK
 from landed.effects.database.session import read
 from landed.effects.database.tables import actions, effects, meta, outbox, schedule
 from landed.shared import payload_keys
-from landed.webhooks import Api, EvidenceEvent, Ledger, ReceivedEvent, Result
+from landed.webhooks import Api, EvidenceEvent, ReceivedEvent, Result
 from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
 from landed.webhooks.operations.forgetting import kept_of
 from landed.webhooks.records import names, receipts
@@ -510,19 +511,21 @@ async def test_an_encrypted_event_proves_what_became_of_an_effect(ledger_db: Led
 
 
 def test_the_program_gives_its_keys_where_it_names_its_database(ledger_db: LedgerDb) -> None:
-    """Guards against an argument that one of the two doors forgets."""
     payload_keys._HELD.clear()
     Landed("tests", sessionmaker(ledger_db.engine), payload_keys=[TWO, ONE])
     assert payload_keys.held() == payload_keys.PayloadKeys([TWO, ONE])
-    Ledger("tests", ledger_db.url, payload_keys=[TWO, ONE])
+    Landed("tests", sessionmaker(ledger_db.engine), payload_keys=[TWO, ONE])
     with pytest.raises(ConfigurationError, match="one set of keys"):
-        Ledger("tests", ledger_db.url, payload_keys=[ONE])
+        Landed("tests", sessionmaker(ledger_db.engine), payload_keys=[ONE])
 
 
 def start(db: LedgerDb) -> None:
-    ledger = Ledger("tests", db.url)
-    ledger.prepare()
-    ledger.close()
+    async def start_and_close() -> None:
+        landed = Landed("tests", sessionmaker(db.engine))
+        await landed.start()
+        await landed.close()
+
+    asyncio.run(start_and_close())
 
 
 def test_the_secret_that_contents_are_compared_with_can_be_taken_out_of_a_database(

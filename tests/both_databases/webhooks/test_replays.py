@@ -3,32 +3,37 @@
 from __future__ import annotations
 
 import asyncio
+import base64
 import json
 import random
 from dataclasses import dataclass, replace
+from datetime import timedelta
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar
 
 import pytest
+from pydantic import BaseModel, field_validator
 from sqlalchemy import select, update
+from sqlalchemy.orm import Session, sessionmaker
 
+from landed import Api, ApiClient, Landed, ReceivedEvent
 from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import transact
 from landed.effects.database.tables import effects as effect_rows
 from landed.effects.database.tables import quarantine, receipts, schedule
 from landed.effects.errors import ApprovalMissingError
 from landed.effects.rules.answers import Ambiguous, Success
-from landed.webhooks import Invalid, Ledger
-from landed.webhooks.deliveries.events import IdentityRule
+from landed.providers import StandardWebhooks
 from landed.webhooks.handling.handlers import HandlerAgent
 from landed.webhooks.records import retention, runs
 from landed.webhooks.replays.backfill import RunContext, go, step
 from landed.webhooks.replays.dry_run import preview
 from landed.webhooks.replays.sources import DeliveryFile, ReceiptList
+from landed.webhooks.source import Source
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
-from tests.both_databases.declarations import ACME, Charge
-from tests.both_databases.delivering import KEY, TYPE, Door, door, sign
+from tests.both_databases.declarations import ACME
+from tests.both_databases.delivering import KEY, TYPE, sign
 
 pytestmark = pytest.mark.real_loop
 DAY_US = 24 * 3_600_000_000
@@ -38,17 +43,37 @@ class KilledError(BaseException):
     """Ends everything, like a kill."""
 
 
+class Invoice(BaseModel):
+    id: str
+    cents: int
+    accepts_strings: ClassVar[bool] = False
+
+    @field_validator("cents", mode="before")
+    @classmethod
+    def check_cents(cls, cents: object) -> object:
+        if isinstance(cents, str) and not cls.accepts_strings:
+            raise ValueError("cents must be a number")
+        return cents
+
+
 @dataclass
 class Shop:
-    """A ledger whose handler asks for one effect an invoice, and its run context."""
+    """An application whose handler enqueues one effect per invoice, and its run context."""
 
     db: LedgerDb
-    ledger: Ledger
+    landed: Landed
+    webhooks: Source
     path: Path
 
+    def deliver(self, line: str) -> str:
+        """Deliver a line as live traffic, and return its disposition."""
+        stored = json.loads(line)
+        response = self.webhooks.receive_sync(stored["headers"], stored["body"].encode())
+        return response.headers["landed-disposition"]
+
     def line(self, id: str, *, cents: Any = 1200, age_s: int = 0, key: bytes = KEY.secret) -> str:
-        body = json.dumps({"type": TYPE, "id": id, "cents": cents})
-        at_s = self.ledger.ledger_context.now_us() // 1_000_000 - age_s
+        body = json.dumps({"type": TYPE, "data": {"id": id, "cents": cents}})
+        at_s = self.landed.ledger.ledger_context.now_us() // 1_000_000 - age_s
         headers = {
             "Webhook-Id": id,
             "Webhook-Timestamp": str(at_s),
@@ -75,10 +100,13 @@ class Shop:
 
         def work(conn):
             run_id = runs.create(
-                self.ledger.ledger_context.on(conn), plan, by="bob", why="an outage"
+                self.landed.ledger.ledger_context.on(conn), plan, by="bob", why="an outage"
             )
             runs.approve(
-                self.ledger.ledger_context.on(conn), run_id, by="ann", plan_digest=plan.digest()
+                self.landed.ledger.ledger_context.on(conn),
+                run_id,
+                by="ann",
+                plan_digest=plan.digest(),
             )
             return run_id
 
@@ -86,9 +114,9 @@ class Shop:
 
     def run_context(self, **more: Any) -> RunContext:
         return RunContext(
-            engine=self.ledger.engine,
-            ledger_context=self.ledger.ledger_context,
-            registry=self.ledger.registry,
+            engine=self.landed.ledger.engine,
+            ledger_context=self.landed.ledger.ledger_context,
+            registry=self.landed.ledger.registry,
             **more,
         )
 
@@ -103,8 +131,8 @@ class Shop:
     def handle(self) -> list[str]:
         """Let the handlers run; returns the keys of all effects."""
         agent = HandlerAgent(
-            LedgerDatabase(self.ledger.engine, self.ledger.ledger_context),
-            self.ledger.registry,
+            LedgerDatabase(self.landed.ledger.engine, self.landed.ledger.ledger_context),
+            self.landed.ledger.registry,
             owner="w1",
             chance=random.Random(1),
         )
@@ -119,40 +147,28 @@ class Shop:
 
 
 @pytest.fixture
-def shop(ledger_db: LedgerDb, tmp_path: Path):
-    def check(document: Any) -> Any:
-        if not isinstance(document["cents"], int):
-            raise Invalid("cents is a number")
-        return document
+def shop(ledger_db: LedgerDb, tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+    landed = Landed(LEDGER, sessionmaker(ledger_db.engine))
+    secret = "whsec_" + base64.b64encode(KEY.secret).decode()
+    webhooks = landed.webhooks(StandardWebhooks(secret), name="shop")
 
-    ledger = Ledger(LEDGER, ledger_db.url, digest_key=DIGEST_KEY)
-    from landed.webhooks import StandardScheme
-
-    producer = ledger.producer(
-        "shop",
-        authentication=StandardScheme(keys=(KEY,)),
-        types={TYPE: check},
-        identity=IdentityRule.WEBHOOK_ID,
-        has_signed_event_time=True,
+    @landed.effect(
+        Api("acme", "https://acme.example", idempotency_ttl=timedelta(days=1)),
+        key="invoice/{id}/collect",
     )
-    collect = ledger.recipient("acme", ACME).effect("collect", Charge)
-    collect.send(_never)
-    collect.lookup(_never)
+    async def collect(api: ApiClient, id: str, cents: int) -> None:
+        raise AssertionError(f"{api} must not be used in these tests")
 
-    @ledger.on(producer, TYPE)
-    def bill(tx: Any, event: Any) -> None:
-        if event.data["cents"] < 0:
+    @webhooks.on(TYPE)
+    def bill(event: ReceivedEvent[Invoice], db: Session) -> None:
+        if event.data.cents < 0:
             raise ValueError("negative")
-        key = f"invoice/{event.data['id']}/collect"
-        tx.request(collect, key, Charge(event.data["id"], event.data["cents"]))
+        collect.later(db, event.data.id, event.data.cents)
 
-    ledger.prepare()
-    yield Shop(ledger_db, ledger, tmp_path / "stored.jsonl")
-    ledger.close()
-
-
-async def _never(_call: Any) -> Any:
-    raise AssertionError("no network in these tests")
+    asyncio.run(landed.start())
+    yield Shop(ledger_db, landed, webhooks, tmp_path / "stored.jsonl")
+    asyncio.run(landed.close())
 
 
 def test_a_backfill_counts_every_item_and_pauses_on_a_conflict(shop: Shop):
@@ -190,7 +206,7 @@ def test_an_unapproved_run_takes_nothing(shop: Shop):
     plan = shop.plan()
     run_id = shop.db.transact(
         lambda conn: runs.create(
-            shop.ledger.ledger_context.on(conn), plan, by="bob", why="an outage"
+            shop.landed.ledger.ledger_context.on(conn), plan, by="bob", why="an outage"
         )
     )
     with pytest.raises(ApprovalMissingError):
@@ -219,13 +235,13 @@ def test_the_rate_holds_over_two_workers_and_a_restart(shop: Shop):
             return float(self.ms)
 
     clock = Turned()
-    ledger_context = replace(shop.ledger.ledger_context, clock=clock)
+    ledger_context = replace(shop.landed.ledger.ledger_context, clock=clock)
     run_id = shop.approved(rate_per_s=20.0, is_stale_approved=True)
     source = shop.source(*[shop.line(f"i{n}") for n in range(100)])
     taken: list[int] = []
     workers = [replace(shop.run_context(), ledger_context=ledger_context) for _ in range(2)]
     housekeepers = [worker.verifier() for worker in workers]
-    transact(shop.ledger.engine, lambda conn: runs.start(ledger_context.on(conn), run_id))
+    transact(shop.landed.ledger.engine, lambda conn: runs.start(ledger_context.on(conn), run_id))
     for tick in range(30):
         if tick == 15:
             workers = [replace(shop.run_context(), ledger_context=ledger_context) for _ in range(2)]
@@ -241,9 +257,9 @@ def test_the_rate_holds_over_two_workers_and_a_restart(shop: Shop):
 def test_a_run_in_doubt_is_paused_with_the_numbers_and_goes_on_once_it_is_settled(shop: Shop):
     run_id = shop.approved()
     source = shop.source(*[shop.line(f"i{n}") for n in range(40)])
-    worker, ledger_context = shop.run_context(batch=20), shop.ledger.ledger_context
+    worker, ledger_context = shop.run_context(batch=20), shop.landed.ledger.ledger_context
     housekeeper = worker.verifier()
-    transact(shop.ledger.engine, lambda conn: runs.start(ledger_context.on(conn), run_id))
+    transact(shop.landed.ledger.engine, lambda conn: runs.start(ledger_context.on(conn), run_id))
     assert step(worker, housekeeper, run_id, source).done == 20
     shop.handle()
     with shop.db.engine.connect() as conn:
@@ -284,7 +300,8 @@ def test_killed_anywhere_a_run_neither_skips_nor_recounts(shop: Shop):
         worker = shop.run_context(note=note, batch=4)
         housekeeper = worker.verifier()
         transact(
-            shop.ledger.engine, lambda conn: runs.start(shop.ledger.ledger_context.on(conn), run_id)
+            shop.landed.ledger.engine,
+            lambda conn: runs.start(shop.landed.ledger.ledger_context.on(conn), run_id),
         )
         try:
             while step(worker, housekeeper, run_id, source).state == "running":
@@ -344,31 +361,26 @@ def test_stale_signatures_pass_only_under_approval_and_false_ones_never(shop: Sh
 
 
 def test_a_run_yields_to_live_events_that_wait(shop: Shop):
-    async def live() -> None:
-        async with door(
-            shop.db, ledger=(shop.ledger, shop.ledger.registry.producers["shop"])
-        ) as at:
-            made = json.loads(shop.line("live"))
-            await at.post({"content": made["body"], "headers": made["headers"]})
-
-    asyncio.run(live())
+    assert shop.deliver(shop.line("live")) == "accepted"
     late = update(schedule).values(ready_at=schedule.c.ready_at - 120_000_000)
     shop.db.transact(lambda conn: conn.execute(late))
     run_id = shop.approved()
     source = shop.source(shop.line("old"))
     run_context = shop.run_context()
     housekeeper = run_context.verifier()
-    shop.db.transact(lambda conn: runs.start(shop.ledger.ledger_context.on(conn), run_id))
+    shop.db.transact(lambda conn: runs.start(shop.landed.ledger.ledger_context.on(conn), run_id))
     assert step(run_context, housekeeper, run_id, source)[2:] == ("running", "live traffic")
     shop.handle()
     assert step(run_context, housekeeper, run_id, source).done == 1
 
 
 def test_a_run_refuses_what_is_older_than_the_replay_floor(shop: Shop):
-    producer = shop.ledger.registry.producers["shop"]
-    now_us = shop.ledger.ledger_context.now_us()
+    producer = shop.landed.ledger.registry.producers["shop"]
+    now_us = shop.landed.ledger.ledger_context.now_us()
     shop.db.transact(lambda conn: retention.raise_floor(conn, producer, now_us - DAY_US))
-    body = json.dumps({"type": TYPE, "id": "a", "cents": 1, "timestamp": "2001-02-03T04:05:06Z"})
+    body = json.dumps(
+        {"type": TYPE, "data": {"id": "a", "cents": 1}, "timestamp": "2001-02-03T04:05:06Z"}
+    )
     at_s = now_us // 1_000_000
     headers = {
         "webhook-id": "a",
@@ -380,19 +392,16 @@ def test_a_run_refuses_what_is_older_than_the_replay_floor(shop: Shop):
     assert shop.counts(run_id) == {"rejected": 1}
 
 
-def test_a_reprocessing_releases_what_the_declarations_of_today_accept(shop: Shop):
+def test_a_reprocessing_releases_what_the_declarations_of_today_accept(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch
+):
     run_id = shop.approved()
     shop.run(run_id, shop.source(shop.line("good", cents="5"), shop.line("bad", cents="x")))
     assert shop.counts(run_id) == {"quarantined": 2}
     assert shop.handle() == []
-    types = shop.ledger.registry.producers["shop"].types
-
-    def check(document: Any) -> Any:
-        return {**document, "cents": int(document["cents"])}
-
-    types[TYPE] = replace(types[TYPE], versions={None: check})  # type: ignore[index]
+    monkeypatch.setattr(Invoice, "accepts_strings", True)
     again = shop.approved(kind=runs.REPROCESS, label="schema 2", source="quarantine")
-    source = ReceiptList(shop.ledger.engine, "shop", not_after=again)
+    source = ReceiptList(shop.landed.ledger.engine, "shop", not_after=again)
     assert shop.run(again, source).state == "completed"
     assert shop.counts(again) == {"accepted": 1, "quarantined": 1}
     assert shop.handle() == ["invoice/good/collect"]
@@ -401,18 +410,5 @@ def test_a_reprocessing_releases_what_the_declarations_of_today_accept(shop: Sho
             select(quarantine.c.run_id).where(quarantine.c.decision == "released")
         ).scalar_one()
     assert decided == again
-
-    async def redelivered() -> str:
-        async with door(
-            shop.db, ledger=(shop.ledger, shop.ledger.registry.producers["shop"])
-        ) as at:
-            stored = json.loads(shop.line("good", cents="5"))
-            made = {"content": stored["body"], "headers": stored["headers"]}
-            return await _word(at, made)
-
-    assert asyncio.run(redelivered()) == "duplicate"
+    assert shop.deliver(shop.line("good", cents="5")) == "duplicate"
     assert shop.handle() == ["invoice/good/collect"]
-
-
-async def _word(at: Door, made: dict[str, Any]) -> str:
-    return str((await at.post(made)).headers["landed-disposition"])
