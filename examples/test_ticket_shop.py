@@ -34,10 +34,14 @@ class Buyers:
         self.http = httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://shop")
         self.name, self.number = uuid4(), 0
 
-    async def post(self, path, user="ann", **body):
+    async def post(self, path, user="ann", attempts=1, **body):
         self.number += 1
         headers = {"x-user": user, "idempotency-key": f"{self.name}-{self.number}"}
-        return await self.http.post(path, json=body, headers=headers)
+        for _ in range(attempts):  # a busy database responds with 503: retry with the same key
+            response = await self.http.post(path, json=body, headers=headers)
+            if response.status_code != 503:
+                break
+        return response
 
     async def concert(self, seats):
         made = await self.post("/concerts", name="Trio", seats=seats, cents=2500)
@@ -75,7 +79,7 @@ async def test_a_seat_is_sold_once_to_buyers_who_come_together(shop):
     wanted = [{n, n % 12 + 1} for n in range(1, 13)] * 2  # each seat is wanted by four
     answers = await asyncio.gather(
         *(
-            buyers.post(f"{concert}/orders", user=f"buyer-{n}", seats=sorted(seats))
+            buyers.post(f"{concert}/orders", user=f"buyer-{n}", attempts=10, seats=sorted(seats))
             for n, seats in enumerate(wanted)
         )
     )
