@@ -308,7 +308,7 @@ async def test_a_lookup_added_by_a_later_release_resolves_waiting_effects(
     new_effect.lookup(lambda api, user, revision, plan: Found())
     async with old, new:
         enqueue(old, old_effect, 7, 1)
-        await old.work()
+        await work(old, 3)
         await work(new)
         assert await states(new_effect, "7/1") == ["confirmed"]
 

@@ -306,6 +306,7 @@ def press(conn: Connection, db: LedgerDb, program: Any, entry: dict[str, Any], d
     now = decide(db.on(conn), program.ledger.registry, entry["id"], wish)
     if not now.get("ended"):
         assert now["progress"] == {"done": 0, "of": 1, "failed": 0}
-        due = select(func.count()).select_from(schedule).where(schedule.c.ready_at.is_not(None))
+        soon_us = db.on(conn).now_us() + 60_000_000  # before an unknown outcome's periodic check
+        due = select(func.count()).select_from(schedule).where(schedule.c.ready_at < soon_us)
         assert conn.execute(due).scalar_one() > 0
     raise TakenBackError

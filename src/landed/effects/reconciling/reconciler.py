@@ -407,11 +407,10 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             return
         if not is_known_otherwise:
             settle.ask_person(db, effect, why="nothing but a person can settle it")
-        later_us = (
-            worker_context.worker_settings.question_max_us
-            if doubt.contract.evidence_of(effect.effect_type)
-            else None
-        )
+        # Check again later: an event may arrive, or a later release may add a lookup.
+        later_us: int | None = worker_context.worker_settings.question_max_us
+        if doubt.contract.seal is not None and not doubt.contract.evidence_of(effect.effect_type):
+            later_us = None  # a newer effect wakes it, for its tombstone
         schedule.rearm(db, claimed.claim, delay_us=later_us)
 
     def _note_asked(

@@ -67,7 +67,6 @@ def _failing(conn: Connection) -> Iterator[Select[Any]]:
 def _doubts(conn: Connection) -> Iterator[Select[Any]]:
     needs_nobody = _without_person(conn, effects.c.effect_id)
     yield select(effects.c.effect_id).where(_AGAIN, needs_nobody).order_by(effects.c.created_at)
-    # A doubt that only a person can end has no time at which it is asked about.
     for recipient in conn.execute(select(contracts.c.recipient).distinct()).scalars():
         yield (
             select(schedule.c.subject_id)
