@@ -27,10 +27,11 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from landed.fastapi.body import RecordedBody
 from landed.idempotency.checks import no_stream
 from landed.idempotency.guard import StoredAnswer
+from landed.idempotency.held import is_held
 from landed.idempotency.once import OnceFunction
 from landed.idempotency.refusals import RequestRefusedError, database_busy, key_in_use
 from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
-from landed.shared.errors import LandedError
+from landed.shared.errors import ConfigurationError, LandedError
 from landed.shared.fingerprint import digest_parts
 from landed.shared.refused import PROBLEM_TYPE, Refused, is_final
 
@@ -85,6 +86,19 @@ def note_session(session: Session, transaction: SessionTransaction) -> None:
         exchange.begun[session] = transaction
 
 
+def reject_other_session(session: Session, *_flush: object) -> None:
+    """Stop a write that shows that Landed holds the wrong session. Listens to flushes and commits."""
+    exchange = _CURRENT.get()
+    if exchange is None or not exchange.is_session_assumed or is_held(session):
+        return
+    if exchange.has_started and not exchange.has_returned and exchange.route is not None:
+        raise ConfigurationError(
+            f"{exchange.route.once.function.__name__} writes through a session that is not among its "
+            "arguments, so a retry could repeat the write. Nothing was saved. Add the parameter "
+            "`db: Annotated[Session, Depends(get_db)]`, and write through that session."
+        )
+
+
 class Exchange:
     """The state of one request. Requests to other routes pass through unchanged."""
 
@@ -110,6 +124,8 @@ class Exchange:
         self.error: BaseException | None = None
         self.db: Any = None
         self.owns_session = self.is_blocking = False
+        self.is_session_assumed = False
+        """The session is a dependency's, and the function's arguments do not show that it uses it."""
         self.has_started = self.has_returned = self.is_closed = False
         self.thread_lock = threading.Lock()
         """Held while a thread uses the session. A cancelled request does not stop its thread."""
@@ -413,9 +429,9 @@ class Exchange:
 
         was_closed, self.is_closed = self.is_closed, True
         self._is_finished = True
-        is_held = self._transaction is not None and not self._transaction.held.is_released
+        is_open = self._transaction is not None and not self._transaction.held.is_released
         try:
-            if not was_closed and (is_held or self.owns_session or self.thread_lock.locked()):
+            if not was_closed and (is_open or self.owns_session or self.thread_lock.locked()):
                 await self.call(self.db, close)
         finally:
             await self._cleanup.aclose()

@@ -6,12 +6,11 @@ import asyncio
 import functools
 import inspect
 import types
-from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable, Iterator
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator
 from contextlib import suppress
 from typing import Annotated, Any, Final
 
 from fastapi import BackgroundTasks, Depends, Header, Request, Response
-from fastapi.dependencies.utils import get_typed_signature
 from fastapi.encoders import jsonable_encoder
 from fastapi.routing import APIRoute
 from pydantic import TypeAdapter
@@ -21,7 +20,6 @@ from starlette.datastructures import UploadFile
 from starlette.exceptions import HTTPException
 from starlette.types import ASGIApp, Message
 
-from landed.effects.declaring.functions import session_class
 from landed.effects.transactions.under_session import opened
 from landed.fastapi.exchange import (
     ROUTE_ATTRIBUTE,
@@ -31,6 +29,7 @@ from landed.fastapi.exchange import (
     exempt_from_thread_limit,
     problem,
 )
+from landed.fastapi.sessions import may_hold_session, nested_sessions, session_sources, sessions_in
 from landed.fastapi.setup import (
     STREAMS,
     check_app,
@@ -38,9 +37,9 @@ from landed.fastapi.setup import (
     missing_install,
     response_class_of_route,
 )
-from landed.idempotency.checks import dependency_of, kinds_of, no_stream, response_class_of
+from landed.idempotency.checks import kinds_of, no_stream, response_class_of
 from landed.idempotency.guard import StoredAnswer
-from landed.idempotency.once import OnceFunction, missing_session, unwrap_session
+from landed.idempotency.once import OnceFunction, missing_session
 from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
 from landed.shared.errors import ConfigurationError, StorageError
 from landed.shared.refused import Refused, is_final
@@ -148,8 +147,10 @@ class _Route:
             if not (p.name == once.session and once.opens_session)
         }
         self.session_names: list[str] = []
-        """The parameters that can hold the session."""
-        self._lookup_app = functools.lru_cache(16)(self._build_lookup)
+        """The function's parameters that can be or contain the session."""
+        self.sources: list[inspect.Parameter] = []
+        """The dependencies that a lookup tries, one at a time, to get the session."""
+        self._lookup_app = functools.lru_cache(64)(self._build_lookup)
 
     def endpoint(self, direct: Callable[..., Any]) -> Callable[..., Any]:
         raise NotImplementedError
@@ -206,10 +207,16 @@ class _Route:
 
     async def find_response(self, exchange: Exchange) -> None:
         """Resolve only the session and the caller, and replay the stored response if that is allowed."""
+        # One at a time, because the dependency that rejected the request may be among them.
+        for source in range(len(self.sources) or 1):
+            await self._look_up(exchange, source)
+            if exchange.db is not None:
+                return
 
+    async def _look_up(self, exchange: Exchange, source: int) -> None:
         async def discard(_message: Message) -> None: ...
 
-        app = self._lookup_app(exchange.app, tuple(exchange.scope["path_params"]))
+        app = self._lookup_app(exchange.app, tuple(exchange.scope["path_params"]), source)
         lookup = _Lookup(exchange, self.once)
         # Without exception handlers, a transient failure reaches this method.
         scope = {**exchange.scope, "starlette.exception_handlers": ({}, {}), _LOOKUP: lookup}
@@ -223,7 +230,7 @@ class _Route:
             if exchange.db is not None:
                 await exchange.call(exchange.db, lookup.close)
 
-    def _build_lookup(self, app: Any, path_names: tuple[str, ...]) -> ASGIApp:
+    def _build_lookup(self, app: Any, path_names: tuple[str, ...], source: int) -> ASGIApp:
         async def protect(request: Request, **given: Any) -> None:
             if given:
                 exchange = exchange_of(request)
@@ -236,7 +243,7 @@ class _Route:
             await self._search(exchange, request.scope[_LOOKUP])
             raise _LookupEnded
 
-        sessions = [self.parameters[name] for name in self.session_names]
+        sessions = [_as_session(p) for p in self.sources[source : source + 1]]
         protect.__signature__ = inspect.Signature([_parameter("request", Request), *sessions])  # type: ignore[attr-defined]
         path = "/" + "/".join(f"{{{name}}}" for name in path_names)
         return APIRoute(
@@ -251,7 +258,9 @@ class _Route:
     def _session(self, exchange: Exchange, given: dict[str, Any]) -> Any:
         if self.once.opens_session:
             return exchange.open_session()
-        found = {unwrap_session(given[name]) for name in self.session_names} - {None}
+        found = sessions_in([given[name] for name in self.session_names if name in given])
+        if not found and _SESSION in given:
+            found, exchange.is_session_assumed = sessions_in([given[_SESSION]]), True
         if len(found) != 1:
             raise missing_session(self.once.function)
         return found.pop()
@@ -263,19 +272,14 @@ class _SessionRoute(_Route):
     def __init__(self, once: OnceFunction, caller: Callable[..., Any] | str) -> None:
         super().__init__(once, caller)
         if once.session is not None:
-            self.session_names = [] if once.opens_session else [once.session]
+            if not once.opens_session:
+                self.session_names, self.sources = [once.session], [self.parameters[once.session]]
             return
-        nested = {dependency_of(p): p for p in _nested_sessions(once.parameters)}
-        if len(nested) == 1:  # for example, inside a service or a repository
-            self.parameters[_SESSION] = next(iter(nested.values())).replace(
-                name=_SESSION, kind=inspect.Parameter.KEYWORD_ONLY
-            )
-        self.session_names = [
-            name
-            for name, p in self.parameters.items()
-            if name == _SESSION or (dependency_of(p) and p.annotation in (p.empty, Any))
-        ]
-        if not self.session_names and once.store.sessions is not None:
+        self.session_names = [p.name for p in once.parameters if may_hold_session(p)]
+        self.sources = session_sources(once.parameters)
+        if len(nested := nested_sessions(once.parameters)) == 1:  # for example, the login's
+            self.parameters[_SESSION] = _as_session(nested[0])
+        elif not self.session_names and once.store.sessions is not None:
             raise missing_session(once.function)
 
     def endpoint(self, direct: Callable[..., Any]) -> Callable[..., Any]:
@@ -524,15 +528,8 @@ class _SyncOutsideFastApi:
         return (self._endpoint if _FIRST in given else self._direct)(*args, **given)
 
 
-def _nested_sessions(parameters: Iterable[inspect.Parameter]) -> Iterator[inspect.Parameter]:
-    """Yield the session parameters of these parameters' dependencies, at any depth."""
-    for parameter in parameters:
-        if (dependency := dependency_of(parameter)) is None:
-            continue
-        if session_class(parameter.annotation):
-            yield parameter
-        else:
-            yield from _nested_sessions(get_typed_signature(dependency).parameters.values())
+def _as_session(parameter: inspect.Parameter) -> inspect.Parameter:
+    return parameter.replace(name=_SESSION, kind=inspect.Parameter.KEYWORD_ONLY)
 
 
 @functools.cache

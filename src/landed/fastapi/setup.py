@@ -15,7 +15,12 @@ from starlette.applications import Starlette
 from starlette.routing import Match, Mount, Router
 from starlette.types import ASGIApp, Receive, Scope, Send
 
-from landed.fastapi.exchange import ROUTE_ATTRIBUTE, ExchangeMiddleware, note_session
+from landed.fastapi.exchange import (
+    ROUTE_ATTRIBUTE,
+    ExchangeMiddleware,
+    note_session,
+    reject_other_session,
+)
 from landed.idempotency.checks import no_stream
 from landed.shared.errors import ConfigurationError
 
@@ -40,6 +45,8 @@ def install(
         router.middleware_stack = ExchangeMiddleware(router.middleware_stack, app)
     if not event.contains(Session, "after_transaction_create", note_session):
         event.listen(Session, "after_transaction_create", note_session)
+        event.listen(Session, "before_flush", reject_other_session)
+        event.listen(Session, "before_commit", reject_other_session)
 
     @asynccontextmanager
     async def joined(running: Any) -> AsyncIterator[Any]:

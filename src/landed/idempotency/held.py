@@ -51,7 +51,7 @@ class HeldTransaction:
     """
 
     def __init__(self, session: Session, on_restart: Callable[[], None]) -> None:
-        if _HELD in session.info:
+        if is_held(session):
             raise ConfigurationError(
                 "This session already belongs to an idempotent call. Call the undecorated function "
                 "(`function.__wrapped__`), or omit the session so that Landed opens another one."
@@ -404,6 +404,11 @@ class HeldTransaction:
 
     def _total_changes(self) -> int:
         return self._driver.total_changes if self._is_sqlite and not self.conn.invalidated else 0
+
+
+def is_held(session: Session) -> bool:
+    """Return whether the session belongs to an idempotent call."""
+    return _HELD in session.info
 
 
 def _owns_transaction(session: Session, conn: Connection) -> bool:

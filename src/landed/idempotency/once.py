@@ -470,7 +470,8 @@ def missing_session(function: Callable[..., Any]) -> ConfigurationError:
     return ConfigurationError(
         f"Landed cannot tell which session {function.__name__} writes through. Add the parameter "
         "`db: Annotated[AsyncSession, Depends(get_db)]` with your session dependency, or "
-        "`db: AsyncSession` for a session that Landed opens. Use Session in a `def`."
+        "`db: AsyncSession` for a session that Landed opens. Use Session in a `def`. A function that "
+        "writes nothing needs one too, for its stored response."
     )
 
 
