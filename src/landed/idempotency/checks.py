@@ -29,18 +29,29 @@ _STREAMS: Final = frozenset(
 
 
 def hints_of(function: Callable[..., Any], *, is_whole: bool = True) -> dict[str, Any]:
-    """The annotations of a function, as what they name; without what ``Annotated`` adds unless whole.
+    """Resolve a function's annotations. ``is_whole`` keeps the metadata of ``Annotated``.
+
+    As in FastAPI, a parameter with a ``Depends`` default may name a type that only the type checker imports.
+    It resolves to ``Any``.
 
     Raises:
-        ConfigurationError: one names what its module does not have when the program runs.
+        ConfigurationError: another annotation names something that is not defined at run time.
     """
-    try:
-        return typing.get_type_hints(function, include_extras=is_whole)
-    except NameError as e:
-        raise ConfigurationError(
-            f"the annotations of {function.__name__} are read when the program starts, and {e}: import it "
-            "at the top of the module, outside of `if TYPE_CHECKING:`"
-        ) from None
+    namespace = getattr(inspect.unwrap(function), "__globals__", {})
+    parameters = inspect.signature(function).parameters
+    hints: dict[str, Any] = {}
+    for name, annotation in function.__annotations__.items():
+        single = types.SimpleNamespace(__annotations__={name: annotation})
+        try:
+            hints |= typing.get_type_hints(single, namespace, include_extras=is_whole)
+        except NameError as e:
+            if name not in parameters or dependency_of(parameters[name]) is None:
+                raise ConfigurationError(
+                    f"The annotations of {function.__name__} are read at startup, and {e}. Import it at "
+                    "the top of the module, outside of `if TYPE_CHECKING:`."
+                ) from None
+            hints[name] = Any
+    return hints
 
 
 def dependency_of(parameter: inspect.Parameter) -> Callable[..., Any] | None:

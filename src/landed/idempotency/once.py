@@ -156,6 +156,7 @@ class OnceFunction:
             ConfigurationError: the key is missing or invalid.
         """
         defaults = {p.name: p.default for p in self.parameters if p.default is not p.empty}
+        defaults |= self._field_defaults()
         if key is None and callable(self.key):
             text = self._derive_key(self.key, {**defaults, **arguments})
         else:
@@ -173,6 +174,16 @@ class OnceFunction:
             self.store.protect(digest_parts(self.stable_name.encode(), _to_json(values))),
             self._derive_fence({**defaults, **arguments}),
         )
+
+    def _field_defaults(self) -> dict[str, Any]:
+        """Return the values of defaults such as ``Query(False)``, which only FastAPI would resolve."""
+        return {
+            p.name: p.default.get_default(call_default_factory=True)
+            for p in self.parameters
+            if type(p.default).__module__ == "fastapi.params"
+            and dependency_of(p) is None
+            and not p.default.is_required()
+        }
 
     def _derive_key(self, derive: Callable[..., object], arguments: Mapping[str, Any]) -> str:
         key = _apply(derive, arguments)
@@ -278,6 +289,7 @@ class OnceFunction:
     def call(self, key: object, arguments: dict[str, Any], caller: object = None) -> Any:
         """Call the function once per key without HTTP, and return the first call's result."""
         request = self.direct_request(key, arguments, caller)
+        arguments = self._field_defaults() | arguments
         with self._explain_renames():
             result = self.run(request, arguments, self._render, refusal_answer, is_retrying=True)
         return self.value_of(result.answer)
@@ -287,6 +299,7 @@ class OnceFunction:
     ) -> Any:
         """Call an async function like ``call``."""
         request = self.direct_request(key, arguments, caller)
+        arguments = self._field_defaults() | arguments
         with self._explain_renames():
             result = await self.run_async(
                 request, arguments, self._render, refusal_answer, is_retrying=True

@@ -6,13 +6,14 @@ from dataclasses import dataclass
 from typing import Annotated
 
 import pytest
-from fastapi import Depends, HTTPException
+from fastapi import Depends, HTTPException, Query
 from sqlalchemy import text
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError
 from tests.both_databases.idempotency.test_once_regressions import (  # noqa: F401
     ON_POSTGRES,
+    ON_SQLITE,
     make_shop,
     shop,
 )
@@ -93,3 +94,25 @@ async def test_a_function_that_opens_its_own_session_is_not_mistaken_for_the_log
     with pytest.raises(ConfigurationError, match="not among its arguments"):
         await shop.post("/?writes=1")
     assert shop.notes() == []
+
+
+@ON_SQLITE
+async def test_a_dependency_may_have_a_type_that_only_the_type_checker_imports(shop):
+    @shop.route("/")
+    @shop.once
+    def place(db: "CheckedSession" = Depends(shop.get_db)):  # noqa: F821
+        save(db)
+
+    assert [(await shop.post()).status_code for _ in range(2)] == [200, 200]
+    assert shop.notes() == ["a"]
+
+
+@ON_SQLITE
+def test_a_call_without_http_gets_the_value_of_a_query_default(shop):
+    @shop.once
+    def place(db: shop.Db, dry_run: bool = Query(False)):
+        if not dry_run:
+            save(db)
+
+    shop.landed.do_sync(place, key="k")
+    assert shop.notes() == ["a"]
