@@ -12,6 +12,7 @@ import os
 import signal
 import subprocess
 import sys
+import traceback
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
@@ -99,6 +100,9 @@ def _fork(request: Mapping[str, Any]) -> tuple[int, int]:
     os.close(reader)
     try:
         asyncio.run(_live(request, writer))
+    except BaseException:
+        traceback.print_exc()  # os._exit would hide it
+        raise
     finally:
         os._exit(0 if sys.exception() is None else 1)
 
@@ -116,7 +120,7 @@ async def _live(request: Mapping[str, Any], writer: int) -> None:
     made[0].prepare()
     async with door(db, ledger=made, note=note) as at:
         # What opens and beats is not what is killed here.
-        await at.intake._door()
+        at.intake.verifier()
         at.intake._do_chores = lambda: None  # type: ignore[method-assign]
         _arm(engine, kill)
 

@@ -20,6 +20,7 @@ EXPORTED = """
     AggregateClosedError AggregateMissingError BusyError ConfigurationError InvalidWriteError LandedError
     NotSentError OutcomeUnknownError ReadFailedError RefusedError SequenceInFlightError SequenceTakenError
     TrimmedError VersionConflictError Move Outcome
+    AggregateEvent Contract Fence Found InProgress NotFound Tombstoned
 """
 
 

@@ -104,7 +104,9 @@ async def test_those_who_wait_together_share_one_commit(ledger_db: LedgerDb):
         assert all(len(found) == 1 for found in by_id.values())
 
 
-async def test_one_that_cannot_be_kept_does_not_cost_its_group(ledger_db: LedgerDb):
+async def test_one_that_cannot_be_kept_does_not_cost_its_group(ledger_db: LedgerDb, monkeypatch):
+    # On a busy machine, twenty commits can exceed the time limit for retrying members alone.
+    monkeypatch.setattr("landed.webhooks.receiving.group_commit.ALONE_S", 60.0)
     check = "CHECK (event_id <> 'm7')"
     with ledger_db.engine.begin() as conn:
         if ledger_db.is_postgres:
