@@ -33,11 +33,24 @@ def begin_migration(conn: Connection) -> None:
         conn.execute(CreateSchema(SCHEMA))
 
 
+def _is_landed(named: Any) -> bool:
+    return bool(named.schema == SCHEMA and named.name.startswith(PREFIX))
+
+
 def _schema_on_sqlite(named: Any) -> Any:
-    schema = named.schema
-    return "main" if schema == SCHEMA and named.name.startswith(PREFIX) else schema
+    return "main" if _is_landed(named) else named.schema
+
+
+def _with_schema_translate(preparer: Any, schemas: Any) -> Any:
+    """Keep Landed's tables in ``main`` on a connection that has the application's schema_translate_map."""
+    translating = _translate(preparer, schemas)
+    translated = translating.schema_for_object
+    translating.schema_for_object = lambda named: "main" if _is_landed(named) else translated(named)
+    return translating
 
 
 # SQLAlchemy asks this while it writes a statement's text, which it then keeps: a run costs nothing more.
 # A schema_translate_map would cost each run, and would have to be set on connections that are the user's.
 SQLiteIdentifierPreparer.schema_for_object = staticmethod(_schema_on_sqlite)
+_translate: Final[Any] = SQLiteIdentifierPreparer._with_schema_translate
+SQLiteIdentifierPreparer._with_schema_translate = _with_schema_translate  # type: ignore[method-assign]
