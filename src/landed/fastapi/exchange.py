@@ -31,6 +31,7 @@ from landed.idempotency.held import is_held
 from landed.idempotency.once import OnceFunction
 from landed.idempotency.refusals import RequestRefusedError, database_busy, key_in_use
 from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
+from landed.idempotency.turns import Turns
 from landed.shared.errors import ConfigurationError, LandedError
 from landed.shared.fingerprint import digest_parts
 from landed.shared.refused import PROBLEM_TYPE, Refused, is_final
@@ -49,6 +50,8 @@ _VOLATILE_HEADER: Final = re.compile(
 """Headers that clients and proxies change between the attempts of one request."""
 _LOGGER: Final = logging.getLogger("landed")
 _CURRENT: Final[ContextVar[Exchange | None]] = ContextVar(SCOPE_KEY, default=None)
+_BLOCKING_LOCKS: Final = Turns()
+"""For the whole process, because several ``Landed`` objects can share an event loop."""
 _in_progress: Final[set[tuple[str, str | None]]] = set()
 """The scopes and keys whose function runs in this process."""
 
@@ -214,9 +217,12 @@ class Exchange:
         """Return whether to commit before the event loop runs a request that may block on this one's locks."""
         if not self.is_blocking or not self.has_started:
             return False
+        held = self.transaction.held
+        if held.is_external and held.conn.in_nested_transaction():
+            return False  # a test's session, which has yet to keep or drop its savepoint
         try:
-            self.transaction.held.recover()
-            return not self.transaction.held.has_uncommitted_writes()
+            held.recover()
+            return not held.has_uncommitted_writes()
         except LandedError:
             return True  # finishing raises it again
 
@@ -260,19 +266,26 @@ class Exchange:
         once, key = self._route.once, Headers(scope=self.scope).get("idempotency-key")
         if not key or callable(once.key):
             return
+        if any(session.in_transaction() for session in self.begun):
+            return  # a router's dependency came first, and may hold a lock that the other request needs
         # The caller is not known yet. Other callers have other headers, or at worst wait for the timeout.
         name = digest_parts(self.scope["path"].encode(), self._headers_digest().encode())
-        began = time.monotonic()
         try:
-            await self.lock(name, once.wait_s)
+            await self._queue(once.store.turns, name)
         except RequestRefusedError:
             self._has_timed_out = True
-        self._queued_s = time.monotonic() - began
 
-    async def lock(self, name: bytes, wait_s: float) -> None:
-        """Hold an in-process lock until the response is ready."""
-        turn = self._route.once.store.turns.taken_async(name, wait_s=wait_s)
-        await self._cleanup.enter_async_context(turn)
+    async def lock(self, *names: str) -> None:
+        """Stand in for a database lock that would block the event loop, until the response is ready."""
+        name = digest_parts(*(each.encode() for each in names))
+        await self._queue(_BLOCKING_LOCKS, name)
+
+    async def _queue(self, turns: Turns, name: bytes) -> None:
+        began, wait_s = time.monotonic(), self._route.once.wait_s - self._queued_s
+        try:
+            await self._cleanup.enter_async_context(turns.taken_async(name, wait_s=wait_s))
+        finally:
+            self._queued_s += time.monotonic() - began
 
     def identify(self, arguments: dict[str, Any] | None) -> IdempotentRequest:
         """Return the request's identity. A lookup has no arguments.
@@ -304,7 +317,9 @@ class Exchange:
     def begin(self, session: Session, arguments: dict[str, Any]) -> bool:
         """Hold the session's transaction, lock the key, and return whether the function must run."""
         once = self._route.once
-        self._transaction = IdempotentTransaction(session, auto_migrate=once.store.is_migrating)
+        self._transaction = IdempotentTransaction(
+            session, auto_migrate=once.store.is_migrating, is_fresh=session in self.begun
+        )
         try:
             request = self.identify(arguments)
             identity = request.scope, request.key
@@ -352,7 +367,8 @@ class Exchange:
             with self.thread_lock:
                 return work(db)
 
-        if self.is_blocking and self.has_started:
+        # After a rollback the request has no locks, and it must not block the loop to take the key again.
+        if self.is_blocking and self.has_started and not self.transaction.held.is_restarted:
             return work(db)
         if isinstance(db, AsyncSession):
             task = asyncio.ensure_future(db.run_sync(work))

@@ -39,6 +39,7 @@ from landed.fastapi.setup import (
 )
 from landed.idempotency.checks import kinds_of, no_stream, response_class_of
 from landed.idempotency.guard import StoredAnswer
+from landed.idempotency.held import has_written_to_sqlite
 from landed.idempotency.once import OnceFunction, missing_session
 from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
 from landed.shared.errors import ConfigurationError, StorageError
@@ -341,10 +342,18 @@ class _SessionRoute(_Route):
         So the event loop must not run between the function's commit and the real one.
         """
         exchange.is_blocking = True
-        if exchange.db.get_bind().dialect.name == "sqlite":  # beginning takes the write lock
-            await exchange.lock(b"sqlite", self.once.wait_s)
+        engine = exchange.db.get_bind().engine
+        if engine.dialect.name == "sqlite":  # beginning takes the write lock
+            if not has_written_to_sqlite(
+                exchange.db
+            ):  # or the lock's holder would wait for this request
+                await exchange.lock(engine.url.database or "")
             must_run = exchange.begin(exchange.db, given)
         else:
+            # A rollback releases the key. Taking it again must not wait for a duplicate on this loop.
+            with suppress(Refused):  # begin() rejects a bad key, or times out in the database too
+                if (request := exchange.identify(given)).key is not None:
+                    await exchange.lock(request.scope, request.key)
             must_run = await exchange.call(exchange.db, lambda db: exchange.begin(db, given))
         if not must_run:
             return Response()

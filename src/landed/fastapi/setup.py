@@ -22,6 +22,7 @@ from landed.fastapi.exchange import (
     reject_other_session,
 )
 from landed.idempotency.checks import no_stream
+from landed.idempotency.held import note_changes
 from landed.shared.errors import ConfigurationError
 
 STREAMS: Final = (StreamingResponse, FileResponse)
@@ -45,6 +46,7 @@ def install(
         router.middleware_stack = ExchangeMiddleware(router.middleware_stack, app)
     if not event.contains(Session, "after_transaction_create", note_session):
         event.listen(Session, "after_transaction_create", note_session)
+        event.listen(Session, "after_begin", note_changes)
         event.listen(Session, "before_flush", reject_other_session)
         event.listen(Session, "before_commit", reject_other_session)
 

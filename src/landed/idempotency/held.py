@@ -13,7 +13,17 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, Final
 
-from sqlalchemy import Connection, Engine, RootTransaction, event, inspect, text
+from sqlalchemy import (
+    Connection,
+    Engine,
+    NestedTransaction,
+    RootTransaction,
+    Transaction,
+    event,
+    inspect,
+    text,
+)
+from sqlalchemy.event.registry import _EventKey
 from sqlalchemy.exc import DBAPIError, UnboundExecutionError
 from sqlalchemy.orm import Session, SessionTransaction
 from sqlalchemy.orm.attributes import set_committed_value
@@ -24,6 +34,7 @@ from landed.shared.errors import ConfigurationError, StorageError
 
 _HELD: Final = "landed.held"
 _LAST_COMMIT: Final = "landed_last_commit"
+_CHANGES_AT_BEGIN: Final = "landed.changes_at_begin"
 _START: Final = "landed_start"
 _CHANGES_SETTINGS: Final = re.compile(r"\brole\b|set_config")
 # A transaction or savepoint locks its own id once it has written, and keeps a RowExclusiveLock on each
@@ -45,12 +56,15 @@ class HeldTransaction:
     Args:
         session: a session in any state.
         on_restart: called before the first statement after a real rollback, which released all locks.
+        is_fresh: the session's transaction began in this request, so it contains no fixtures of a test.
 
     Raises:
         ConfigurationError: the session is already held, or has no single engine.
     """
 
-    def __init__(self, session: Session, on_restart: Callable[[], None]) -> None:
+    def __init__(
+        self, session: Session, on_restart: Callable[[], None], *, is_fresh: bool = False
+    ) -> None:
         if is_held(session):
             raise ConfigurationError(
                 "This session already belongs to an idempotent call. Call the undecorated function "
@@ -71,7 +85,7 @@ class HeldTransaction:
             self.conn = bind.connect() if isinstance(bind, Engine) else bind
         self.is_external = self.conn.in_transaction() and not _owns_transaction(session, self.conn)
         """The transaction belongs to code around the session, such as a test or Django's ``atomic()``."""
-        if self.is_external and session.autoflush and session.in_transaction():
+        if self.is_external and not is_fresh and session.autoflush and session.in_transaction():
             session.flush()  # a test's fixtures must not be rolled back with the request
         self.has_commit = False
         """The application has committed, and that commit is not real yet."""
@@ -83,10 +97,19 @@ class HeldTransaction:
         self._is_open = self.conn.in_transaction()
         self._outer_savepoint = self.conn.get_nested_transaction()
         self._has_start = self._has_savepoint = self._has_failed = self._is_internal = False
+        self._start = _START
+        own = _transaction_of(session, self.conn)
+        if self.is_external and is_fresh and isinstance(own, NestedTransaction):
+            self._start, self._has_start = (
+                own._savepoint,
+                True,
+            )  # it includes the dependencies' writes
         self._fatal: Exception | None = None
         self._has_committed_changes = False
         self._changes_at_commit = self._total_changes()
-        if self._is_sqlite and self._driver.isolation_level is not None:
+        if self._is_open and not self.is_external and _CHANGES_AT_BEGIN in self.conn.info:
+            self._changes_at_commit = self.conn.info[_CHANGES_AT_BEGIN]
+        elif self._is_sqlite and self._driver.isolation_level is not None:
             # In this mode sqlite3 begins a transaction at the first write, so there was one.
             self._changes_at_commit -= self._driver.in_transaction and not self.is_external
         self._listeners = _DeferredListeners(session)
@@ -99,6 +122,8 @@ class HeldTransaction:
         """Run Landed's own statements, without leaving a trace in SQLAlchemy's transaction state."""
         conn, was_internal, before = self.conn, self._is_internal, self.conn.get_transaction()
         self._is_internal, changes = True, self._total_changes()
+        # SQLAlchemy rejects statements inside a begin() block whose transaction has ended.
+        block, conn._trans_context_manager = conn._trans_context_manager, None
         try:
             if before is not None and before.is_active:
                 self._begin_impl(before)
@@ -106,7 +131,7 @@ class HeldTransaction:
         finally:
             if before is None and (begun := conn.get_transaction()) is not None:
                 begun.close()
-            self._is_internal = was_internal
+            self._is_internal, conn._trans_context_manager = was_internal, block
             if not was_internal:
                 self._changes_at_commit += self._total_changes() - changes
 
@@ -171,7 +196,7 @@ class HeldTransaction:
             for pending in list(session.new):
                 session.expunge(pending)
             with self.internal():
-                conn._rollback_to_savepoint_impl(_START)
+                conn._rollback_to_savepoint_impl(self._start)
             self._changes_at_commit = self._total_changes()
         self._has_failed = False
         session.expire_all()
@@ -274,7 +299,7 @@ class HeldTransaction:
         Connection._rollback_to_savepoint_impl(self.conn, name)
         if self._outer_savepoint is not None and name == self._outer_savepoint._savepoint:
             self.is_restarted = True  # the locks that were taken since are released
-            self._has_start = False
+            self._has_start = self._start == name
             self.mark_start()
 
     def _before_execute(self, _conn: Connection, _cursor: Any, statement: str, *_rest: Any) -> None:
@@ -331,7 +356,8 @@ class HeldTransaction:
         }
         vars(conn).update(self._methods)
         for name, listener in self._events.items():
-            event.listen(conn, name, listener)
+            # In SQLAlchemy 2.0.30, event.listen() rejects connections of engine.execution_options().
+            _EventKey(conn, name, listener, conn).listen()
         self._get_bind = vars(session).get("get_bind")
         pin_connection(session, conn, bind)
         session.info[_HELD] = True
@@ -342,7 +368,7 @@ class HeldTransaction:
         for name in self._methods:
             del vars(conn)[name]
         for name, listener in self._events.items():
-            event.remove(conn, name, listener)
+            _EventKey(conn, name, listener, conn).remove()
         self._listeners.uninstall()
         del session.info[_HELD], vars(session)["get_bind"]
         if self._get_bind is not None:
@@ -409,6 +435,29 @@ class HeldTransaction:
 def is_held(session: Session) -> bool:
     """Return whether the session belongs to an idempotent call."""
     return _HELD in session.info
+
+
+def note_changes(_session: Session, transaction: SessionTransaction, conn: Connection) -> None:
+    """Record SQLite's change counter, which reveals a dependency's writes. Listens to ``after_begin``."""
+    if conn.dialect.name == "sqlite" and not transaction.nested:
+        driver: Any = conn.connection.driver_connection
+        conn.info[_CHANGES_AT_BEGIN] = getattr(driver, "total_changes", 0)
+
+
+def has_written_to_sqlite(session: Session) -> bool:
+    """Return whether the session's open transaction has changed a row, and so holds the write lock."""
+    if not session.in_transaction():
+        return False
+    conn = session.connection()
+    driver: Any = conn.connection.driver_connection
+    return bool(conn.info.get(_CHANGES_AT_BEGIN, driver.total_changes) != driver.total_changes)
+
+
+def _transaction_of(session: Session, conn: Connection) -> Transaction | None:
+    """Return the connection's transaction or savepoint that the session's own transaction stands for."""
+    transaction = session.get_transaction()
+    entry = None if transaction is None else transaction._connections.get(conn)
+    return None if entry is None else entry[1]
 
 
 def _owns_transaction(session: Session, conn: Connection) -> bool:

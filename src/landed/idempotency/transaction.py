@@ -7,7 +7,7 @@ calls it through ``AsyncSession.run_sync``.
 from __future__ import annotations
 
 import logging
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 from weakref import WeakSet
 
 from sqlalchemy import Connection, Engine, Pool, select
@@ -64,14 +64,15 @@ class IdempotentTransaction:
     Args:
         session: the session that the function writes through.
         auto_migrate: create the key tables if they are missing.
+        is_fresh: the session's transaction began in this request.
     """
 
-    def __init__(self, session: Session, *, auto_migrate: bool) -> None:
+    def __init__(self, session: Session, *, auto_migrate: bool, is_fresh: bool = False) -> None:
         self.session = session
         self._auto_migrate = auto_migrate
         self._guard: Guard | None = None
         self._lost_key: Exception | None = None
-        self.held = HeldTransaction(session, self._claim_again)
+        self.held = HeldTransaction(session, self._claim_again, is_fresh=is_fresh)
         self.stored: StoredAnswer | None = None
         """The response of an earlier or concurrent request with this key. It replaces this call's own."""
 
@@ -251,7 +252,9 @@ def ensure_tables(conn: Connection, *, auto_migrate: bool, inline: bool) -> None
     pool = engine.pool.recreate()
     try:
         with Connection(engine, pool.connect()) as separate:
-            separate.execution_options(isolation_level="READ COMMITTED")
+            # Not as an option: SQLAlchemy fails to restore a level spelled like "REPEATABLE_READ".
+            driver: Any = separate.connection.dbapi_connection
+            engine.dialect.set_isolation_level(driver, "READ COMMITTED")
             with separate.begin():
                 prepare(separate)
     finally:
