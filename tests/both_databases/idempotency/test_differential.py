@@ -1,0 +1,348 @@
+"""``@landed.once`` does not change what an application does. The undecorated application is the oracle.
+
+To rerun the shape that a failure names, add it to ``REGRESSIONS``.
+"""
+
+import asyncio
+import functools
+import itertools
+import random
+from contextlib import ExitStack
+from typing import NamedTuple
+from uuid import uuid4
+
+import fastapi
+import pytest
+from sqlalchemy import Connection
+
+from landed import ConfigurationError
+from landed.idempotency.held import HeldTransaction
+from landed.idempotency.transaction import IdempotentTransaction
+from tests.both_databases.idempotency.shapes import (
+    DEPENDENCIES,
+    DRIVERS,
+    FUNCTIONS,
+    HAS_SCOPES,
+    PLACEMENTS,
+    POSTGRES_LEVELS,
+    SQLITE_LEVELS,
+    STYLES,
+    Application,
+    Database,
+    Reply,
+    Shape,
+)
+
+SAMPLE_SIZE = 100
+LONG_BATCHES, LONG_BATCH_SIZE = 40, 100
+REGRESSIONS = [
+    "sqlite_in_async_def-explicit_begin-test_savepoint-reads-pay.commit.write",
+    "sqlite-explicit_begin-engine_connect-writes-pay.swallow-route",
+    "sqlite_in_async_def-implicit_begin-close-writes-pay",
+    "sqlite_in_async_def-implicit_begin-begin-translate_map-read",
+    "aiosqlite-explicit_begin-close-writes-read.task",
+    "postgres_psycopg-serializable-engine_begin-adds-add",
+    "sqlite_in_async_def-implicit_begin-engine_begin-translate_map-pay.rollback",
+    "aiosqlite-explicit_begin-test_savepoint-adds-pay.commit.swallow",
+    "postgres_psycopg_in_async_def-read_committed-close-reads-pay.rollback.write.commit",
+    "sqlite_in_async_def-implicit_begin-engine_connect-idle-listen.pay.commit",
+]
+DEPENDENCIES_EXIT_LATE = tuple(map(int, fastapi.__version__.split(".")[:2])) >= (0, 118)
+"""Code after ``yield`` runs after the response and its background tasks."""
+
+
+# --- The matrix ---------------------------------------------------------------------------------
+
+
+def is_valid(shape):
+    """Return whether the shape is a correct application that the guide lists as supported."""
+    steps = shape.function.split(".")
+    if not shape.is_postgres:
+        if shape.dependency in ("locks", "search_path", "role", "role_at_begin"):
+            return False
+        if shape.style.startswith("test_") and shape.isolation == "implicit_begin":
+            return False  # the driver would commit when it releases a savepoint
+    if shape.dependency in ("search_path", "role") and "commit" in steps:
+        # The oracle loses its tenant at the commit, while Landed keeps it until the real commit.
+        later = steps[steps.index("commit") :]
+        return not {"read", "add", "write", "conflict"} & set(later) and is_tested(shape)
+    return is_tested(shape)
+
+
+def is_tested(shape):
+    """Return whether a test could use the shape, given that one transaction spans all of its requests."""
+    if not shape.style.startswith("test_"):
+        return True
+    if shape.dependency in ("search_path", "role", "role_at_begin"):
+        return False  # SET LOCAL would outlast the request
+    if shape.style == "test_savepoint":
+        return True
+    # Without savepoints, an error or a rollback ends the test's transaction, and a dependency's writes stay.
+    ends = {"rollback", "conflict", "swallow"} & set(shape.function.split("."))
+    return not ends and shape.dependency not in ("adds", "writes")
+
+
+def random_shapes(seed):
+    rng = random.Random(seed)
+    while True:
+        driver = rng.choice(list(DRIVERS))
+        levels = POSTGRES_LEVELS if driver.startswith("postgres") else SQLITE_LEVELS
+        shape = Shape(
+            driver, *map(rng.choice, (levels, STYLES, list(DEPENDENCIES), FUNCTIONS, PLACEMENTS))
+        )
+        if is_valid(shape):
+            yield shape
+
+
+def covering_sample():
+    """Choose each shape for the number of pairs of values that no earlier shape has."""
+    shapes, covered = random_shapes("sample"), set()
+
+    def new_pairs(shape):
+        return set(itertools.combinations(enumerate(shape), 2)) - covered
+
+    for _ in range(SAMPLE_SIZE):
+        best = max(itertools.islice(shapes, 20), key=lambda shape: len(new_pairs(shape)))
+        covered |= new_pairs(best)
+        yield best
+
+
+SAMPLE = [*covering_sample(), *(Shape(*name.split("-")) for name in REGRESSIONS)]
+
+
+# --- The check ----------------------------------------------------------------------------------
+
+
+class Outcome(NamedTuple):
+    reply: Reply
+    rows: list
+    side_effects: list
+
+
+async def send(app, key, *, crashes=None):
+    app.crashes = crashes
+    reply = await app.post(key)
+    app.crashes = None
+    return Outcome(reply, await app.rows(), list(app.side_effects))
+
+
+def must_be_reported(shape, oracle):
+    """Return whether writes are still uncommitted at a point where Landed cannot wait for the session."""
+    steps, in_middleware = shape.function.split("."), shape.style.startswith("middleware")
+    if oracle.reply.status >= 500 or shape.dependency == "rejects":
+        return False
+    if shape.style in ("engine_begin", "test_savepoint", "test_joined", "function_scope"):
+        return False
+    is_pending, has_commit = shape.dependency in ("adds", "writes"), False
+    for step in steps:
+        if step in ("pay", "add", "write", "savepoints"):
+            is_pending = True
+        elif step in ("commit", "rollback", "close", "conflict"):
+            is_pending, has_commit = False, has_commit or step == "commit"
+    if "task" in steps:
+        return is_pending and (in_middleware or DEPENDENCIES_EXIT_LATE)
+    return is_pending and has_commit and in_middleware
+
+
+def allows_concurrency(shape):
+    """Return whether the undecorated application could serve two requests at once."""
+    if shape.style.startswith("test_"):
+        return False
+    # This function would block the event loop on a lock that another request's dependency has taken.
+    writes_again = shape.function in ("pay.rollback.write.commit", "pay.conflict.add.commit")
+    takes_lock = shape.dependency in ("locks", "writes")
+    return not (shape.driver.endswith("in_async_def") and takes_lock and writes_again)
+
+
+def may_drop_response(shape):
+    """Return whether the stored response can join a transaction that the session's owner rolls back."""
+    if "commit" in shape.function.split("."):
+        return False
+    if shape.style == "test_savepoint":  # the response is stored before the session is closed
+        return "task" in shape.function
+    has_pending = shape.dependency in ("adds", "writes") or shape.function.startswith(
+        ("pay", "add", "listen")
+    )
+    return shape.style.startswith("middleware") and has_pending
+
+
+def assert_same_side_effects(shape, actual, expected, label):
+    if len(actual) == 1 and expected == expected[:1] * 2:
+        expected = expected[:1]  # two commits became one, so a listener runs once
+    if shape.style == "engine_begin":  # the oracle's run before the real commit
+        actual, expected = ([name for name, _ in each] for each in (actual, expected))
+    assert actual == expected, f"{label}: side effects"
+
+
+async def check(shape, database):
+    """Compare a server error, the first request, a retry and concurrent duplicates with the oracle."""
+    plain = Application(shape, database, is_decorated=False)
+    app = Application(shape, database, is_decorated=True)
+    key = uuid4().hex
+    async with plain.fresh():
+        oracle = await send(plain, key)
+    attempt = []  # the rows that a dependency commits by itself, at every request
+    if shape.dependency in ("commits", "rejects"):
+        async with plain.fresh():
+            attempt = (await send(plain, key, crashes="before")).rows
+
+    async with app.fresh():
+        failed = await send(app, key, crashes="after")
+    assert failed.reply.status == 500 or failed.reply.content == oracle.reply.content, (
+        f"server error: {failed.reply}"
+    )
+    assert (failed.rows, failed.side_effects) == (attempt, []), "server error: something is left"
+
+    async with app.fresh():  # with the same key, which the error must not have used up
+        first, retry = await send(app, key), await send(app, key)
+    assert not first.reply.is_replayed, "first request: replayed"
+    if must_be_reported(shape, oracle):
+        assert isinstance(first.reply.error, ConfigurationError), f"first request: {first.reply}"
+        assert "uncommitted" in str(first.reply.error)
+        oracle = oracle._replace(reply=first.reply)
+    if oracle.reply.status >= 500:
+        oracle = Outcome(oracle.reply, attempt, [])
+    if repr(first.reply.error) != repr(oracle.reply.error):
+        message = f"first request: {first.reply.error!r} instead of {oracle.reply.error!r}"
+        raise AssertionError(message) from first.reply.error
+    assert first.reply.content == oracle.reply.content, "first request: response"
+    assert first.rows == oracle.rows, "first request: rows"
+    assert_same_side_effects(shape, first.side_effects, oracle.side_effects, "first request")
+
+    assert retry.reply.content == first.reply.content, f"retry: response, {retry.reply.error!r}"
+    assert retry.rows == sorted(first.rows + attempt), "retry: rows"
+    status, has_writes = oracle.reply.status, oracle.rows != attempt
+    is_stored = status < 500 and shape.dependency != "rejects" and (status != 429 or has_writes)
+    if is_stored and not has_writes and not retry.reply.is_replayed and may_drop_response(shape):
+        return
+    assert retry.reply.is_replayed == is_stored, "retry: replayed"
+    assert retry.side_effects == first.side_effects, "retry: side effects"
+    if is_stored and allows_concurrency(shape):
+        await check_duplicates(app, Application(shape, database, is_decorated=True), first)
+
+
+async def check_duplicates(app, other, expected):
+    """Send two duplicates to one instance and one to another. Both instances are in a request at once."""
+    shape, key = app.shape, uuid4().hex
+    app.barrier = other.barrier = asyncio.Barrier(2)
+    async with app.fresh():
+        replies = await asyncio.gather(app.post(key), other.post(key), app.post(key))
+        if shape.isolation not in ("read_committed", "implicit_begin"):
+            for index, reply in enumerate(replies):  # a snapshot can be too old to write
+                if reply.status == 503 and "retry-after" in reply.headers:
+                    replies[index] = await other.post(key)
+        rows = await app.rows()
+
+    def without_attempts(rows):
+        return [row for row in rows if row[1] != "attempt"]
+
+    assert without_attempts(rows) == without_attempts(expected.rows), "duplicates: rows"
+    for reply in replies:
+        assert reply.content == expected.reply.content, f"duplicates: response, {reply.error!r}"
+    assert sum(not reply.is_replayed for reply in replies) == 1, "duplicates: replayed"
+    if (shape.style, shape.function) != ("middleware_commits", "listen.pay.rollback"):
+        # There, the rollback lets both functions run, and the loser's listener sees an empty commit.
+        names = [name for name, _ in app.side_effects + other.side_effects]
+        assert names == [name for name, _ in expected.side_effects], "duplicates: side effects"
+
+
+@pytest.fixture(scope="module")
+def run_check(request, tmp_path_factory):
+    """A function that checks a shape. All shapes share one event loop, two databases and their engines."""
+    cleanup = ExitStack()
+    runner = cleanup.enter_context(asyncio.Runner())
+
+    @functools.cache
+    def open_database(is_postgres):
+        url = f"sqlite:///{tmp_path_factory.mktemp('differential') / 'shop.db'}"
+        if is_postgres:
+            cluster = request.getfixturevalue("postgres_cluster")
+            url = cluster.url(name := cluster.create())
+            cleanup.callback(cluster.drop, name)
+        database = Database(url)
+        cleanup.callback(lambda: runner.run(database.close()))
+        return database
+
+    with cleanup:
+        yield lambda shape: runner.run(check(shape, open_database(shape.is_postgres)))
+
+
+# --- Tests --------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("shape", SAMPLE, ids=str)
+def test_the_decorator_changes_nothing(run_check, shape):
+    if shape.style == "function_scope" and not HAS_SCOPES:
+        pytest.skip("this FastAPI has no dependency scopes")
+    run_check(shape)
+
+
+def test_the_sample_has_every_value():
+    expected = DRIVERS, POSTGRES_LEVELS + SQLITE_LEVELS, STYLES, DEPENDENCIES, FUNCTIONS, PLACEMENTS
+    assert [set(values) for values in zip(*SAMPLE, strict=True)] == list(map(set, expected))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("batch", range(LONG_BATCHES))
+def test_the_decorator_changes_nothing_in_many_shapes(run_check, postgres_cluster, batch):
+    failures = []
+    for shape in itertools.islice(random_shapes(batch), LONG_BATCH_SIZE):
+        try:
+            if HAS_SCOPES or shape.style != "function_scope":
+                run_check(shape)
+        except Exception as e:  # noqa: BLE001  # reported together
+            failures.append(f"{shape}: {e!r:.400}")
+    assert not failures, "\n".join(failures)
+
+
+def commit_the_dependency_first(monkeypatch):
+    hold = HeldTransaction.__init__
+
+    def commit_and_hold(self, session, *args, **options):
+        session.commit()
+        hold(self, session, *args, **options)
+
+    monkeypatch.setattr(HeldTransaction, "__init__", commit_and_hold)
+
+
+def make_commits_real(monkeypatch):
+    monkeypatch.setattr(HeldTransaction, "_commit_impl", lambda h: Connection._commit_impl(h.conn))
+
+
+def commit_a_retry(monkeypatch):
+    close = IdempotentTransaction.close
+
+    def commit_if_replayed(self):
+        close(self) if self.stored is None else self.held.commit()
+
+    monkeypatch.setattr(IdempotentTransaction, "close", commit_if_replayed)
+
+
+def store_nothing(monkeypatch):
+    monkeypatch.setattr(IdempotentTransaction, "_store", lambda self, response: True)
+
+
+def drop_listeners(monkeypatch):
+    monkeypatch.setattr(HeldTransaction, "call_listeners", lambda self: None)
+
+
+POSTGRES = "postgres_asyncpg-read_committed"
+
+
+@pytest.mark.parametrize(
+    ("sabotage", "name", "failure"),
+    [
+        (commit_the_dependency_first, f"{POSTGRES}-close-locks-pay.commit", "first request"),
+        (commit_the_dependency_first, f"{POSTGRES}-close-role-pay.commit", "first request"),
+        (make_commits_real, "sqlite-implicit_begin-close-reads-pay.commit", "server error"),
+        (commit_a_retry, "aiosqlite-implicit_begin-commit_after_yield-writes-pay", "retry: rows"),
+        (store_nothing, "sqlite-implicit_begin-begin-reads-pay", "retry"),
+        (drop_listeners, "sqlite-implicit_begin-close-idle-listen.pay.commit", "side effects"),
+    ],
+)
+def test_the_check_detects_a_broken_mechanism(run_check, monkeypatch, sabotage, name, failure):
+    shape = Shape(*name.split("-"))
+    run_check(shape)
+    sabotage(monkeypatch)
+    with pytest.raises(AssertionError, match=failure):
+        run_check(shape)
