@@ -14,7 +14,7 @@ export PYTHONDONTWRITEBYTECODE :=
 WORKERS ?= 4
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-debian-postgres long check bench clean pins
+.PHONY: help setup demo test test-debian-postgres test-oldest long check bench clean pins
 
 help: ## Print this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 16
@@ -48,6 +48,18 @@ test: setup ## Everything that must hold, in under ten minutes
 
 test-debian-postgres: setup ## The tests that use PostgreSQL, on the server that the distribution installed
 	LANDED_TEST_POSTGRES=debian $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q -m 'postgres and not long'
+
+# The lower bounds of pyproject.toml. They come first on the path, and hide the versions in .venv.
+$(VENV)/oldest/.ready: Makefile $(VENV)/.ready
+	rm -rf $(@D)
+	$(BIN)/python -m pip install --quiet --disable-pip-version-check --target $(@D) fastapi==0.115.0 sqlalchemy==2.0.30
+	@touch $@
+
+test-oldest: $(VENV)/oldest/.ready ## The differential test of routes, on the oldest supported FastAPI and SQLAlchemy
+	@# The two warnings come from that Starlette: an old import, and streams that its middleware leaves open.
+	PYTHONPATH=$(abspath $(VENV)/oldest) $(BIN)/python -m pytest -q -m 'not long' \
+	  -W 'ignore:Please use `import python_multipart`' -W 'ignore:Unclosed <MemoryObject:ResourceWarning' \
+	  tests/both_databases/idempotency/test_differential.py
 
 long: setup ## The same promises at large counts: seeds, kills, rows
 	LANDED_TEST_AFRESH=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q --timeout 3600 -o faulthandler_timeout=3500
