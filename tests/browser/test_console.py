@@ -200,6 +200,6 @@ def test_the_pages_are_open_to_everybody(
             body.input_value().replace('"id": "cs_', '"client_reference_id": "7", "id": "cs_')
         )
         press(page.locator("#one"), "Send as a new event")
-        expect(page.locator("#one")).to_contain_text("paid handled it")
+        expect(page.locator("#one")).to_contain_text("Paid handled it")
         press(page.locator("#one"), "Send the same again")
         expect(page.locator("#one")).to_contain_text("nothing ran a second time")

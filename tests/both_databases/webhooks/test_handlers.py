@@ -15,6 +15,7 @@ from sqlalchemy import insert, select, text, update
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
+from landed.effects.database import ledger_database
 from landed.effects.database.session import read
 from landed.effects.database.tables import effect_causes, effects, schedule
 from landed.effects.errors import RetryTransactionError
@@ -27,7 +28,6 @@ from landed.effects.rules.answers import Success
 from landed.shared.errors import StorageError
 from landed.testing import no_sockets
 from landed.webhooks import Order
-from landed.webhooks.handling import running
 from landed.webhooks.handling.settings import HandlingSettings
 from landed.webhooks.records import runs
 from landed.webhooks.todo import Todo
@@ -195,7 +195,7 @@ def test_a_commit_whose_answer_is_lost_is_looked_up_and_counts_only_if_it_was_no
 ):
     with shop(ledger_db, lambda tx, event: request_and_bill(made, tx, event)) as made:
         made.receive("i1")
-        real = running.transact
+        real = ledger_database.transact
 
         def losing(engine, work, **options):
             if not isinstance(work, partial):  # only the handlers' transaction is one
@@ -208,7 +208,7 @@ def test_a_commit_whose_answer_is_lost_is_looked_up_and_counts_only_if_it_was_no
                     raise Killed
             raise StorageError("the connection died at COMMIT", is_outcome_known=False)
 
-        monkeypatch.setattr(running, "transact", losing)
+        monkeypatch.setattr(ledger_database, "transact", losing)
         work(made)
         monkeypatch.undo()
         assert made.billed() == ({"i1": 1200} if is_kept else {})

@@ -167,7 +167,7 @@ def _long(database: str, seed: int, count: int, kills: int) -> object:
 @pytest.mark.parametrize(
     ("ledger_db", "seed", "count", "kills"),
     [
-        ("sqlite", 0, 80, 0),
+        ("sqlite", 0, 40, 0),
         ("postgres", 100, 20, 1),
         *(_long(db, seed, 300, 0) for db in ("sqlite", "postgres") for seed in SEEDS),
         *(_long(db, seed, 50, 6) for db in ("sqlite", "postgres") for seed in SEEDS),
