@@ -100,12 +100,11 @@ class HeldTransaction:
         self._start = _START
         own = _transaction_of(session, self.conn)
         if self.is_external and is_fresh and isinstance(own, NestedTransaction):
-            self._start, self._has_start = (
-                own._savepoint,
-                True,
-            )  # it includes the dependencies' writes
+            # The session's savepoint also covers the dependencies' writes.
+            self._start, self._has_start = own._savepoint, True
         self._fatal: Exception | None = None
         self._has_committed_changes = False
+        self._ids_at_commit = 1
         self._changes_at_commit = self._total_changes()
         if self._is_open and not self.is_external and _CHANGES_AT_BEGIN in self.conn.info:
             self._changes_at_commit = self.conn.info[_CHANGES_AT_BEGIN]
@@ -168,7 +167,7 @@ class HeldTransaction:
         if self._is_sqlite:
             return self._total_changes() != self._changes_at_commit
         ids, tables = self._write_locks()
-        return tables > 0 and ids > (1 if self.has_commit else 0)
+        return tables > 0 and ids > (self._ids_at_commit if self.has_commit else 0)
 
     def has_writes(self) -> bool:
         """Return whether a real commit would persist any change of the application's."""
@@ -247,6 +246,9 @@ class HeldTransaction:
                 if self.is_restarted:
                     self._on_restart()
                 if self.has_commit and not self._has_savepoint:
+                    # A savepoint stays open after a rollback to it, and has a transaction id of its own.
+                    if not self._is_sqlite and vars(conn).get("_Connection__savepoint_seq"):
+                        self._ids_at_commit = self._write_locks()[0]
                     conn._savepoint_impl(_LAST_COMMIT)
                     self._has_savepoint = True
         except BaseException:

@@ -36,6 +36,9 @@ from tests.both_databases.idempotency.shapes import (
 SAMPLE_SIZE = 100
 LONG_BATCHES, LONG_BATCH_SIZE = 40, 100
 REGRESSIONS = [
+    "postgres_asyncpg-repeatable_read-close-reads-pay.commit.read.task",
+    "postgres_asyncpg-repeatable_read-close-reads-pay.commit.write.task",
+    "postgres_psycopg-read_committed-close-idle-pay.savepoints.commit.read.task",
     "sqlite_in_async_def-explicit_begin-test_savepoint-reads-pay.commit.write",
     "sqlite-explicit_begin-engine_connect-writes-pay.swallow-route",
     "sqlite_in_async_def-implicit_begin-close-writes-pay",
@@ -76,7 +79,9 @@ def is_tested(shape):
     if shape.dependency in ("search_path", "role", "role_at_begin"):
         return False  # SET LOCAL would outlast the request
     if shape.style == "test_savepoint":
-        return True
+        return (
+            shape.function != "pay.commit.write.task"
+        )  # reported in production, but not in a test
     # Without savepoints, an error or a rollback ends the test's transaction, and a dependency's writes stay.
     ends = {"rollback", "conflict", "swallow"} & set(shape.function.split("."))
     return not ends and shape.dependency not in ("adds", "writes")
@@ -148,10 +153,18 @@ def allows_concurrency(shape):
     """Return whether the undecorated application could serve two requests at once."""
     if shape.style.startswith("test_"):
         return False
-    # This function would block the event loop on a lock that another request's dependency has taken.
+    if not shape.driver.endswith("in_async_def"):
+        return True
+    # A request would block the event loop on a lock that another request needs the loop to release.
+    if shape.style.startswith("middleware") and not shape.is_postgres:
+        return False
+    return not relocks(shape)
+
+
+def relocks(shape):
+    """Return whether the function rolls back its dependency's lock, and then needs that lock again."""
     writes_again = shape.function in ("pay.rollback.write.commit", "pay.conflict.add.commit")
-    takes_lock = shape.dependency in ("locks", "writes")
-    return not (shape.driver.endswith("in_async_def") and takes_lock and writes_again)
+    return writes_again and shape.dependency in ("locks", "writes")
 
 
 def may_drop_response(shape):
@@ -227,8 +240,8 @@ async def check_duplicates(app, other, expected):
     app.barrier = other.barrier = asyncio.Barrier(2)
     async with app.fresh():
         replies = await asyncio.gather(app.post(key), other.post(key), app.post(key))
-        if shape.isolation not in ("read_committed", "implicit_begin"):
-            for index, reply in enumerate(replies):  # a snapshot can be too old to write
+        if shape.isolation not in ("read_committed", "implicit_begin") or relocks(shape):
+            for index, reply in enumerate(replies):  # a serialization failure or a deadlock
                 if reply.status == 503 and "retry-after" in reply.headers:
                     replies[index] = await other.post(key)
         rows = await app.rows()
