@@ -212,7 +212,7 @@ class HeldTransaction:
         else:
             with self.internal():
                 Connection._commit_impl(conn)
-            self._is_open = False
+            self._is_open = self._has_failed = False
             if (continued := conn.get_transaction()) is not None:
                 self._begin_impl(continued)
         self._uninstall()
@@ -301,6 +301,7 @@ class HeldTransaction:
         Connection._rollback_to_savepoint_impl(self.conn, name)
         if self._outer_savepoint is not None and name == self._outer_savepoint._savepoint:
             self.is_restarted = True  # the locks that were taken since are released
+            self._changes_at_commit = self._total_changes()
             self._has_start = self._start == name
             self.mark_start()
 

@@ -36,6 +36,8 @@ from tests.both_databases.idempotency.shapes import (
 SAMPLE_SIZE = 100
 LONG_BATCHES, LONG_BATCH_SIZE = 40, 100
 REGRESSIONS = [
+    "sqlite-explicit_begin-middleware_closes-reads-pay.commit.swallow",
+    "sqlite-explicit_begin-test_savepoint-reads-pay.raise429",
     "postgres_asyncpg-repeatable_read-close-reads-pay.commit.read.task",
     "postgres_asyncpg-repeatable_read-close-reads-pay.commit.write.task",
     "postgres_psycopg-read_committed-close-idle-pay.savepoints.commit.read.task",
