@@ -233,11 +233,12 @@ def _stories(db: LedgerConnection, rows: Sequence[Row[Any]]) -> Mapping[UUID, _T
     conn = db.conn
     told = {row.receipt_id: _Told() for row in rows}
     of = told | {effect: told[receipt] for effect, receipt in _caused(conn, list(told)).items()}
+    for row in conn.execute(select(outbox).where(outbox.c.cause_id.in_(of))):
+        _handling(of[row.cause_id], row)
+    # Read after the states, so that a handler that counts as done is also in the timeline.
     timelines = stories(db, of)
     for id, timeline in timelines.items():
         of[id].lines += timeline.lines
-    for row in conn.execute(select(outbox).where(outbox.c.cause_id.in_(of))):
-        _handling(of[row.cause_id], row)
     errors = {
         row.effect_id: row.error
         for row in conn.execute(
