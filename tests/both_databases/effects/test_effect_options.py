@@ -210,8 +210,16 @@ def add_tombstone(set_plan: Any, kind: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("kind", "fault", "state", "plans"),
-    [("async", "delay", "fenced", ["free"]), ("sync", "lose", "confirmed", ["pro", "free"])],
+    ("ledger_db", "kind", "fault", "state", "plans"),
+    [
+        ("sqlite", "async", "delay", "fenced", ["free"]),
+        ("postgres", "sync", "lose", "confirmed", ["pro", "free"]),
+        pytest.param("postgres", "async", "delay", "fenced", ["free"], marks=pytest.mark.long),
+        pytest.param(
+            "sqlite", "sync", "lose", "confirmed", ["pro", "free"], marks=pytest.mark.long
+        ),
+    ],
+    indirect=["ledger_db"],
 )
 async def test_a_tombstone_resolves_an_unknown_effect_that_holds_up_a_newer_one(
     ledger_db: LedgerDb, kind: str, fault: str, state: str, plans: list[str]
@@ -386,7 +394,16 @@ async def test_now_sync_and_get_sync_work_without_an_event_loop(ledger_db: Ledge
 # --- Limits
 
 
-@pytest.mark.parametrize(("fault", "happened"), [("refuse", False), ("delay", None)])
+@pytest.mark.parametrize(
+    ("ledger_db", "fault", "happened"),
+    [
+        ("sqlite", "refuse", False),
+        ("sqlite", "delay", None),
+        ("postgres", "delay", None),
+        pytest.param("postgres", "refuse", False, marks=pytest.mark.long),
+    ],
+    indirect=["ledger_db"],
+)
 async def test_retries_end_in_an_incident_and_done_is_called_when_an_operator_gives_up(
     ledger_db: LedgerDb, fault: str, happened: bool | None
 ) -> None:

@@ -67,7 +67,17 @@ async def run_at(app: Program, *moments: datetime) -> None:
         await new_worker(app, lambda moment=moment: moment).run_until_idle()
 
 
-@pytest.mark.parametrize("start", TICKS, ids=["spring", "autumn"])
+@pytest.mark.parametrize(
+    ("ledger_db", "start"),
+    [
+        pytest.param(db, start, id=f"{db}-{season}", marks=() if db == usual else pytest.mark.long)
+        for start, season, usual in zip(
+            TICKS, ("spring", "autumn"), ("sqlite", "postgres"), strict=True
+        )
+        for db in ("sqlite", "postgres")
+    ],
+    indirect=["ledger_db"],
+)
 async def test_three_workers_that_crash_run_each_tick_once_across_daylight_saving(ledger_db, start):
     rng, now, crashes = random.Random(start.month), start, []
 
