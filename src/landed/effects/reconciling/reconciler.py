@@ -58,6 +58,8 @@ from landed.shared.payload_keys import if_readable
 
 _LATER_US: Final = 5_000_000
 _HELD_US: Final = 30_000_000
+_RECHECK_US: Final = 900_000_000
+"""How often to check an effect that waits for an operator, in case a later release adds a lookup."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -407,9 +409,10 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             return
         if not is_known_otherwise:
             settle.ask_person(db, effect, why="nothing but a person can settle it")
-        # Check again later: an event may arrive, or a later release may add a lookup.
-        later_us: int | None = worker_context.worker_settings.question_max_us
-        if doubt.contract.seal is not None and not doubt.contract.evidence_of(effect.effect_type):
+        later_us: int | None = _RECHECK_US
+        if doubt.contract.evidence_of(effect.effect_type):
+            later_us = worker_context.worker_settings.question_max_us
+        elif doubt.contract.seal is not None:
             later_us = None  # a newer effect wakes it, for its tombstone
         schedule.rearm(db, claimed.claim, delay_us=later_us)
 
