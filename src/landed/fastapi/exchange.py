@@ -221,6 +221,8 @@ class Exchange:
         if held.is_external and held.conn.in_nested_transaction():
             return False  # a test's session, which has yet to keep or drop its savepoint
         try:
+            if held.is_external and held.is_aborted():
+                return False  # it has no locks, and its owner must roll it back first
             held.recover()
             return not held.has_uncommitted_writes()
         except LandedError:

@@ -141,6 +141,21 @@ class HeldTransaction:
                 conn._savepoint_impl(_START)
             self._has_start = True
 
+    def is_aborted(self) -> bool:
+        """Return whether a failed statement aborted the transaction. Raises if the connection is lost."""
+        if self.conn.invalidated:
+            self._fatal = _lost_transaction()
+            raise self._fatal
+        if not self._has_failed or self._is_sqlite:
+            return self._has_failed and self._is_lost()
+        try:  # the driver may have failed before it sent anything
+            with self.internal() as conn:
+                conn.exec_driver_sql("SELECT 1")
+        except DBAPIError:
+            return True
+        self._has_failed = False
+        return False
+
     def recover(self) -> None:
         """Return to the last commit if a failed statement aborted the transaction.
 
@@ -148,7 +163,7 @@ class HeldTransaction:
             ConfigurationError: the application tried to end the transaction with raw SQL.
             StorageError: the transaction was lost after the application had committed.
         """
-        if not self.is_external and self._is_aborted():
+        if not self.is_external and self.is_aborted():
             self._session.rollback()
             if self._has_failed:  # the failure was not in the session's transaction
                 self._rollback_impl()
@@ -262,7 +277,7 @@ class HeldTransaction:
             Connection._begin_impl(self.conn, transaction)
 
     def _commit_impl(self) -> None:
-        if self._is_aborted():
+        if self.is_aborted():
             # PostgreSQL would turn this COMMIT into a rollback.
             self._rollback_impl()
             return
@@ -407,20 +422,6 @@ class HeldTransaction:
     def _is_lost(self) -> bool:
         """Return whether the connection broke, or SQLite rolled everything back at an error."""
         return self.conn.invalidated or (self._is_sqlite and not self._driver.in_transaction)
-
-    def _is_aborted(self) -> bool:
-        if self.conn.invalidated:
-            self._fatal = _lost_transaction()
-            raise self._fatal
-        if not self._has_failed or self._is_sqlite:
-            return self._has_failed and self._is_lost()
-        try:  # the driver may have failed before it sent anything
-            with self.internal() as conn:
-                conn.exec_driver_sql("SELECT 1")
-        except DBAPIError:
-            return True
-        self._has_failed = False
-        return False
 
     def _write_locks(self) -> tuple[int, int]:
         with self.internal() as conn:

@@ -36,6 +36,7 @@ from tests.both_databases.idempotency.shapes import (
 SAMPLE_SIZE = 100
 LONG_BATCHES, LONG_BATCH_SIZE = 40, 100
 REGRESSIONS = [
+    "postgres_psycopg_in_async_def-serializable-engine_begin-reads-pay.commit.swallow",
     "sqlite-explicit_begin-middleware_closes-reads-pay.commit.swallow",
     "sqlite-explicit_begin-test_savepoint-reads-pay.raise429",
     "postgres_asyncpg-repeatable_read-close-reads-pay.commit.read.task",
