@@ -105,6 +105,8 @@ class HeldTransaction:
         self._fatal: Exception | None = None
         self._has_committed_changes = False
         self._ids_at_commit = 1
+        self._pending_at: dict[str, int] = {}
+        """The number of uncommitted SQLite changes at each of the application's savepoints."""
         self._changes_at_commit = self._total_changes()
         if self._is_open and not self.is_external and _CHANGES_AT_BEGIN in self.conn.info:
             self._changes_at_commit = self.conn.info[_CHANGES_AT_BEGIN]
@@ -307,6 +309,12 @@ class HeldTransaction:
         if (transaction := self.conn.get_transaction()) is not None:
             transaction.close()
 
+    def _savepoint_impl(self, name: str | None = None) -> str:
+        name = Connection._savepoint_impl(self.conn, name)
+        if not self._is_internal:
+            self._pending_at[name] = self._total_changes() - self._changes_at_commit
+        return name
+
     def _release_savepoint_impl(self, name: str) -> None:
         # Releasing an older savepoint would release ours too. On SQLite it can even commit.
         if self._outer_savepoint is None or name != self._outer_savepoint._savepoint:
@@ -314,6 +322,8 @@ class HeldTransaction:
 
     def _rollback_to_savepoint_impl(self, name: str) -> None:
         Connection._rollback_to_savepoint_impl(self.conn, name)
+        if name in self._pending_at:  # SQLite's counter still includes the changes that were undone
+            self._changes_at_commit = self._total_changes() - self._pending_at[name]
         if self._outer_savepoint is not None and name == self._outer_savepoint._savepoint:
             self.is_restarted = True  # the locks that were taken since are released
             self._changes_at_commit = self._total_changes()
@@ -364,6 +374,7 @@ class HeldTransaction:
             "_begin_impl": self._begin_impl,
             "_commit_impl": self._commit_impl,
             "_rollback_impl": self._rollback_impl,
+            "_savepoint_impl": self._savepoint_impl,
             "_release_savepoint_impl": self._release_savepoint_impl,
             "_rollback_to_savepoint_impl": self._rollback_to_savepoint_impl,
         }

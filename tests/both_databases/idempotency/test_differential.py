@@ -39,6 +39,7 @@ REGRESSIONS = [
     "postgres_psycopg_in_async_def-serializable-engine_begin-reads-pay.commit.swallow",
     "sqlite-explicit_begin-middleware_closes-reads-pay.commit.swallow",
     "sqlite-explicit_begin-test_savepoint-reads-pay.raise429",
+    "sqlite-explicit_begin-test_savepoint-commits-pay.raise429",
     "postgres_asyncpg-repeatable_read-close-reads-pay.commit.read.task",
     "postgres_asyncpg-repeatable_read-close-reads-pay.commit.write.task",
     "postgres_psycopg-read_committed-close-idle-pay.savepoints.commit.read.task",
@@ -159,7 +160,7 @@ def allows_concurrency(shape):
     if not shape.driver.endswith("in_async_def"):
         return True
     # A request would block the event loop on a lock that another request needs the loop to release.
-    if shape.style.startswith("middleware") and not shape.is_postgres:
+    if shape.style.startswith(("middleware", "engine_begin")) and not shape.is_postgres:
         return False
     return not relocks(shape)
 
