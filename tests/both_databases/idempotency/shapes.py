@@ -444,8 +444,8 @@ class Application:
         self.side_effects = []
         self.crashes = None
         """``"before"`` or ``"after"`` the function's steps."""
-        self.barrier = None
-        """The next request waits here for another, after its dependency if that takes no lock."""
+        self.peer, self._has_request = None, asyncio.Event()
+        """Requests wait until this other instance has one too, after their dependency if it takes no lock."""
         self._test_connection = None
         self._bind = database.engine(shape)
         self._is_async = hasattr(self._bind, "sync_engine")
@@ -541,9 +541,9 @@ class Application:
             await _unwrap(db).run_sync(behave)
 
         async def meet():
-            barrier, self.barrier = self.barrier, None
-            if barrier is not None:
-                await asyncio.wait_for(barrier.wait(), 30)
+            if self.peer is not None:
+                self._has_request.set()
+                await asyncio.wait_for(self.peer._has_request.wait(), 30)
 
         order = [async_dependency if self._is_async else sync_dependency, meet]
         first, second = order[:: -1 if shape.dependency in ("locks", "writes", "commits") else 1]

@@ -241,7 +241,7 @@ async def check(shape, database):
 async def check_duplicates(app, other, expected):
     """Send two duplicates to one instance and one to another. Both instances are in a request at once."""
     shape, key = app.shape, uuid4().hex
-    app.barrier = other.barrier = asyncio.Barrier(2)
+    app.peer, other.peer = other, app
     async with app.fresh():
         replies = await asyncio.gather(app.post(key), other.post(key), app.post(key))
         if shape.isolation not in ("read_committed", "implicit_begin") or relocks(shape):
