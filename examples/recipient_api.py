@@ -10,7 +10,7 @@ import asyncio
 from typing import Annotated
 
 import httpx
-from fastapi import Body, FastAPI, Header, HTTPException
+from fastapi import Body, Depends, FastAPI, Header, HTTPException
 from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session
 
@@ -33,7 +33,7 @@ landed.install(app)
 app.include_router(landed.key_router(Promises(key_retention_s=30 * 24 * 3600, refusals=(402,))))
 
 
-@app.post("/charges", status_code=201)
+@app.post("/charges", status_code=201, dependencies=[Depends(account)])
 @landed.once
 def charge(cents: Annotated[int, Body(embed=True)], db: Session) -> dict:
     if cents > 100_000:

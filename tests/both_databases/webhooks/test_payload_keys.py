@@ -172,7 +172,7 @@ async def test_a_lost_key_loses_payloads_and_nothing_else(ledger_db: LedgerDb) -
         assert await program.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
 
         hold(TWO)
-        with pytest.raises(Refused, match="answered"):
+        with pytest.raises(Refused, match="answer-erased"):
             program.landed.do_sync(order, key="o", email=PERSON)
         with pytest.raises(Refused, match="another request"):
             program.landed.do_sync(order, key="o", email="bob@example.org")
@@ -311,7 +311,7 @@ async def test_a_persons_data_is_erased_everywhere_and_nothing_is_done_twice_for
         assert [name for name, kept in left.items() if b"bob@" in b" ".join(kept)]
 
         assert await program.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
-        with pytest.raises(Refused, match="answered"):
+        with pytest.raises(Refused, match="answer-erased"):
             program.landed.do_sync(order, key="o", email=PERSON)
         with program.sessions.begin() as db:
             again = program.landed.background.effects["thank"].later(db, "ch_1", to=PERSON)
