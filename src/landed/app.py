@@ -655,7 +655,7 @@ class Landed:
         return handlers
 
     def on_todo(self, function: F) -> F:
-        """Call a function when something needs a person: ``(entry)``, as ``landed incidents list --json`` prints it.
+        """Register a function to call with each incident, in the form that ``landed incidents list --json`` prints.
 
         It may send a message or call a pager. It is called by a worker, at the first, tenth, hundredth …
         of one cause; if it raises it is called again.

@@ -36,7 +36,7 @@ def _doctor(
 
     With --app also whether work waits for a handler that is no longer declared. On PostgreSQL it
     names sessions whose transaction has been open for long: they keep dead rows from being cleared.
-    Leaves with 1 if anything is broken or needs a person (landed incidents list).
+    Exits with 1 if a check fails or an incident is open (landed incidents list).
 
     Of a log it says who writes, how far each node is, and whether each server flushes.
 

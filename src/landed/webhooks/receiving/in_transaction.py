@@ -31,7 +31,7 @@ from landed.webhooks.records.receipts import ReceiptResult
 
 
 class Acknowledged(NamedTuple):
-    """Durably held, event by event. A member of a batch may be refused for good."""
+    """The stored receipts, one for each event. A member of a batch may be permanently rejected."""
 
     items: tuple[ReceiptResult | RejectedDelivery, ...]
 

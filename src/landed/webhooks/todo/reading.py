@@ -109,7 +109,7 @@ def entry_of(id: str, since: int, count: int, subject: Told, *, now_us: int) -> 
 def metrics(total: int) -> str:
     """The one number for a monitor, in Prometheus' text form."""
     return (
-        "# HELP landed_todo Things that need a person: landed incidents list.\n"
+        "# HELP landed_todo Open incidents: landed incidents list.\n"
         f"# TYPE landed_todo gauge\nlanded_todo {total}\n"
     )
 
