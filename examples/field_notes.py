@@ -13,20 +13,20 @@ from uuid import UUID
 
 import landed
 from landed.log import AggregateKey
-from landed.offline import Queue, Saving
+from landed.offline import DeviceQueue, Saving
 
 WEIR = AggregateKey(org=UUID(int=1), type=UUID(int=6), id=UUID(int=1))
 NOTED = 1
 
 
-def open_notes() -> Queue:
-    queue = Queue.open("field-notes.db")  # makes the device's client id, once
+def open_notes() -> DeviceQueue:
+    queue = DeviceQueue.open("field-notes.db")  # makes the device's client id, once
     table = "CREATE TABLE IF NOT EXISTS notes (number INTEGER PRIMARY KEY, text TEXT)"
     queue.save(lambda saving: saving.execute(table))
     return queue
 
 
-def note(queue: Queue, text: str) -> None:
+def note(queue: DeviceQueue, text: str) -> None:
     def work(saving: Saving) -> int:
         saved = saving.enqueue(WEIR, NOTED, text.encode())  # the event, with its number for good
         saving.execute("INSERT INTO notes VALUES (?, ?)", (saved.client_seq, text))  # our own view
@@ -35,14 +35,14 @@ def note(queue: Queue, text: str) -> None:
     print(f"saved as {queue.save(work)}")  # on the disk: the battery may be taken out now
 
 
-def show(queue: Queue) -> None:
+def show(queue: DeviceQueue) -> None:
     waiting = {entry.client_seq for _, entry in queue.pending()}
     rows = queue.save(lambda saving: saving.execute("SELECT * FROM notes").fetchall())
     for number, text in rows:
         print(f"{number}  {text}{'   (waiting)' if number in waiting else ''}")
 
 
-def sync(queue: Queue, url: str = "sqlite:///log.sqlite") -> None:
+def sync(queue: DeviceQueue, url: str = "sqlite:///log.sqlite") -> None:
     synced = queue.sync(lambda: landed.connect(url), timeout_s=30)
     print(f"{synced.landed} landed, {synced.left} left")
 

@@ -8,7 +8,7 @@ from fastapi.responses import FileResponse
 from landed import Landed
 
 landed = Landed("groceries", "sqlite:///groceries.sqlite", caller="everybody")
-landed.offline(key=lambda user, name: name)  # a name means the same list for everybody
+landed.browser_sync(key=lambda user, name: name)  # a name means the same list for everybody
 
 app = FastAPI()
 app.mount("/landed", landed.app())

@@ -595,7 +595,7 @@ class Landed:
 
     # --- Pages that work without a network --------------------------------------------------------
 
-    def offline(
+    def browser_sync(
         self,
         *,
         key: Callable[[Any, str], Aggregate | str | None],
@@ -621,7 +621,7 @@ class Landed:
                 'Landed(..., caller=current_user), or caller="everybody"'
             )
         if self._is_mounted:
-            raise ConfigurationError("write landed.offline(…) above landed.app()")
+            raise ConfigurationError("write landed.browser_sync(…) above landed.app()")
         log = self._aggregates()
         self._gateway = Gateway(self.name, log, caller=self._caller, key=key, check=check)
 

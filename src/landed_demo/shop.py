@@ -202,7 +202,7 @@ def phone(x_phone: Annotated[str, Header()]) -> str:
 
 
 phones = Landed("demo phones", f"{DATABASE}-lists", caller=phone)
-phones.offline(key=lambda _user, name: name)
+phones.browser_sync(key=lambda _user, name: name)
 app.mount("/lists", phones.app())
 
 

@@ -4,7 +4,7 @@ import asyncio
 from random import Random
 from uuid import UUID
 
-from landed.aggregates import Done, How, RetryPolicy, SafeLoop, ServiceIdentity
+from landed.aggregates import Done, ResponseSource, RetryPolicy, SafeLoop, ServiceIdentity
 from landed.aggregates.projections import MemoryProjection
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.limits import Limits
@@ -90,7 +90,7 @@ async def test_a_call_that_waited_to_learn_which_log_it_is_looks_for_its_request
     go_on.set()
     outcome = await retry
     assert isinstance(outcome, Done)
-    assert (How.ORIGINAL, 50) == (outcome.how, outcome.result.balance_cents)
+    assert (ResponseSource.ORIGINAL, 50) == (outcome.how, outcome.result.balance_cents)
     assert await versions(engine) == 2
     await engine.close()
 
@@ -120,7 +120,7 @@ async def test_a_replica_that_only_ever_wrote_still_scans_for_a_request():
     await asyncio.sleep(60)  # its answer has expired
     outcome = await ours.execute(deposit(50, ID))
     assert isinstance(outcome, Done)
-    assert outcome.how is How.REBUILT
+    assert outcome.how is ResponseSource.REBUILT
     assert await versions(engine) == 1
     await engine.close()
 
@@ -168,9 +168,9 @@ async def asked_again_after_a_restart(step_ms):
 
 async def test_the_window_ends_early_if_a_server_starts_again_with_its_clock_put_forward():
     """The stated limit of the window: it is counted in the server's time, from life to life."""
-    assert How.ORIGINAL is await asked_again_after_a_restart(0)
-    assert How.ORIGINAL is await asked_again_after_a_restart(-86_400_000)
-    assert How.FRESH is await asked_again_after_a_restart(+86_400_000)
+    assert ResponseSource.ORIGINAL is await asked_again_after_a_restart(0)
+    assert ResponseSource.ORIGINAL is await asked_again_after_a_restart(-86_400_000)
+    assert ResponseSource.FRESH is await asked_again_after_a_restart(+86_400_000)
 
 
 async def asked_again_on_a_host_that_stands_still(span_s):
@@ -191,8 +191,8 @@ async def asked_again_on_a_host_that_stands_still(span_s):
 async def test_a_request_that_lies_in_a_stopped_process_until_its_key_is_forgotten_executes_again():
     """The stated limit of the window (seed 6667): to lie there unread is to be sent that much later."""
     window_s = RetryPolicy().window_s
-    assert How.ORIGINAL is await asked_again_on_a_host_that_stands_still(window_s / 2)
-    assert How.FRESH is await asked_again_on_a_host_that_stands_still(window_s * 2)
+    assert ResponseSource.ORIGINAL is await asked_again_on_a_host_that_stands_still(window_s / 2)
+    assert ResponseSource.FRESH is await asked_again_on_a_host_that_stands_still(window_s * 2)
 
 
 async def test_a_scan_finds_a_request_written_under_the_previous_client_id():
@@ -209,5 +209,5 @@ async def test_a_scan_finds_a_request_written_under_the_previous_client_id():
     await renamed.execute(deposit(1, OTHER))
     await asyncio.sleep(600)
     retry = await renamed.execute(deposit(50, ID))
-    assert (retry.how, retry.result.balance_cents) == (How.REBUILT, 51)
+    assert (retry.how, retry.result.balance_cents) == (ResponseSource.REBUILT, 51)
     await log.close()

@@ -18,7 +18,7 @@ from landed.aggregates import (
     Applied,
     CommandOutcome,
     Done,
-    How,
+    ResponseSource,
     RetryPolicy,
     SafeLoop,
     ServiceIdentity,
@@ -282,8 +282,10 @@ class Fleet:
         if newcomers:
             for call, replica in zip(answered[-ASKED_AGAIN_MAX:], cycle(newcomers), strict=False):
                 again, told = done(await replica.do(call.order, call.key)), done(call.outcome)
-                assert again.how is not How.FRESH, f"{replica.name} did it again"
-                assert How.REBUILT in {again.how, told.how} or again.results == told.results
+                assert again.how is not ResponseSource.FRESH, f"{replica.name} did it again"
+                assert (
+                    ResponseSource.REBUILT in {again.how, told.how} or again.results == told.results
+                )
         self.replicas += newcomers
 
     async def give(self, account: UUID, cents: int, name: str = "opening") -> None:

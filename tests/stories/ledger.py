@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 from uuid import UUID
 
-from landed.aggregates import Applied, CommandOutcome, Done, Fault, How, StateAt
+from landed.aggregates import Applied, CommandOutcome, Done, Fault, ResponseSource, StateAt
 from landed.log.client.log import Log
 from landed.log.rules import Batch, Read, ReadFilters
 from landed.shared.errors import AggregateMissingError, TrimmedError
@@ -72,7 +72,7 @@ def check(
         if isinstance(call.outcome, Done):
             for account in set(accounts_of(call.order)) - unreadable:
                 assert account in where[call.key], f"{call} is not in the log"
-            if call.outcome.how is not How.REBUILT and call.key not in expired:
+            if call.outcome.how is not ResponseSource.REBUILT and call.key not in expired:
                 first = results.setdefault(call.key, call.outcome.results)
                 assert first == call.outcome.results, f"{call.key} got two answers"
     for key, of_key in told.items():

@@ -9,13 +9,13 @@ import pytest
 from landed.aggregates import (
     Applied,
     Command,
+    CommandRejected,
     Conflicted,
     Fault,
     FaultKind,
-    How,
     NewEvent,
     Reject,
-    Rejected,
+    ResponseSource,
     RetryPolicy,
     Unresolved,
 )
@@ -83,7 +83,7 @@ async def test_a_conflict_after_a_timeout_does_not_deposit_twice() -> None:
         await until(lambda: len(a.log.writes) >= 3)
         it.queue.gate.release()
         outcome = done(await request)
-        assert outcome.how is How.ORIGINAL
+        assert outcome.how is ResponseSource.ORIGINAL
         assert len(a.log.writes) >= 3
         assert set(a.sent_seqs()) == {2}, "nothing was visible, so nothing else was free"
         assert await it.count(key("K1")) == 1
@@ -117,7 +117,7 @@ async def test_a_delayed_copy_of_a_rejected_withdrawal_is_harmless() -> None:
         done(await b.withdraw(X, 50, key("K2")))
         second.go_on()
         outcome = await request
-        assert isinstance(outcome, Rejected), outcome
+        assert isinstance(outcome, CommandRejected), outcome
         assert outcome.reason.code == "insufficient_funds"
         assert outcome.applied is Applied.NOT_APPLIED
         await a.log.settle()
@@ -145,7 +145,7 @@ async def test_no_rule_rejects_while_an_earlier_attempt_may_still_land() -> None
         await a.log.settle()
         assert await it.count(key("K1")) == 1, "and it did land"
         again = done(await a.deposit(X, 50, EventId(key("K1"))))
-        assert again.how is How.ORIGINAL
+        assert again.how is ResponseSource.ORIGINAL
 
 
 async def test_an_aggregate_that_is_shorter_than_it_was_stops_the_loop_at_once() -> None:

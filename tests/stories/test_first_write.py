@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from landed.aggregates import Done, How, Rejected
+from landed.aggregates import CommandRejected, Done, ResponseSource
 from tests.stories.fleet import X, fleet, key
 
 
@@ -12,11 +12,11 @@ async def test_a_deposit_lands_once_and_both_replicas_give_its_answer_back() -> 
         first = await a.deposit(X, 50, key("K1"))
         assert isinstance(first, Done)
         assert (first.result.balance_cents, first.result.aggregate_version) == (50, 1)
-        assert first.how is How.FRESH
+        assert first.how is ResponseSource.FRESH
         for replica in (a, b):
             again = await replica.deposit(X, 50, key("K1"))
             assert isinstance(again, Done)
-            assert (again.results, again.how) == (first.results, How.ORIGINAL)
+            assert (again.results, again.how) == (first.results, ResponseSource.ORIGINAL)
         assert await it.count(key("K1")) == 1
 
 
@@ -37,7 +37,7 @@ async def test_a_refused_withdrawal_is_decided_afresh_when_it_is_tried_again() -
     async with fleet(2) as it:
         a, b = it.replicas
         refused = await a.withdraw(X, 150, key("K1"))
-        assert isinstance(refused, Rejected)
+        assert isinstance(refused, CommandRejected)
         assert refused.reason.fields == {"balanceCents": 100}
         assert refused.states == (100,)
         assert await it.count(key("K1")) == 0
@@ -86,4 +86,4 @@ async def test_a_retry_whose_answer_is_kept_does_not_touch_the_log() -> None:
         a.log.is_down = True
         again = await a.deposit(X, 1, key("K1"))
         assert isinstance(again, Done)
-        assert again.how is How.ORIGINAL
+        assert again.how is ResponseSource.ORIGINAL

@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from landed.aggregates import Applied, Done, How, ServiceIdentity, StateAt, Unresolved
+from landed.aggregates import Applied, Done, ResponseSource, ServiceIdentity, StateAt, Unresolved
 from landed.log.rules import ANY, Write
 from landed.testing.simulation.bank.domain import (
     BankOrder,
@@ -49,7 +49,7 @@ async def test_another_services_event_with_the_same_event_id_is_not_our_answer()
         a, b = it.replicas
         await it.write_foreign(X, 7, event_id=key("K1"))
         first = done(await a.deposit(X, 50, key("K1")))
-        assert (first.how, first.result.balance_cents) == (How.FRESH, 157)
+        assert (first.how, first.result.balance_cents) == (ResponseSource.FRESH, 157)
         await it.write_foreign(X, 50, client_seq=2, event_id=key("K1"))
         assert done(await b.deposit(X, 50, key("K1"))).results == first.results
         assert await it.count(key("K1")) == 1
@@ -85,7 +85,7 @@ async def test_requests_of_another_client_id_of_the_service_are_recognised_and_i
                 expected_version=ANY,
             )
         )
-        assert done(await a.deposit(X, 50, key("K1"))).how is How.ORIGINAL
+        assert done(await a.deposit(X, 50, key("K1"))).how is ResponseSource.ORIGINAL
         done(await a.deposit(X, 1, key("K2")))
         assert a.sent_seqs() == [1]
 
@@ -127,4 +127,4 @@ async def test_pages_are_followed_to_the_end_of_a_long_history() -> None:
         b.forget()
         assert await b.loop.look(b.key_of(X)) == StateAt(130, 31)
         assert len(b.log.reads) > 3
-        assert done(await b.deposit(X, 1, key("K7"))).how is How.ORIGINAL
+        assert done(await b.deposit(X, 1, key("K7"))).how is ResponseSource.ORIGINAL

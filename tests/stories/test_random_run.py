@@ -129,7 +129,7 @@ async def _play(seed: int, steps: int, *, replicas: int) -> None:
             replica.log.read_script.clear()
         it.queue.gate.slow_s, it.queue.gate.fails_next = 0.0, None
         kinds = {type(call.outcome).__name__ for call in it.calls}
-        assert {"Done", "Rejected"} <= kinds, "a run in which nothing happens proves nothing"
+        assert {"Done", "CommandRejected"} <= kinds, "a run in which nothing happens proves nothing"
         assert any(isinstance(c.outcome, Done) and c.outcome.attempts > 1 for c in it.calls)
 
 

@@ -8,13 +8,13 @@ from typing import Any
 
 from landed.aggregates import (
     Applied,
+    CommandRejected,
     Conflicted,
     Done,
     Fault,
     FaultKind,
-    How,
     KeyReused,
-    Rejected,
+    ResponseSource,
     Unresolved,
 )
 from landed.aggregates.projections import Advance
@@ -39,7 +39,7 @@ async def test_a_transfer_lands_once_and_both_replicas_answer_for_both_parts() -
         assert _balances(first) == (70, 30)
         for replica in (b, a):
             again = done(await replica.transfer(X, Y, 30, key("K1")))
-            assert (again.how, _balances(again)) == (How.ORIGINAL, (70, 30))
+            assert (again.how, _balances(again)) == (ResponseSource.ORIGINAL, (70, 30))
         assert [await it.count(key("K1"), account) for account in (X, Y)] == [1, 1]
 
 
@@ -64,7 +64,7 @@ async def test_a_part_whose_answer_has_expired_is_rebuilt_and_never_written_agai
         await b.loop.look(b.key_of(X))
         await it.pass_time(30.0)
         again = done(await b.transfer(X, Y, 30, key("K1")))
-        assert again.how is How.REBUILT
+        assert again.how is ResponseSource.REBUILT
         assert _balances(again) == (70, 537)
         assert b.log.writes == []
 
@@ -78,7 +78,7 @@ async def test_a_part_that_was_looked_at_before_the_landing_is_looked_at_again()
         await b.transfer(X, Y, 30, key("K1"))
         pause.go_on()
         outcome = done(await request)
-        assert (outcome.how, _balances(outcome)) == (How.ORIGINAL, (70, 30))
+        assert (outcome.how, _balances(outcome)) == (ResponseSource.ORIGINAL, (70, 30))
         assert a.log.writes == []
 
 
@@ -96,7 +96,7 @@ async def test_one_part_that_is_ours_proves_the_whole_transfer() -> None:
         await b.transfer(X, Y, 30, key("K1"))
         second.go_on()
         outcome = done(await request)
-        assert (outcome.how, _balances(outcome)) == (How.ORIGINAL, (70, 35))
+        assert (outcome.how, _balances(outcome)) == (ResponseSource.ORIGINAL, (70, 35))
         assert a.owners_asked() == ["ours"]
         assert len(a.log.writes) == 1
 
@@ -134,7 +134,7 @@ async def test_opposite_transfers_at_once_keep_the_money() -> None:
                 a.transfer(X, Y, 3, key(f"there {number}")),
                 b.transfer(Y, X, 2, key(f"back {number}")),
             )
-            assert all(isinstance(outcome, Done | Conflicted | Rejected) for outcome in both)
+            assert all(isinstance(outcome, Done | Conflicted | CommandRejected) for outcome in both)
         seen = [await a.loop.look(a.key_of(account)) for account in (X, Y)]
         assert sum(one.state for one in seen) == 200
 
@@ -170,14 +170,14 @@ async def test_parts_that_were_recorded_apart_are_each_safe_alone() -> None:
         first = await a.transfer(X, Y, 30, key("K1"))
         for replica in (a, b):
             again = done(await replica.transfer(X, Y, 30, key("K1")))
-            assert (again.how, _balances(again)) == (How.ORIGINAL, _balances(first))
+            assert (again.how, _balances(again)) == (ResponseSource.ORIGINAL, _balances(first))
 
 
 async def test_a_transfer_to_itself_is_rejected_before_anything_is_read() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         outcome = await a.transfer(X, X, 30, key("K1"))
-        assert isinstance(outcome, Rejected), outcome
+        assert isinstance(outcome, CommandRejected), outcome
         assert outcome.states == ()
         assert (a.log.reads, a.log.writes) == ([], [])
 
@@ -191,7 +191,7 @@ async def test_a_conflict_on_one_part_decides_on_fresh_states_of_both() -> None:
         await b.withdraw(X, 50, key("K2"))
         pause.go_on()
         outcome = await request
-        assert isinstance(outcome, Rejected), outcome
+        assert isinstance(outcome, CommandRejected), outcome
         assert outcome.states == (50, 0)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from landed.shared.errors import LandedError, Move, Outcome
+from landed.shared.errors import LandedError, Outcome, RetryAction
 
 
 class HandlingError(LandedError):
@@ -47,7 +47,7 @@ class NotInTransactionError(HandlingError):
 class RetryTransactionError(HandlingError):
     """The database refused the whole transaction; run it again from its beginning."""
 
-    move = Move.SEND_AGAIN
+    move = RetryAction.SEND_AGAIN
 
 
 class TooOldError(HandlingError):

@@ -281,7 +281,7 @@ class Gateway:
         if isinstance(found, str):
             return Named(self._names.aggregate(_KIND_OF_TEXTS, found), None)
         raise ConfigurationError(
-            f"landed.offline(key=…) gives an aggregate, a text, or None for 'not allowed'; not {found!r}"
+            f"landed.browser_sync(key=…) gives an aggregate, a text, or None for 'not allowed'; not {found!r}"
         )
 
     def _client_id(self, caller: Any, device: UUID) -> ClientId:

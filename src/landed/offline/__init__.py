@@ -13,7 +13,7 @@ from landed.offline.outbox import (
     from_upstream,
     number_with_data,
 )
-from landed.offline.queue import AsyncQueue, Queue
+from landed.offline.queue import AsyncQueue, DeviceQueue
 from landed.offline.recovery.plan import Recovered
 from landed.offline.restart_check import WorkerFunction, assert_restart_stable
 from landed.offline.sending.sender import SendingPolicy, Synced
@@ -23,7 +23,7 @@ from landed.offline.transaction import Saving
 __all__ = [
     "AsyncQueue",
     "Blocked",
-    "Queue",
+    "DeviceQueue",
     "QueueLimits",
     "QueuedEvent",
     "Recovered",

@@ -1,4 +1,4 @@
-"""``Queue`` and ``AsyncQueue``: the same queue, for threads and for asyncio."""
+"""``DeviceQueue`` and ``AsyncQueue``: the same queue, for threads and for asyncio."""
 
 from __future__ import annotations
 
@@ -81,11 +81,11 @@ class AsyncQueue:
     async def enqueue(
         self, key: AggregateKey, type_major: int, value: bytes, **options: Any
     ) -> Saved:
-        """Save one event. See ``Queue.enqueue``."""
+        """Save one event. See ``DeviceQueue.enqueue``."""
         return await self.save(lambda saving: saving.enqueue(key, type_major, value, **options))
 
     async def save(self, work: Callable[[Saving], T]) -> T:
-        """Run one transaction of the application. See ``Queue.save``."""
+        """Run one transaction of the application. See ``DeviceQueue.save``."""
         result = await self._do(lambda: self._store.save(work))
         self._has_news.set()
         return result
@@ -142,7 +142,7 @@ class AsyncQueue:
         return await self._do(self._store.status)
 
     async def abandon(self, client_seq: int, reason: str) -> None:
-        """Give up a queued event, for good. See ``Queue.abandon``."""
+        """Give up a queued event, for good. See ``DeviceQueue.abandon``."""
         await self._do(lambda: self._store.abandon(client_seq, reason))
         self._has_news.set()
 
@@ -194,7 +194,7 @@ class AsyncQueue:
         )
 
 
-class Queue:
+class DeviceQueue:
     """A device's queue without asyncio. Usable from several threads.
 
     ``sync`` runs an event loop of its own for as long as it takes.
@@ -218,7 +218,7 @@ class Queue:
         policy: SendingPolicy | None = None,
         clock: Clock | None = None,
         note: Note = forget,
-    ) -> Queue:
+    ) -> DeviceQueue:
         """Open or make the store at a path. See ``AsyncQueue.open``."""
         store = QueueStore.open(path, clock=clock or SystemClock(), limits=limits)
         return cls(store, policy=policy, note=note)

@@ -38,7 +38,7 @@ class Saving:
         event_ms: int | None = None,
         iv: bytes | None = None,
     ) -> Saved:
-        """Give an event its number and queue it. See ``Queue.enqueue``."""
+        """Give an event its number and queue it. See ``DeviceQueue.enqueue``."""
         entry = QueuedEvent(
             client_seq=0,
             event_id=EventId(event_id or uuid4()),

@@ -25,7 +25,7 @@ class Outcome(Enum):
     """It left, and no trustworthy answer came back."""
 
 
-class Move(Enum):
+class RetryAction(Enum):
     """What the caller may do next."""
 
     SEND_AGAIN = "send again as it is"
@@ -40,7 +40,7 @@ class LandedError(Exception):
     """The root of every error this library raises on purpose."""
 
     outcome: ClassVar[Outcome] = Outcome.NOT_SENT
-    move: ClassVar[Move] = Move.GIVE_UP
+    move: ClassVar[RetryAction] = RetryAction.GIVE_UP
     served_by: str | None = None
     """Address of the node that answered, where one did."""
     attempts: int = 0
@@ -105,7 +105,7 @@ class VersionConflictError(RefusedError):
     expected and actual version of every other aggregate of the request that was not as expected.
     """
 
-    move = Move.REDERIVE
+    move = RetryAction.REDERIVE
     code = 2003
 
     def __init__(
@@ -129,7 +129,7 @@ class SequenceTakenError(RefusedError):
     ``highest_seq`` is what it was compared with; None where the node did not say.
     """
 
-    move = Move.ASK_OWNER
+    move = RetryAction.ASK_OWNER
     code = 2002
 
     def __init__(
@@ -148,7 +148,7 @@ class SequenceTakenError(RefusedError):
 class SequenceInFlightError(RefusedError):
     """A write with this sequence or a higher one is accepted but not yet durable (2013)."""
 
-    move = Move.HOLD
+    move = RetryAction.HOLD
     code = 2013
 
     def __init__(
@@ -167,7 +167,7 @@ class SequenceInFlightError(RefusedError):
 class TrimmedError(RefusedError):
     """The version asked for is gone (1000). ``first_version`` is the lowest one left."""
 
-    move = Move.REREAD
+    move = RetryAction.REREAD
     code = 1000
 
     def __init__(self, *, requested: int | None, first_version: int | None) -> None:
@@ -211,7 +211,7 @@ class NotAllowedError(RefusedError):
 class BusyError(RefusedError):
     """The node is shedding load and did not accept it (11000, 2012, 3006, 4007)."""
 
-    move = Move.HOLD
+    move = RetryAction.HOLD
     code = 11000
 
     def __init__(self, *, retry_after_s: float | None = None, code: int = 11000) -> None:
@@ -222,7 +222,7 @@ class BusyError(RefusedError):
 class NotLeaderError(RefusedError):
     """This node does not accept changes now (2011, 2027, 3005, 4006)."""
 
-    move = Move.SEND_AGAIN
+    move = RetryAction.SEND_AGAIN
     code = 2011
 
     def __init__(self, *, leader_address: str | None, code: int = 2011) -> None:
@@ -237,7 +237,7 @@ class NoFeedError(RefusedError):
 class NodeFailedError(RefusedError):
     """The node could not do it and says that it did nothing (1002 to 1005, 2009, 2010, ...)."""
 
-    move = Move.HOLD
+    move = RetryAction.HOLD
 
 
 # --- Nothing left this process ------------------------------------------------------------------
@@ -247,7 +247,7 @@ class NotSentError(LandedError):
     """Nothing left this process; sending it again as it is is safe."""
 
     outcome = Outcome.NOT_SENT
-    move = Move.SEND_AGAIN
+    move = RetryAction.SEND_AGAIN
 
 
 class PoolUnavailableError(NotSentError):
@@ -257,7 +257,7 @@ class PoolUnavailableError(NotSentError):
 class PoolClosedError(PoolUnavailableError):
     """The pool is closed."""
 
-    move = Move.GIVE_UP
+    move = RetryAction.GIVE_UP
 
 
 class PoolExhaustedError(PoolUnavailableError):
@@ -279,7 +279,7 @@ class ConnectTimeoutError(ConnectFailedError, TimeoutError):
 class IdentityRefusedError(ConnectFailedError):
     """The server does not know this caller: give the key or the certificate that it was told of."""
 
-    move = Move.GIVE_UP
+    move = RetryAction.GIVE_UP
 
 
 class LeaderNotFoundError(ConnectFailedError):
@@ -293,7 +293,7 @@ class LeaderNotFoundError(ConnectFailedError):
 class RequestTooLargeError(NotSentError):
     """The request is larger than the protocol, this client or the log allows. Split it."""
 
-    move = Move.GIVE_UP
+    move = RetryAction.GIVE_UP
 
     def __init__(self, message: str, *, code: int | None = None) -> None:
         super().__init__(message)
@@ -310,7 +310,7 @@ class OutcomeUnknownError(LandedError):
     """
 
     outcome = Outcome.UNKNOWN
-    move = Move.HOLD
+    move = RetryAction.HOLD
 
     def __init__(self, reason: str, *, detail: str = "", code: int | None = None) -> None:
         super().__init__(f"outcome unknown ({reason})" + (f": {detail}" if detail else ""))
@@ -324,7 +324,7 @@ class OutcomeUnknownError(LandedError):
 class ReadFailedError(LandedError):
     """A read got no usable answer. Nothing was changed; read again."""
 
-    move = Move.SEND_AGAIN
+    move = RetryAction.SEND_AGAIN
     outcome = Outcome.REJECTED
 
 

@@ -12,7 +12,7 @@ from fastapi import FastAPI, Request, Response
 from fastapi.exceptions import RequestValidationError
 from starlette.exceptions import HTTPException
 
-from landed.aggregates import Command, CommandOutcome, Done, How, SafeLoop
+from landed.aggregates import Command, CommandOutcome, Done, ResponseSource, SafeLoop
 from landed.aggregates.projections.memory import MemoryProjection
 from landed.log.connect import connect
 from landed.shared.idempotency_key import BadKeyError
@@ -156,7 +156,7 @@ class Commands:
             raise ProblemError(told)
         headers = {
             "Idempotency-Result": outcome.how.value,
-            "Idempotency-Replayed": "false" if outcome.how is How.FRESH else "true",
+            "Idempotency-Replayed": "false" if outcome.how is ResponseSource.FRESH else "true",
         }
         data = msgspec.json.encode(outcome.result if body is None else body(outcome))
         return Response(data, media_type="application/json", headers=headers)

@@ -15,13 +15,13 @@ from fastapi import Response
 from landed.aggregates import (
     Applied,
     CommandOutcome,
+    CommandRejected,
     Conflicted,
     Done,
     Fault,
     FaultKind,
     KeyReused,
     Reject,
-    Rejected,
     Unavailable,
     Unresolved,
 )
@@ -164,7 +164,7 @@ def problem_of(outcome: CommandOutcome[Any, Any]) -> Problem | None:
     match outcome:
         case Done():
             return None
-        case Rejected(reason=reason):
+        case CommandRejected(reason=reason):
             return rejection(reason)
         case KeyReused():
             return problem("IDEMPOTENCY_KEY_REUSED", "send a new key for a new request")

@@ -293,7 +293,7 @@ class Browser:
 
 async def test_a_browsers_event_whose_method_raises_is_rejected(url):
     async with started(url) as landed:
-        landed.offline(key=lambda _user, name: Shopping(name))
+        landed.browser_sync(key=lambda _user, name: Shopping(name))
         browser = Browser(landed, "added", "removed", "removed")
         assert await browser.send() == (2, None)
         assert await browser.send() == (2, None), "a retry after a lost response"
@@ -305,7 +305,7 @@ async def test_a_browsers_event_whose_method_raises_is_rejected(url):
 async def test_only_one_of_many_browsers_removes_an_item(postgres_url):
     async with started(postgres_url) as one, started(postgres_url) as other:
         for landed in (one, other):
-            landed.offline(key=lambda _user, name: Shopping(name))
+            landed.browser_sync(key=lambda _user, name: Shopping(name))
             await landed.get(Shopping, "ours")
         await Browser(one, "added").send()
         browsers = [Browser(landed, "removed") for landed in (one, other) * 3]

@@ -72,7 +72,7 @@ async def check(_user: str, name: str, _event: str, data: Any) -> None:
 landed = Landed(
     "shop", "sqlite:///lists.sqlite", caller=current_user, log=os.environ.get("SHOP_LOG")
 )
-landed.offline(key=key, check=check)
+landed.browser_sync(key=key, check=check)
 app = FastAPI()
 app.mount("/landed", landed.app())
 app.add_middleware(

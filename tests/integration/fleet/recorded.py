@@ -17,14 +17,14 @@ import landed
 from landed.aggregates import (
     Applied,
     CommandOutcome,
+    CommandRejected,
     Conflicted,
     Done,
     Fault,
     FaultKind,
-    How,
     KeyReused,
     Reject,
-    Rejected,
+    ResponseSource,
     Unavailable,
     Unresolved,
 )
@@ -188,7 +188,7 @@ def _outcome_of(order: BankOrder, answer: httpx.Response) -> Told:
             results: tuple[AccountAnswer, ...] = (both.from_, both.to)
         else:
             results = (msgspec.json.decode(answer.content, type=AccountAnswer),)
-        how = How(answer.headers["Idempotency-Result"])
+        how = ResponseSource(answer.headers["Idempotency-Result"])
         return Done(results, tuple([one.aggregate_version for one in results]), how)
     problem = answer.json()
     outcome = _problem_of(problem["code"], Applied(problem["outcome"]), problem["detail"])
@@ -207,6 +207,6 @@ def _problem_of(code: str, applied: Applied, detail: str) -> Told:
         case "IDEMPOTENCY_KEY_REUSED":
             return KeyReused()
         case "INSUFFICIENT_FUNDS":
-            return Rejected(Reject(code, detail), ())
+            return CommandRejected(Reject(code, detail), ())
         case _:
             return Fault(FaultKind.REFUSED, applied, f"{code}: {detail}")

@@ -21,7 +21,7 @@ import httpx
 import pytest
 
 import landed
-from landed.aggregates import KeyReused, Rejected
+from landed.aggregates import CommandRejected, KeyReused
 from landed.log.rules import Read
 from landed.shared.errors import OutcomeUnknownError
 from landed.testing.conformance.trial import key, write
@@ -166,7 +166,7 @@ async def ask_pinned(
     ]
     calls = await asyncio.gather(*asked)
     for call in calls:
-        assert not isinstance(call.outcome, Rejected | KeyReused), call
+        assert not isinstance(call.outcome, CommandRejected | KeyReused), call
     return calls
 
 

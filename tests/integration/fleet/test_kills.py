@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from landed.aggregates import Done, Reject, Rejected
+from landed.aggregates import CommandRejected, Done, Reject
 from landed.testing.simulation.history import Truth
 from tests.integration.fleet import rows
 from tests.integration.fleet.deployment import LAYOUTS, Blow, Deployment, Layout, live
@@ -106,7 +106,7 @@ def check_the_checkers(recorder: Recorder) -> None:
     history.truth = truth
     wrong = msgspec.structs.replace(answer.result, balance_cents=answer.result.balance_cents + 1)
     for lie in (Done((wrong, *answer.results[1:]), answer.versions, answer.how), None):
-        done.outcome = lie or Rejected(Reject("insufficient_funds", ""), ())
+        done.outcome = lie or CommandRejected(Reject("insufficient_funds", ""), ())
         with pytest.raises(AssertionError):
             recorder.judge()
     done.outcome = told

@@ -7,7 +7,7 @@ from uuid import UUID
 import pytest
 
 from landed.cli.app import run
-from landed.offline import Queue, QueueLimits, status_of
+from landed.offline import DeviceQueue, QueueLimits, status_of
 from landed.offline.entries import Run
 from landed.shared.ids import AggregateKey
 
@@ -18,14 +18,14 @@ pytestmark = pytest.mark.real_loop
 
 @pytest.fixture
 def store(tmp_path):
-    with Queue.open(tmp_path / "q.db", limits=QueueLimits(run_events_max=2)) as queue:
+    with DeviceQueue.open(tmp_path / "q.db", limits=QueueLimits(run_events_max=2)) as queue:
         for value in (b"a", b"b", b"c"):
             queue.enqueue(KEY, 1, value)
     return tmp_path / "q.db"
 
 
 def block(store):
-    with Queue.open(store) as queue:
+    with DeviceQueue.open(store) as queue:
         entries = tuple(entry for _, entry in queue.pending())
         queue._store.block(Run(1, KEY, entries, 0), code=2020, reason="no such kind")
 
@@ -87,7 +87,7 @@ def test_what_a_device_cannot_send_is_decided_as_printed_while_its_program_runs(
         lines = [line.strip().split("  ")[0] for line in capsys.readouterr().out.splitlines()]
         return code, [line for line in lines if line.startswith("landed incidents")]
 
-    with Queue.open(store) as queue:
+    with DeviceQueue.open(store) as queue:
         code, (again, skip) = listed()
         assert code == 1
         assert run(shlex.split(again)[1:]) == 0

@@ -15,7 +15,7 @@ PARTS = ("queue.js", "store.js", "sync.js", "tabs.js")
 
 def client() -> TestClient:
     landed = Landed("shop", "memory:", caller="everybody")
-    landed.offline(key=lambda _user, name: name)
+    landed.browser_sync(key=lambda _user, name: name)
     app = FastAPI()
     app.mount("/landed", landed.app())
     return TestClient(app)
@@ -51,7 +51,7 @@ async def test_a_stream_holds_nothing_that_the_login_needed():
         did.append("session closed")
 
     landed = Landed("shop", "memory:", caller=user)
-    landed.offline(key=lambda _user, name: name)
+    landed.browser_sync(key=lambda _user, name: name)
     app = FastAPI()
     app.mount("/landed", landed.app())
     has_begun = asyncio.Event()

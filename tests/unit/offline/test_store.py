@@ -6,7 +6,7 @@ from uuid import UUID
 
 import pytest
 
-from landed.offline import Queue, QueueLimits, status_of
+from landed.offline import DeviceQueue, QueueLimits, status_of
 from landed.offline.errors import EventIdReusedError, QueueError, QueueFullError
 from landed.offline.store import QueueStore
 from landed.shared.clock import SystemClock
@@ -22,7 +22,7 @@ from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
 
 
 def test_event_and_number_are_one_transaction_with_the_application_s_own_tables(tmp_path):
-    with Queue.open(tmp_path / "q.db") as queue:
+    with DeviceQueue.open(tmp_path / "q.db") as queue:
         queue.save(lambda saving: saving.execute("CREATE TABLE view (text TEXT)"))
 
         def fail(saving):
@@ -45,22 +45,22 @@ def test_event_and_number_are_one_transaction_with_the_application_s_own_tables(
 
 
 def test_every_commit_is_flushed(tmp_path):
-    with Queue.open(tmp_path / "q.db") as queue:
+    with DeviceQueue.open(tmp_path / "q.db") as queue:
         sql = queue._store._sql
         assert sql.execute("PRAGMA synchronous").fetchone() == (2,)
         assert sql.execute("PRAGMA journal_mode").fetchone() == ("wal",)
 
 
 def test_the_identity_is_made_once_and_kept(tmp_path):
-    with Queue.open(tmp_path / "q.db") as queue:
+    with DeviceQueue.open(tmp_path / "q.db") as queue:
         first = queue.client_id
         assert first.int
-    with Queue.open(tmp_path / "q.db") as queue:
+    with DeviceQueue.open(tmp_path / "q.db") as queue:
         assert queue.client_id == first
 
 
 def test_the_counter_cannot_go_back(tmp_path):
-    with Queue.open(tmp_path / "q.db") as queue:
+    with DeviceQueue.open(tmp_path / "q.db") as queue:
         queue.enqueue(NOTES, 1, b"a")
         for statement in ("UPDATE counter SET next_seq = 1", "DELETE FROM counter"):
             with pytest.raises(sqlite3.IntegrityError):
@@ -92,7 +92,7 @@ async def test_synced_events_go_by_themselves_beyond_the_kept_ones():
 
 
 def test_the_same_event_id_again_changes_nothing_and_with_other_content_is_refused(tmp_path):
-    with Queue.open(tmp_path / "q.db") as queue:
+    with DeviceQueue.open(tmp_path / "q.db") as queue:
         one = UUID(int=7)
         assert queue.enqueue(NOTES, 1, b"a", event_id=one) == queue.enqueue(
             NOTES, 1, b"a", event_id=one
@@ -104,7 +104,7 @@ def test_the_same_event_id_again_changes_nothing_and_with_other_content_is_refus
 
 
 def test_what_no_log_would_take_is_refused_before_it_is_saved(tmp_path):
-    with Queue.open(tmp_path / "q.db", limits=QueueLimits(event_bytes_max=10)) as queue:
+    with DeviceQueue.open(tmp_path / "q.db", limits=QueueLimits(event_bytes_max=10)) as queue:
         with pytest.raises(RequestTooLargeError):
             queue.enqueue(NOTES, 1, b"x" * 11)
         with pytest.raises(MalformedWriteError):
@@ -133,7 +133,9 @@ async def test_a_full_store_refuses_in_one_sentence_and_has_room_again_after_a_s
 
 
 def test_a_save_that_fills_the_disk_beyond_the_limit_is_undone_whole(tmp_path):
-    with Queue.open(tmp_path / "q.db", limits=QueueLimits(disk_bytes_max=512 * 1024)) as queue:
+    with DeviceQueue.open(
+        tmp_path / "q.db", limits=QueueLimits(disk_bytes_max=512 * 1024)
+    ) as queue:
         queue.save(lambda saving: saving.execute("CREATE TABLE view (blob BLOB)"))
 
         def work(saving):
@@ -148,12 +150,12 @@ def test_a_save_that_fills_the_disk_beyond_the_limit_is_undone_whole(tmp_path):
 
 
 def test_one_process_owns_a_store_and_the_second_hears_whose_it_is(tmp_path):
-    with Queue.open(tmp_path / "q.db") as queue:
+    with DeviceQueue.open(tmp_path / "q.db") as queue:
         queue.enqueue(NOTES, 1, b"a")
         with pytest.raises(StorageInUseError, match="in use by pid"):
-            Queue.open(tmp_path / "q.db")
+            DeviceQueue.open(tmp_path / "q.db")
         assert status_of(tmp_path / "q.db").queued == 1, "looking is allowed"
-    Queue.open(tmp_path / "q.db").close()
+    DeviceQueue.open(tmp_path / "q.db").close()
 
 
 def test_a_file_that_is_something_else_is_left_alone(tmp_path):
@@ -164,11 +166,11 @@ def test_a_file_that_is_something_else_is_left_alone(tmp_path):
     other.close()
     before = path.read_bytes()
     with pytest.raises(StorageForeignError):
-        Queue.open(path)
+        DeviceQueue.open(path)
     assert path.read_bytes() == before
     (tmp_path / "text.db").write_text("hello " * 100)
     with pytest.raises(StorageForeignError):
-        Queue.open(tmp_path / "text.db")
+        DeviceQueue.open(tmp_path / "text.db")
     with pytest.raises(ConfigurationError, match="no queue at"):
         status_of(tmp_path / "none.db")
 
@@ -206,7 +208,7 @@ async def test_saves_of_twenty_tasks_are_whole_or_absent_beside_housekeeping(tmp
 
 
 def test_a_save_cannot_end_or_nest_its_transaction_nor_wait(tmp_path):
-    with Queue.open(tmp_path / "q.db") as queue:
+    with DeviceQueue.open(tmp_path / "q.db") as queue:
         with pytest.raises(QueueError, match="already within a save"):
             queue.save(lambda saving: queue.enqueue(NOTES, 1, b"a"))
         with pytest.raises(QueueError, match="not by a statement"):
@@ -224,7 +226,7 @@ def test_a_save_cannot_end_or_nest_its_transaction_nor_wait(tmp_path):
 
 @pytest.mark.real_loop
 async def test_writers_in_several_threads_queue_and_no_lock_error_reaches_them(tmp_path):
-    with Queue.open(tmp_path / "q.db") as queue:
+    with DeviceQueue.open(tmp_path / "q.db") as queue:
 
         def write(thread):
             for number in range(50):
@@ -245,7 +247,7 @@ def test_the_queue_without_asyncio_syncs_too(tmp_path):
     import landed as product
 
     url = f"sqlite:///{tmp_path}/log.db"
-    with Queue.open(tmp_path / "q.db") as queue:
+    with DeviceQueue.open(tmp_path / "q.db") as queue:
         queue.enqueue(NOTES, 1, b"a")
         synced = queue.sync(lambda: product.connect(url))
         assert (synced.landed, synced.left) == (1, 0)
@@ -318,18 +320,18 @@ def test_a_queue_that_is_opened_again_holds_what_was_saved(tmp_path):
 def test_a_queue_whose_files_are_taken_away_does_not_say_saved(tmp_path):
     """Guards against "saved" for an event that goes into a file without a name."""
     path = tmp_path / "q.db"
-    with Queue.open(path) as queue:
+    with DeviceQueue.open(path) as queue:
         queue.enqueue(NOTES, 1, b"kept")
         (tmp_path / "q.db-wal").unlink()
         with pytest.raises(StorageError, match="removed, renamed or replaced") as raised:
             queue.enqueue(NOTES, 1, b"in doubt")
         assert not raised.value.is_outcome_known
-    with Queue.open(path) as queue:
+    with DeviceQueue.open(path) as queue:
         assert queue.pending()[0][1].value == b"kept"
 
 
 def test_a_queue_is_readable_by_its_user_alone(tmp_path):
     """Guards against events that every user of the machine can read."""
-    with Queue.open(tmp_path / "q.db") as queue:
+    with DeviceQueue.open(tmp_path / "q.db") as queue:
         queue.enqueue(NOTES, 1, b"private")
         assert {each.stat().st_mode & 0o777 for each in tmp_path.iterdir()} == {0o600}

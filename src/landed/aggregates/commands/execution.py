@@ -10,7 +10,7 @@ from landed.aggregates.commands.catch_up import CannotFold, CatchUpReader
 from landed.aggregates.commands.command import Command, Reject
 from landed.aggregates.commands.identity import ServiceIdentity
 from landed.aggregates.commands.moves import Attempt, Saw, after_read, can_land
-from landed.aggregates.commands.outcomes import Done, How
+from landed.aggregates.commands.outcomes import Done, ResponseSource
 from landed.aggregates.commands.retry_policy import RetryPolicy
 from landed.aggregates.commands.turns import NO_TURN, Turn, Turns
 from landed.aggregates.projections.interface import Projection, RecordedAnswer, View
@@ -139,7 +139,7 @@ class Execution(Generic[S, R]):
         """Whether an attempt may still land, or the last word of the log was "in flight"."""
         return self.may_land or self.last_sent is Saw.IN_FLIGHT
 
-    def done(self, how: How) -> Done[R]:
+    def done(self, how: ResponseSource) -> Done[R]:
         """Make the answer from what is known of every target."""
         respond = self.command.respond
         results, versions = [], []

@@ -26,12 +26,12 @@ from landed.aggregates.commands.moves import (
 from landed.aggregates.commands.outcomes import (
     Applied,
     CommandOutcome,
+    CommandRejected,
     Conflicted,
     Fault,
     FaultKind,
-    How,
     KeyReused,
-    Rejected,
+    ResponseSource,
     StateAt,
     Unavailable,
     Unresolved,
@@ -53,7 +53,7 @@ _KEEP: Final = NextSequence.KEEP
 _ENTER: Final = At.ENTER
 _RECORD: Final = At.RECORD
 _BACK_OFF: Final = At.BACK_OFF
-_FRESH: Final = How.FRESH
+_FRESH: Final = ResponseSource.FRESH
 # Named here because looking a member up in its enumeration costs as much as a step.
 
 
@@ -216,12 +216,14 @@ def _end(call: Execution[S, R], end: End, at: At) -> CommandOutcome[R, S]:
             if at is _RECORD:
                 return call.done(_FRESH)
             is_exact = all(answered is None or answered.is_exact for answered in call.answers)
-            return call.done(How.ORIGINAL if is_exact else How.REBUILT)
+            return call.done(ResponseSource.ORIGINAL if is_exact else ResponseSource.REBUILT)
         case End.GIVE_UP:
             return _end(call, when_giving_up(call.obstacle, is_in_doubt=call.is_in_doubt), at)
         case End.REJECTED:
             assert call.rejection is not None
-            return Rejected(call.rejection, tuple([view.state for view in call.views]), attempts)
+            return CommandRejected(
+                call.rejection, tuple([view.state for view in call.views]), attempts
+            )
         case End.KEY_REUSED:
             return KeyReused(attempts)
         case End.UNRESOLVED:

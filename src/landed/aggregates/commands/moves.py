@@ -16,10 +16,10 @@ from landed.shared.errors import (
     AggregateClosedError,
     AggregateMissingError,
     LandedError,
-    Move,
     NotLeaderError,
     Outcome,
     PoolUnavailableError,
+    RetryAction,
     SequenceInFlightError,
     SequenceTakenError,
     StorageError,
@@ -103,7 +103,7 @@ class End(StrEnum):
     """How a call ends."""
 
     DONE = "Done"
-    REJECTED = "Rejected"
+    REJECTED = "CommandRejected"
     KEY_REUSED = "KeyReused"
     FAULT = "Fault"
     UNRESOLVED = "Unresolved, applied: unknown"
@@ -293,14 +293,14 @@ def after_write(error: LandedError) -> Saw:
             pass
     if error.outcome is Outcome.UNKNOWN:
         return Saw.UNKNOWN
-    if error.move is Move.GIVE_UP:
+    if error.move is RetryAction.GIVE_UP:
         return Saw.REFUSED
     return Saw.NOT_SENT if error.outcome is Outcome.NOT_SENT else Saw.BUSY
 
 
 def after_read(error: LandedError) -> Saw:
     """Put the error of a read into the table's words. A read changes nothing, so it is one of two."""
-    is_transient = error.outcome is Outcome.UNKNOWN or error.move is not Move.GIVE_UP
+    is_transient = error.outcome is Outcome.UNKNOWN or error.move is not RetryAction.GIVE_UP
     if is_transient or isinstance(error, StorageError | PoolUnavailableError):
         return Saw.READ_FAILED
     return Saw.BROKEN

@@ -24,7 +24,7 @@ class Applied(StrEnum):
     UNKNOWN = "unknown"
 
 
-class How(StrEnum):
+class ResponseSource(StrEnum):
     """Where a result comes from, strongest first. Of several targets the weakest is told."""
 
     FRESH = "fresh"
@@ -43,7 +43,7 @@ class Done(Generic[R]):
     """What ``respond`` made of each target, in their order."""
     versions: tuple[int, ...]
     """The version of each target that the result speaks of."""
-    how: How
+    how: ResponseSource
     attempts: int = 1
 
     @property
@@ -61,7 +61,7 @@ class Done(Generic[R]):
 
 
 @dataclass(frozen=True, slots=True)
-class Rejected(Generic[S]):
+class CommandRejected(Generic[S]):
     """A business rule said no, and nothing of this call can land any more."""
 
     reason: Reject
@@ -172,7 +172,9 @@ class Fault:
         return False
 
 
-CommandOutcome = Done[R] | Rejected[S] | KeyReused | Conflicted | Unresolved | Unavailable | Fault
+CommandOutcome = (
+    Done[R] | CommandRejected[S] | KeyReused | Conflicted | Unresolved | Unavailable | Fault
+)
 
 
 @dataclass(frozen=True, slots=True)

@@ -104,10 +104,10 @@ def abandon(
 
     Example: landed offline abandon notes.db --number 17 --reason "the form no longer exists"
     """
-    from landed.offline import Queue
+    from landed.offline import DeviceQueue
 
     _insist_on(store)
-    with Queue.open(store) as queue:
+    with DeviceQueue.open(store) as queue:
         queue.abandon(number, reason)
     return Answer({"abandoned": number}, [f"number {number} is abandoned"])
 
@@ -121,11 +121,11 @@ def unblock(
 
     Example: landed offline unblock notes.db --key ORG/TYPE/ID
     """
-    from landed.offline import Queue
+    from landed.offline import DeviceQueue
 
     aggregate = key_of(key)
     _insist_on(store)
-    with Queue.open(store) as queue:
+    with DeviceQueue.open(store) as queue:
         was_blocked = queue.unblock(aggregate)
     line = "will be tried again" if was_blocked else "it was not blocked"
     return Answer({"key": key, "was_blocked": was_blocked}, [line])

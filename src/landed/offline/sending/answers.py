@@ -13,10 +13,10 @@ from landed.shared.errors import (
     IdentityRefusedError,
     LandedError,
     LocalProtocolError,
-    Move,
     NotAllowedError,
     Outcome,
     PoolClosedError,
+    RetryAction,
     SequenceTakenError,
     StorageError,
     VersionConflictError,
@@ -54,6 +54,6 @@ def after_write(error: LandedError) -> Next:
             return Next.BLOCK
         case _:
             pass
-    if error.outcome is Outcome.UNKNOWN or error.move is not Move.GIVE_UP:
+    if error.outcome is Outcome.UNKNOWN or error.move is not RetryAction.GIVE_UP:
         return Next.REPEAT
     return Next.BLOCK

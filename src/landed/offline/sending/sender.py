@@ -80,7 +80,7 @@ class Synced(NamedTuple):
 
 
 class Sender:
-    """Sends what a store holds to a log. ``Queue`` sees to it that a store has one at a time."""
+    """Sends what a store holds to a log. ``DeviceQueue`` sees to it that a store has one at a time."""
 
     def __init__(
         self,

@@ -6,7 +6,7 @@ from uuid import UUID
 
 import pytest
 
-from landed.aggregates import Accept, Command, Done, NewEvent, Reject, Rejected, fingerprint
+from landed.aggregates import Accept, Command, CommandRejected, Done, NewEvent, Reject, fingerprint
 from landed.shared.ids import AggregateKey
 from landed.testing.simulation.bank.domain import Deposit, fingerprint_of
 from tests.stories.fleet import X, fleet, key
@@ -86,7 +86,7 @@ async def test_a_malformed_wish_is_rejected_without_a_read_or_a_write(cents: int
     async with fleet(1) as it:
         (a,) = it.replicas
         outcome = await a.deposit(X, cents, key("K1"))
-        assert isinstance(outcome, Rejected)
+        assert isinstance(outcome, CommandRejected)
         assert (a.log.reads, a.log.writes) == ([], [])
 
 
@@ -101,7 +101,7 @@ async def test_one_target_named_twice_is_rejected_before_anything_is_read() -> N
             respond=lambda _key, balance, _version: balance,
         )
         outcome = await a.loop.execute(command)
-        assert isinstance(outcome, Rejected)
+        assert isinstance(outcome, CommandRejected)
         assert outcome.reason.code == "same_target"
         assert (a.log.reads, a.log.writes) == ([], [])
 

@@ -8,14 +8,14 @@ import pytest
 
 from landed.aggregates import (
     Applied,
+    CommandRejected,
     Conflicted,
     Done,
     Fault,
     FaultKind,
-    How,
     KeyReused,
     Reject,
-    Rejected,
+    ResponseSource,
     Unavailable,
     Unresolved,
 )
@@ -53,14 +53,14 @@ def told(outcome):
             ),
         ),
         (
-            Rejected(Reject("insufficient_funds"), (5,)),
+            CommandRejected(Reject("insufficient_funds"), (5,)),
             (
                 *(422, "/problems/insufficient-funds", "INSUFFICIENT_FUNDS"),
                 *(Applied.NOT_APPLIED, False),
             ),
         ),
         (
-            Rejected(Reject("validation_error"), ()),
+            CommandRejected(Reject("validation_error"), ()),
             (422, "/problems/validation", "VALIDATION_ERROR", Applied.NOT_APPLIED, False),
         ),
         (
@@ -86,7 +86,7 @@ def test_every_outcome_has_its_line(outcome, expected):
 
 
 def test_done_is_no_problem():
-    assert problem_of(Done((1,), (1,), How.FRESH)) is None
+    assert problem_of(Done((1,), (1,), ResponseSource.FRESH)) is None
 
 
 @pytest.mark.parametrize("code", TABLE)
@@ -113,7 +113,7 @@ def test_every_line_is_written_with_all_its_members(code):
 
 def test_a_rule_of_your_own_keeps_its_name_and_fields():
     reason = Reject("sold_out", "nothing left", {"left": 0})
-    answer = problem_of(Rejected(reason, (0,)))
+    answer = problem_of(CommandRejected(reason, (0,)))
     assert answer is not None
     assert answer.code == "SOLD_OUT"
     assert answer.row.type == "/problems/sold-out"

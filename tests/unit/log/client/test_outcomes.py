@@ -16,7 +16,6 @@ from landed.shared.errors import (
     LandedError,
     LocalProtocolError,
     MalformedWriteError,
-    Move,
     NodeFailedError,
     Outcome,
     OutcomeUnknownError,
@@ -25,6 +24,7 @@ from landed.shared.errors import (
     RefusedError,
     RemoteProtocolError,
     RequestTooLargeError,
+    RetryAction,
     SequenceTakenError,
 )
 from tests.unit.log.client.node import (
@@ -84,7 +84,11 @@ async def test_a_change_without_a_trustworthy_answer_is_unknown_and_never_sent_a
             await pool.write(write())
         unknown = raised.value
         assert (unknown.reason, unknown.outcome) == (reason, Outcome.UNKNOWN)
-        assert (unknown.move, unknown.attempts, unknown.served_by) == (Move.HOLD, 1, node.address)
+        assert (unknown.move, unknown.attempts, unknown.served_by) == (
+            RetryAction.HOLD,
+            1,
+            node.address,
+        )
         assert (now() - began == pytest.approx(3.0, abs=0.01)) is (reason == "timeout")
         assert isinstance(unknown.__cause__, RemoteProtocolError) is (reason == "protocol")
         await until(lambda: not node.up)

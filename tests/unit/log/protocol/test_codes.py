@@ -40,7 +40,7 @@ from landed.log.rules import (
     VersionConflict,
 )
 from landed.shared import errors
-from landed.shared.errors import LandedError, Move, Outcome
+from landed.shared.errors import LandedError, Outcome, RetryAction
 from landed.shared.ids import AggregateKey
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
@@ -240,19 +240,19 @@ def test_a_failure_of_durability_is_unknown_for_every_change_and_never_for_a_rea
 
 def test_what_the_loop_does_next_follows_from_the_code():
     moves = {
-        2002: Move.ASK_OWNER,
-        2003: Move.REDERIVE,
-        2013: Move.HOLD,
-        2008: Move.HOLD,
-        2007: Move.HOLD,
-        4242: Move.HOLD,
-        11000: Move.HOLD,
-        2011: Move.SEND_AGAIN,
-        2005: Move.GIVE_UP,
-        2900: Move.GIVE_UP,
+        2002: RetryAction.ASK_OWNER,
+        2003: RetryAction.REDERIVE,
+        2013: RetryAction.HOLD,
+        2008: RetryAction.HOLD,
+        2007: RetryAction.HOLD,
+        4242: RetryAction.HOLD,
+        11000: RetryAction.HOLD,
+        2011: RetryAction.SEND_AGAIN,
+        2005: RetryAction.GIVE_UP,
+        2900: RetryAction.GIVE_UP,
     }
     assert {code: error_of(WRITE, Failure(code)).move for code in moves} == moves
-    assert error_of(READ, Failure(1000)).move is Move.REREAD
+    assert error_of(READ, Failure(1000)).move is RetryAction.REREAD
 
 
 def test_a_request_that_the_node_could_not_read_was_not_applied():

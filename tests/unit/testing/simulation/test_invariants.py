@@ -5,7 +5,7 @@ from uuid import UUID
 
 import pytest
 
-from landed.aggregates import Conflicted, Done, How, Reject, Rejected, Unresolved
+from landed.aggregates import CommandRejected, Conflicted, Done, Reject, ResponseSource, Unresolved
 from landed.aggregates.commands.outcomes import Applied
 from landed.log.rules import Batch, Delete, DeletePart, Event, FeedEntry, FeedKind, Part, Write
 from landed.shared.ids import ClientId, EventId
@@ -66,9 +66,9 @@ def history():
         ),
         KEY_B: (batch(1, Movement(BankEventType.TRANSFERRED_IN, 20, A), seq=1, event_id=TWO),),
     }
-    done_one = Done((answer(A, 50, 1),), (1,), How.FRESH)
-    again_one = Done((answer(A, 50, 1),), (1,), How.ORIGINAL)
-    done_two = Done((answer(A, 30, 2), answer(B, 20, 1)), (2, 1), How.FRESH)
+    done_one = Done((answer(A, 50, 1),), (1,), ResponseSource.FRESH)
+    again_one = Done((answer(A, 50, 1),), (1,), ResponseSource.ORIGINAL)
+    done_two = Done((answer(A, 30, 2), answer(B, 20, 1)), (2, 1), ResponseSource.FRESH)
     calls = [
         RecordedCall(1, one, "replica-1", 1.0, 1.5, done_one),
         RecordedCall(2, two, "replica-2", 2.0, 2.5, done_two),
@@ -127,9 +127,9 @@ def test_a_success_that_is_not_in_the_log(history):
 @pytest.mark.parametrize(
     "told",
     [
-        Done((answer(A, 51, 1),), (1,), How.FRESH),
-        Done((answer(A, 30, 2),), (2,), How.ORIGINAL),
-        Done((answer(A, 50, 9),), (9,), How.FRESH),
+        Done((answer(A, 51, 1),), (1,), ResponseSource.FRESH),
+        Done((answer(A, 30, 2),), (2,), ResponseSource.ORIGINAL),
+        Done((answer(A, 50, 9),), (9,), ResponseSource.FRESH),
     ],
 )
 def test_a_success_with_another_balance_or_version(history, told):
@@ -138,23 +138,25 @@ def test_a_success_with_another_balance_or_version(history, told):
 
 
 def test_an_answer_older_than_its_event(history):
-    history.calls[1].outcome = Done((answer(A, 50, 1), answer(B, 20, 1)), (1, 1), How.REBUILT)
+    history.calls[1].outcome = Done(
+        (answer(A, 50, 1), answer(B, 20, 1)), (1, 1), ResponseSource.REBUILT
+    )
     assert "every_success_is_in_the_log" in broken(history)
 
 
 def test_a_retry_with_another_answer(history):
-    history.calls[2].outcome = Done((answer(A, 30, 2),), (2,), How.REBUILT)
+    history.calls[2].outcome = Done((answer(A, 30, 2),), (2,), ResponseSource.REBUILT)
     assert {"a_retry_gets_the_original_answer"} == broken(history)
 
 
 def test_a_rebuilt_answer_behind_the_window_is_what_was_promised(history):
-    history.calls[2].outcome = Done((answer(A, 30, 2),), (2,), How.REBUILT)
+    history.calls[2].outcome = Done((answer(A, 30, 2),), (2,), ResponseSource.REBUILT)
     history.calls[2].ended_at = 100.0
     assert set() == broken(history)
 
 
 def test_a_final_no_after_a_success(history):
-    history.calls[2].outcome = Rejected(Reject("insufficient_funds"), (0,))
+    history.calls[2].outcome = CommandRejected(Reject("insufficient_funds"), (0,))
     assert {"a_retry_gets_the_original_answer"} == broken(history)
 
 
@@ -321,9 +323,9 @@ def test_an_unguarded_writer_whose_event_is_lost_or_doubled(history):
 def test_an_answer_rebuilt_behind_the_window_does_not_bind_the_ones_after_it(history):
     one = history.requests[0]
     history.calls[0].outcome = None
-    rebuilt = Done((answer(A, 30, 2),), (2,), How.REBUILT)
+    rebuilt = Done((answer(A, 30, 2),), (2,), ResponseSource.REBUILT)
     history.take(RecordedCall(4, one, "replica-1", 99.0, 100.0, rebuilt))
-    found = Done((answer(A, 50, 1),), (1,), How.ORIGINAL)
+    found = Done((answer(A, 50, 1),), (1,), ResponseSource.ORIGINAL)
     history.take(RecordedCall(5, one, "replica-2", 101.0, 102.0, found))
     assert set() == broken(history)
 

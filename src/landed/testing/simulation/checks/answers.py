@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any
 
-from landed.aggregates import Applied, How, KeyReused
+from landed.aggregates import Applied, KeyReused, ResponseSource
 from landed.log.rules import Event
 from landed.shared.ids import AggregateKey
 from landed.testing.simulation.bank.domain import decode, order_of
@@ -38,7 +38,10 @@ def every_success_is_in_the_log(history: History) -> Iterator[str]:
                 )
             elif answer.aggregate_version < landed[0].version:
                 yield f"{told}, which is older than the event at version {landed[0].version}"
-            elif done.how is not How.REBUILT and answer.aggregate_version != landed[0].version:
+            elif (
+                done.how is not ResponseSource.REBUILT
+                and answer.aggregate_version != landed[0].version
+            ):
                 yield f"{told}, but the event is at version {landed[0].version}"
 
 
@@ -129,7 +132,7 @@ def _is_after(call: RecordedCall, earlier: RecordedCall) -> bool:
 
 
 def _is_excused(history: History, call: RecordedCall) -> bool:
-    if call.done is None or call.done.how is not How.REBUILT or call.ended_at is None:
+    if call.done is None or call.done.how is not ResponseSource.REBUILT or call.ended_at is None:
         return False
     return call.ended_at > call.request.began_at + history.window_s
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from landed.aggregates import Done, How
+from landed.aggregates import Done, ResponseSource
 from landed.log.rules import FeedKind, Write
 from landed.testing.simulation.history import History
 
@@ -105,7 +105,7 @@ def _of_calls(history: History) -> Iterator[str]:
     is_original_elsewhere = is_twice = False
     for call in history.calls:
         others = [other for other in history.calls_of(call.request.event_id) if other is not call]
-        if call.done is not None and call.done.how is How.ORIGINAL and not call.writes:
+        if call.done is not None and call.done.how is ResponseSource.ORIGINAL and not call.writes:
             is_original_elsewhere |= all(
                 other.replica != call.replica for other in others if other.writes
             )
@@ -191,7 +191,7 @@ ALL_MARKS: Final[tuple[str, ...]] = (
     "outcome: done, fresh",
     "outcome: done, original",
     "outcome: done, rebuilt",
-    "outcome: Rejected",
+    "outcome: CommandRejected",
     "outcome: KeyReused",
     "outcome: Conflicted",
     "outcome: Unresolved",

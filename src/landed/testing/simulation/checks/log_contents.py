@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 from uuid import UUID
 
-from landed.aggregates import How
+from landed.aggregates import ResponseSource
 from landed.log.rules import Batch, Delete, Event, FeedKind, Write
 from landed.shared.ids import AggregateKey, ClientId
 from landed.testing.simulation.bank.domain import Transfer, decode
@@ -121,7 +121,7 @@ def the_file_holds_what_was_told(history: History) -> Iterator[str]:
             )
     for call in history.calls:
         done = call.done
-        if done is None or done.how is How.REBUILT:
+        if done is None or done.how is ResponseSource.REBUILT:
             continue
         for key, version in zip(call.request.targets, done.versions, strict=True):
             if all(row.version != version for row in filed.get(key.packed, [])):

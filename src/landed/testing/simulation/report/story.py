@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from landed.aggregates import Done, Rejected
+from landed.aggregates import CommandRejected, Done
 from landed.shared.ids import AggregateKey
 from landed.testing.simulation.bank.decide import AccountAnswer
 from landed.testing.simulation.bank.domain import Deposit, Transfer, Withdrawal, account_key
@@ -170,7 +170,7 @@ def _outcome(outcome: object) -> str:
                 for answer in outcome.results
             )
             return f"Done, {outcome.how.value}: {results}"
-        case Rejected():
-            return f"Rejected, {outcome.reason.code}, on {outcome.states}"
+        case CommandRejected():
+            return f"CommandRejected, {outcome.reason.code}, on {outcome.states}"
         case _:
             return str(outcome)
