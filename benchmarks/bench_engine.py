@@ -23,7 +23,7 @@ from benchmarks.report import Figure, Plan, Report, interleaved, micros, per_s, 
 from benchmarks.workload import Aggregates, NewAggregates, calm_collector
 
 from landed.log.limits import Limits
-from landed.log.rules import Answer, Appended
+from landed.log.rules import Appended, LogResponse
 from landed.log.storage.ask import ask, ask_all
 from landed.log.storage.group_commit.timing import CommitTiming
 from landed.log.storage.group_commit.writer import GroupCommitWriter
@@ -243,7 +243,7 @@ async def _warm(path: Path, aggregates: Aggregates, limits: Limits) -> GroupComm
     return writer
 
 
-def check(answers: list[Answer]) -> None:
+def check(answers: list[LogResponse]) -> None:
     """Stop where a write did not land: it would be too fast."""
     for answer in answers:
         if not isinstance(answer, Appended):
@@ -297,7 +297,7 @@ class Engine:
         batches = [self._aggregates.some(shape.in_flight) for _ in range(shape.commits)]
         time_commits(self.writer, self.commits_s)
         stretch = Stretch()
-        pending: list[asyncio.Future[list[Answer]]] = []
+        pending: list[asyncio.Future[list[LogResponse]]] = []
         for batch in batches:
             pending.append(ask_all(self.writer, batch))
             if len(pending) == 3:

@@ -19,7 +19,7 @@ from benchmarks.report import Figure, Plan, Report, interleaved
 from benchmarks.workload import Aggregates, calm_collector
 
 from landed.log.limits import Limits
-from landed.log.rules import Answer
+from landed.log.rules import LogResponse
 from landed.log.storage.ask import ask_all
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.sqlite import open_sqlite
@@ -140,7 +140,7 @@ class Growing:
         """Writes a second over one slice, without the time to make them."""
         groups = [self._aggregates.some(COMMIT) for _ in range(SLICE)]
         began = time.perf_counter()
-        pending: list[asyncio.Future[list[Answer]]] = []
+        pending: list[asyncio.Future[list[LogResponse]]] = []
         for group in groups:
             pending.append(ask_all(self.writer, group))
             if len(pending) == 3:

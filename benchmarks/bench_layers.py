@@ -27,7 +27,7 @@ from landed.log.protocol.connection import (
 )
 from landed.log.protocol.frames import HEADER_SIZE
 from landed.log.protocol.messages import Probe
-from landed.log.rules import Answer, Appended, Request, Write
+from landed.log.rules import Appended, LogResponse, Request, Write
 from landed.log.rules.writes import PlainWrite
 from landed.log.server.pipeline import RequestPipeline
 from landed.log.server.shared import Shared
@@ -145,7 +145,7 @@ async def _opened(plan: Plan, count: int) -> Way:
     return way
 
 
-def _check(answers: list[Answer]) -> None:
+def _check(answers: list[LogResponse]) -> None:
     if not all(isinstance(answer, Appended) for answer in answers):
         raise SystemExit(f"refused: {answers[0]!r}")
 

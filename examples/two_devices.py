@@ -14,6 +14,7 @@ from pathlib import Path
 from uuid import UUID
 
 import landed
+import landed.log
 from landed.log import AggregateKey, Event, Log, Read
 from landed.offline import AsyncQueue
 
@@ -64,7 +65,7 @@ async def read(log: Log, queue: AsyncQueue) -> Trip:
             for event in batch.events:
                 seen.add(event.event_id)
                 trip = fold(trip, event, batch.client_id)
-    except landed.AggregateMissingError:
+    except landed.log.AggregateMissingError:
         pass
     for _, entry in await queue.pending(TRIP):
         if entry.event_id not in seen:  # landed, but not marked yet

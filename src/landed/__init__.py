@@ -10,32 +10,22 @@ What needs more than that is loaded when it is asked for.
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from landed.log.connect import connect
 from landed.shared.errors import (
-    AggregateClosedError,
-    AggregateMissingError,
-    BusyError,
     ConfigurationError,
-    InvalidWriteError,
     LandedError,
     NotSentError,
     Outcome,
     OutcomeUnknownError,
-    ReadFailedError,
-    RefusedError,
     RetryAction,
-    SequenceInFlightError,
-    SequenceTakenError,
-    TrimmedError,
-    VersionConflictError,
 )
-from landed.shared.extras import explained
+from landed.shared.extras import missing_extra_error
 from landed.shared.refused import Refused
 
 if TYPE_CHECKING:
     from landed.aggregate_events import AggregateEvent
     from landed.aggregates import Aggregate, event
     from landed.app import Landed
+    from landed.log.connect import connect
     from landed.webhooks import (
         Api,
         ApiClient,
@@ -55,37 +45,27 @@ __version__ = "0.1.0"
 
 __all__ = [
     "Aggregate",
-    "AggregateClosedError",
     "AggregateEvent",
-    "AggregateMissingError",
     "Api",
     "ApiClient",
     "BlockedWriteError",
-    "BusyError",
     "ConfigurationError",
     "Contract",
     "Fence",
     "Found",
     "InProgress",
-    "InvalidWriteError",
     "Landed",
     "LandedError",
     "NotFound",
     "NotSentError",
     "Outcome",
     "OutcomeUnknownError",
-    "ReadFailedError",
     "ReceivedEvent",
     "Refused",
-    "RefusedError",
     "Result",
     "RetryAction",
-    "SequenceInFlightError",
-    "SequenceTakenError",
     "SyncApiClient",
     "Tombstoned",
-    "TrimmedError",
-    "VersionConflictError",
     "__version__",
     "connect",
     "event",
@@ -97,6 +77,7 @@ _LOADED_LATER = {
     "AggregateEvent": "landed.aggregate_events",
     "event": "landed.aggregates",
     "Landed": "landed.app",
+    "connect": "landed.log.connect",
     "Api": "landed.webhooks",
     "ApiClient": "landed.webhooks",
     "BlockedWriteError": "landed.webhooks",
@@ -119,4 +100,4 @@ def __getattr__(name: str) -> Any:
     try:
         return getattr(import_module(_LOADED_LATER[name]), name)
     except ModuleNotFoundError as e:
-        raise explained(e) from None
+        raise missing_extra_error(e) from None

@@ -33,9 +33,10 @@ from landed.effects.declaring.functions import Taken, taken
 from landed.effects.queue.subscriptions import Subscription, event_topic, handlers_by_type
 from landed.effects.sending.context import WorkerContext
 from landed.log.client.log import Log, LogInfo
+from landed.log.errors import NoFeedError, UndecodableEventError
 from landed.log.rules import FeedEntry, FeedPage, FeedRead
 from landed.shared.clock import SystemClock
-from landed.shared.errors import ConfigurationError, NoFeedError, UndecodableEventError
+from landed.shared.errors import ConfigurationError
 from landed.webhooks.background import Background
 from landed.webhooks.declaring.event_type import check_of
 from landed.webhooks.declaring.registry import Handler, Registry

@@ -15,12 +15,12 @@ import socket
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final, NamedTuple
 
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.shared.listening import (
     ACCEPTED_AT_ONCE,
     MISDIRECTED,
-    is_called_directly,
-    let_many_wait,
+    is_direct_host,
+    raise_backlog,
 )
 from landed_demo.http import BadRequestError, RequestHead, answer, parse_head, without_hop_headers
 
@@ -75,7 +75,7 @@ class Balancer:
         *,
         control: Control,
         elsewhere: Elsewhere = _nowhere,
-        note: Note = forget,
+        note: EventCallback = ignore_event,
     ) -> None:
         self._backends = backends
         self._control = control
@@ -90,7 +90,7 @@ class Balancer:
         self._server = await asyncio.start_server(
             self._accept, sock=listening, limit=HEAD_BYTES_MAX, backlog=ACCEPTED_AT_ONCE
         )
-        let_many_wait(self._server.sockets)
+        raise_backlog(self._server.sockets)
 
     async def close(self) -> None:
         """Stop listening and drop what is open."""
@@ -129,7 +129,7 @@ class Balancer:
         except BadRequestError as e:
             await _send(writer, answer(e.status, title=str(e)))
             return
-        if not is_called_directly(head.headers.get("host", "")):
+        if not is_direct_host(head.headers.get("host", "")):
             await _send(writer, answer(421, title=MISDIRECTED))
             return
         if (own := await self._control(head, body)) is not None:

@@ -12,7 +12,7 @@ from enum import Enum
 from pathlib import Path
 from typing import Final
 
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 
 READY_TIMEOUT_S: Final = 60.0
 """A cold start on a slow machine, imports included."""
@@ -62,7 +62,7 @@ class Child:
         *,
         ready: str,
         folder: Path,
-        note: Note = forget,
+        note: EventCallback = ignore_event,
         environment: Mapping[str, str] | None = None,
     ) -> None:
         self.name = name

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from landed.shared.errors import ConfigurationError, ListenFailedError, StorageError
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.shared.listening import bind
 from landed_demo.balancer import Backend, Balancer
 from landed_demo.bank import Bank
@@ -42,7 +42,7 @@ async def run_demo(
     *,
     ending: asyncio.Future[None],
     on_ready: Callable[[int], None],
-    note: Note = forget,
+    note: EventCallback = ignore_event,
 ) -> None:
     """Run the demo until ``ending`` is done.
 
@@ -129,7 +129,7 @@ async def _stop_all(children: Sequence[Child]) -> None:
     await asyncio.gather(*(child.stop() for child in children))
 
 
-def _shop(folder: Path, url: str, note: Note) -> Child:
+def _shop(folder: Path, url: str, note: EventCallback) -> Child:
     return Child(
         "shop",
         lambda port: module("landed_demo.shop", str(port)),
@@ -143,7 +143,7 @@ def _shop(folder: Path, url: str, note: Note) -> Child:
     )
 
 
-def _fleet(folder: Path, note: Note) -> tuple[Child, list[Child]]:
+def _fleet(folder: Path, note: EventCallback) -> tuple[Child, list[Child]]:
     log_file = (folder / "log.sqlite").resolve()
     server = Child(
         "log",

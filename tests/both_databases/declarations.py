@@ -15,7 +15,7 @@ from landed.effects.database.session import LedgerContext
 from landed.effects.database.tables import outbox
 from landed.effects.publishing import LogSink
 from landed.effects.queue.outbox import rows
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.webhooks import (
     Answers,
     Contract,
@@ -100,7 +100,11 @@ class Shop:
         return taken[0]
 
     def agent(
-        self, *, note: Note = forget, settings: HandlingSettings = QUICK, owner: str = "w1"
+        self,
+        *,
+        note: EventCallback = ignore_event,
+        settings: HandlingSettings = QUICK,
+        owner: str = "w1",
     ) -> HandlerAgent:
         return HandlerAgent(
             LedgerDatabase(self.engine, self.ledger_context),

@@ -15,7 +15,7 @@ import httpx
 from sqlalchemy import func, select
 
 from landed.effects.database.tables import metadata
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.webhooks import Ledger, Producer, SigningKey, StandardScheme
 from landed.webhooks.deliveries.events import IdentityRule
 from landed.webhooks.receiving import Receiver, ReceiverLimits, WebhookApp
@@ -127,7 +127,7 @@ async def door(
     db: LedgerDb,
     *,
     ledger: tuple[Ledger, Producer] | None = None,
-    note: Note = forget,
+    note: EventCallback = ignore_event,
     bounds: ReceiverLimits | None = None,
     is_grouping: bool = True,
     endpoints: Mapping[str, tuple[str, ...]] | None = None,

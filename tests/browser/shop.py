@@ -18,8 +18,8 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Landed, connect
 from landed.effects.database.session import transact
 from landed.effects.database.tables import outbox, schedule
+from landed.log.errors import InvalidWriteError
 from landed.offline import Queue, status_of
-from landed.shared.errors import InvalidWriteError
 from landed.shared.ids import AggregateKey
 from landed.webhooks import Api, ReceivedEvent, Stripe
 from tests.support import serving

@@ -22,7 +22,7 @@ from landed.log.rules import (
     Event,
     Mutation,
     Part,
-    Refusal,
+    Rejection,
     SequenceTaken,
     Trim,
     Write,
@@ -111,7 +111,7 @@ async def run_life(engine: ControlledEngine, number: int, seed: int) -> None:
     generator = random.Random(f"{seed}/{number}")
     one, mine = key(3, number), ClientId(UUID(int=7))
 
-    async def do(change: Mutation) -> Appended | Refusal | object:
+    async def do(change: Mutation) -> Appended | Rejection | object:
         return await ask(engine, change)
 
     while True:

@@ -14,7 +14,7 @@ from typing import Any
 from uuid import UUID
 
 from landed.log.limits import Limits
-from landed.log.rules import Answer, Appended, Event, Part, Write
+from landed.log.rules import Appended, Event, LogResponse, Part, Write
 from landed.log.storage.ask import ask_all
 from landed.log.storage.postgres import open_postgres
 from landed.shared.clock import SystemClock
@@ -40,7 +40,7 @@ def write_of(job: dict[str, Any]) -> Write:
     return Write(ClientId(UUID(int=job["client"])), parts)
 
 
-def told(answer: Answer) -> list[Any]:
+def told(answer: LogResponse) -> list[Any]:
     return [type(answer).__name__, list(answer.versions) if isinstance(answer, Appended) else []]
 
 

@@ -37,7 +37,7 @@ from landed.log.storage.ask import ask, ask_all
 from landed.log.storage.postgres import PostgresEngine, open_postgres, sessions
 from landed.log.storage.postgres.pipeline import BoundStatement, StatementPipeline
 from landed.shared.clock import SystemClock
-from landed.shared.errors import ConfigurationError, StorageError, StorageForeignError
+from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from landed.shared.postgres import checks
 from landed.testing.conformance.trial import expect, key, part, write
 from tests.support.logs_on_postgres import LogDatabase, dsn, look_into
@@ -254,7 +254,7 @@ async def test_a_newer_schema_is_refused(postgres_place: LogDatabase) -> None:
     url = postgres_place.new_log()
     async with opened(url):
         ask_server(url, "INSERT INTO landed.landed_schema (part, number) VALUES ('log', 99)")
-    with pytest.raises(StorageForeignError, match="schema 99, written by a newer version"):
+    with pytest.raises(IncompatibleStorageError, match="schema 99, written by a newer version"):
         await landed.connect(url)
 
 
@@ -270,7 +270,7 @@ async def test_a_server_that_may_lose_acknowledged_writes_is_refused_unless_told
             await landed.connect(url)
         facts: list[Any] = []
         log = await landed.connect(
-            url, accept_data_loss="true", note=lambda name, fields: facts.append((name, fields))
+            url, accept_data_loss="true", on_event=lambda name, fields: facts.append((name, fields))
         )
         await log.close()
         assert "next to nothing" in dict(facts)["engine.opened"]["acknowledged"]
@@ -288,7 +288,7 @@ async def test_every_commit_is_as_strong_as_the_disk_whatever_the_role_s_setting
                 told = f"RAISE EXCEPTION 'it is %', ({used})"
                 ask_server(url, failing_with("", then=told))
                 errors: list[str] = []
-                engine._note = lambda _, fields, to=errors: to.append(fields["error"])  # type: ignore[assignment,misc]
+                engine._on_event = lambda _, fields, to=errors: to.append(fields["error"])  # type: ignore[assignment,misc]
                 expect(NotLoaded, await ask(engine, write(key(), 1)))
                 assert errors[0].endswith(f"it is {chosen}")
     with role(postgres_place, "lossy", "ALTER ROLE lossy SET synchronous_commit = off") as url:

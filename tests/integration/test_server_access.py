@@ -11,7 +11,7 @@ import pytest
 
 import landed
 from landed.log import Log
-from landed.shared.errors import ConnectionLostError, IdentityRefusedError
+from landed.log.errors import ConnectionLostError, IdentityRejectedError
 from tests.integration.process import Serving, run_to_end
 from tests.support.certificates import Authority
 from tests.unit.log.server.peer import write
@@ -69,7 +69,7 @@ async def test_certificates_and_callers_change_while_it_serves(tmp_path: Path) -
             await log.write(write(3, 1))
             callers.write_text("")
             new_key(callers, "another")
-            with pytest.raises(IdentityRefusedError):
+            with pytest.raises(IdentityRejectedError):
                 await ask_on(log)
 
 

@@ -15,6 +15,14 @@ import pytest
 
 from landed import connect
 from landed.aggregates import ServiceIdentity
+from landed.log.errors import (
+    AggregateClosedError,
+    AggregateMissingError,
+    NoFeedError,
+    SequenceTakenError,
+    TrimmedError,
+    VersionConflictError,
+)
 from landed.log.rules import (
     Appended,
     Delete,
@@ -26,14 +34,6 @@ from landed.log.rules import (
     ReadFilters,
     Trim,
     Write,
-)
-from landed.shared.errors import (
-    AggregateClosedError,
-    AggregateMissingError,
-    NoFeedError,
-    SequenceTakenError,
-    TrimmedError,
-    VersionConflictError,
 )
 from landed.shared.ids import AggregateKey, ClientId
 from landed_demo.accounts import AccountService, Settings

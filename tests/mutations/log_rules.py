@@ -37,7 +37,7 @@ class _StateWithout:
     caught_by="taken_is_said_behind_the_guard",
 )
 def guard_after_sequence(swap: Swap) -> None:
-    judge = swap.sound(writer, "judge_write")
+    judge = swap.sound(writer, "validate_write")
 
     def swapped(write: Any, uncommitted: Any, **rest: Any) -> Any:
         parts = tuple(part._replace(expected_version=ANY) for part in write.parts)
@@ -45,7 +45,7 @@ def guard_after_sequence(swap: Swap) -> None:
         is_sequence = isinstance(result, SequenceTaken | SequenceInFlight)
         return result if is_sequence else judge(write, uncommitted, **rest)
 
-    swap(writer, "judge_write", swapped)
+    swap(writer, "validate_write", swapped)
 
 
 @_rule(
@@ -54,13 +54,13 @@ def guard_after_sequence(swap: Swap) -> None:
     caught_by="every_success_is_in_the_log",
 )
 def guard_not_judged(swap: Swap) -> None:
-    judge = swap.sound(writer, "judge_write")
+    judge = swap.sound(writer, "validate_write")
 
     def unguarded(write: Any, uncommitted: Any, **rest: Any) -> Any:
         parts = tuple(part._replace(expected_version=ANY) for part in write.parts)
         return judge(write._replace(parts=parts), uncommitted, **rest)
 
-    swap(writer, "judge_write", unguarded)
+    swap(writer, "validate_write", unguarded)
 
 
 @_rule(
@@ -69,7 +69,7 @@ def guard_not_judged(swap: Swap) -> None:
     caught_by="every_success_is_in_the_log",
 )
 def common_write_not_judged(swap: Swap) -> None:
-    swap(uncommitted, "judge_numbers", lambda *numbers: None)
+    swap(uncommitted, "check_version_and_sequence", lambda *numbers: None)
 
 
 @_rule(
@@ -78,14 +78,14 @@ def common_write_not_judged(swap: Swap) -> None:
     caught_by="an_unguarded_writer_lands_once",
 )
 def sequences_not_judged(swap: Swap) -> None:
-    judge = swap.sound(writer, "judge_write")
+    judge = swap.sound(writer, "validate_write")
 
     def forgetful(write: Any, uncommitted: Any, **rest: Any) -> Any:
         return judge(
             write, _StateWithout(uncommitted, highest_seq=lambda key, client_id: 0), **rest
         )
 
-    swap(writer, "judge_write", forgetful)
+    swap(writer, "validate_write", forgetful)
 
 
 @_rule(
@@ -94,14 +94,14 @@ def sequences_not_judged(swap: Swap) -> None:
     caught_by="an_unguarded_writer_lands_once",
 )
 def flight_not_judged(swap: Swap) -> None:
-    judge = swap.sound(writer, "judge_write")
+    judge = swap.sound(writer, "validate_write")
 
     def blind(write: Any, uncommitted: Any, **rest: Any) -> Any:
         return judge(
             write, _StateWithout(uncommitted, in_flight=lambda key, client_id: None), **rest
         )
 
-    swap(writer, "judge_write", blind)
+    swap(writer, "validate_write", blind)
 
 
 @_rule(

@@ -32,7 +32,7 @@ _AT_ONCE: Final = "at_the_moment"
     caught_by=_AT_ONCE,
 )
 def floor_moves_down(swap: Swap) -> None:
-    judge = swap.sound(writer, "judge_trim")
+    judge = swap.sound(writer, "validate_trim")
 
     class Sunk:
         def __init__(self, uncommitted: Any) -> None:
@@ -45,7 +45,7 @@ def floor_moves_down(swap: Swap) -> None:
     def sinking(trim: Any, uncommitted: Any, **rest: Any) -> Any:
         return judge(trim, Sunk(uncommitted), **rest)
 
-    swap(writer, "judge_trim", sinking)
+    swap(writer, "validate_trim", sinking)
 
 
 @_rule(

@@ -16,14 +16,15 @@ from uuid import UUID
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.client.options import PoolOptions
 from landed.log.client.pool.pool import Pool
+from landed.log.errors import AggregateMissingError
 from landed.log.rules import Event, Read
 from landed.log.server.listener import serve
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.offline import AsyncQueue, Blocked, QueueLimits, SendingPolicy, Synced
 from landed.offline.store import QueueStore
-from landed.shared.errors import AggregateMissingError, StorageError
+from landed.shared.errors import StorageError
 from landed.shared.ids import AggregateKey
-from landed.shared.instrumentation import forget
+from landed.shared.instrumentation import ignore_event
 from landed.testing.simulation import SimLoop, on_host, sim_loop
 from landed.testing.simulation.fleet.server_disk import Disk
 from landed.testing.simulation.plan import draw
@@ -94,7 +95,7 @@ class Device:
             )
             self.queue = AsyncQueue(store, policy=self._policy, rng=rng, note=self._note)
             options = PoolOptions(addresses=(ADDRESS,), pipeline_depth=self._depth)
-            self.pool = Pool(options, jitter=rng, note=forget)
+            self.pool = Pool(options, jitter=rng, on_event=ignore_event)
 
     def _note(self, name: str, fields) -> None:
         self.outcome.marks[name + (f".{fields['how']}" if "how" in fields else "")] += 1
@@ -206,8 +207,8 @@ async def live(seed: int, outcome: Outcome, *, is_restored: bool) -> None:
     disk = Disk("memory")
     with on_host(SERVER):
         clock = sim_loop().clock()
-        engine = await disk.open(clock=clock, note=forget)
-        server = await serve(engine, host=SERVER, port=10_000, clock=clock, note=forget)
+        engine = await disk.open(clock=clock, note=ignore_event)
+        server = await serve(engine, host=SERVER, port=10_000, clock=clock, on_event=ignore_event)
     devices = [Device(number, seed, outcome, is_restored=is_restored) for number in range(DEVICES)]
     disturbing = asyncio.create_task(disturb(engine, devices, plan.disturb_every_s, rng))
     async with asyncio.TaskGroup() as users:

@@ -73,7 +73,7 @@ def test_a_cursor_that_moves_without_its_answer_is_found(monkeypatch):
 
 
 def test_a_judge_that_asks_for_the_sequence_before_the_guard_is_found(monkeypatch):
-    judge = writer.judge_write
+    judge = writer.validate_write
 
     def swapped(write, uncommitted, **rest):
         unguarded = write._replace(
@@ -83,7 +83,7 @@ def test_a_judge_that_asks_for_the_sequence_before_the_guard_is_found(monkeypatc
         is_sequence = isinstance(result, SequenceTaken | SequenceInFlight)
         return result if is_sequence else judge(write, uncommitted, **rest)
 
-    monkeypatch.setattr(writer, "judge_write", swapped)
+    monkeypatch.setattr(writer, "validate_write", swapped)
     assert is_found("taken_is_said_behind_the_guard", start=25)
 
 

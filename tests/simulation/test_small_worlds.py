@@ -82,23 +82,23 @@ def test_the_command_tells_the_way_to_a_broken_promise(monkeypatch, capsys):
 
 
 def guard_not_judged(swap: Swap) -> None:
-    judge = judge_module.judge_write
+    judge = judge_module.validate_write
 
     def unguarded(write, uncommitted, **rest):
         parts = tuple(part._replace(expected_version=ANY) for part in write.parts)
         return judge(write._replace(parts=parts), uncommitted, **rest)
 
-    swap(judge_module, "judge_write", unguarded)
+    swap(judge_module, "validate_write", unguarded)
 
 
 def sequence_not_judged(swap: Swap) -> None:
-    judge = judge_module.judge_write
+    judge = judge_module.validate_write
 
     def unnumbered(write, uncommitted, **rest):
         parts = tuple(part._replace(enforce_sequence=False) for part in write.parts)
         return judge(write._replace(parts=parts), uncommitted, **rest)
 
-    swap(judge_module, "judge_write", unnumbered)
+    swap(judge_module, "validate_write", unnumbered)
 
 
 def neither_is_judged(swap: Swap) -> None:

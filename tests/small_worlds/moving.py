@@ -7,7 +7,7 @@ from typing import NamedTuple, TypeVar, cast
 
 from landed.aggregates import Applied, CommandOutcome
 from landed.aggregates.commands.moves import At
-from landed.log.rules import NEVER, Appended, Head, Lifecycle, Refusal, Unknown, VersionConflict
+from landed.log.rules import NEVER, Appended, Head, Lifecycle, Rejection, Unknown, VersionConflict
 from landed.log.rules import judge as judge_module
 from landed.shared.ids import AggregateKey, ClientId
 from tests.small_worlds.state import (
@@ -176,14 +176,14 @@ class Moves:
             seqs = [landing.client_seq for landing in visible]
             tail = _Uncommitted(seqs, [self._seq(writing) for writing in ahead])
             version = len(visible) + len(ahead) + 1
-            result = judge_module.judge_write(
+            result = judge_module.validate_write(
                 self._steps.writes[write], tail, now_ms=BEGAN_MS + version, seq_jump_max=0
             )
             if isinstance(result[0], judge_module.AggregateChange):
                 assert result[0].head.version == version, "the judge counts versions"
                 self._judged[asked] = None
             else:
-                refusal = cast("Refusal", result)
+                refusal = cast("Rejection", result)
                 self._judged[asked] = self._steps.answers.number(refusal)
         return self._judged[asked]
 

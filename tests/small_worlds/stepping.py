@@ -27,13 +27,13 @@ from landed.aggregates.commands.turns import Turns
 from landed.aggregates.projections import MemoryProjection, OwnWrites
 from landed.aggregates.projections.interface import Advance, AnswerToKeep
 from landed.log.client.log import LogInfo
+from landed.log.errors import AggregateMissingError
 from landed.log.protocol.codes import error_of
 from landed.log.protocol.messages import Operation
-from landed.log.rules import Answer, Appended, Batch, Details, Event, Page, Read, Write
+from landed.log.rules import Appended, Batch, Details, Event, LogResponse, Page, Read, Write
 from landed.log.rules.reads import select
-from landed.shared.errors import AggregateMissingError
 from landed.shared.ids import AggregateKey
-from landed.shared.instrumentation import forget
+from landed.shared.instrumentation import ignore_event
 from landed.testing.clock import ManualClock
 from tests.small_worlds.state import EVENT_IDS, KEY, SERVICE, Calling, Known, Landing
 
@@ -82,7 +82,7 @@ class _Sums:
 class _PresentLog:
     """A log that answers at once with what is visible now. Implements what steps need of ``Log``."""
 
-    def __init__(self, batches: list[Batch], answer: Answer | None) -> None:
+    def __init__(self, batches: list[Batch], answer: LogResponse | None) -> None:
         self._batches = batches
         self._answer = answer
 
@@ -178,7 +178,7 @@ class Steps:
         self._memories: Table[Memory] = Table()
         self.known: Table[Known] = Table()
         self.writes: Table[Write] = Table()
-        self.answers: Table[Answer] = Table()
+        self.answers: Table[LogResponse] = Table()
         self._taken: dict[tuple[object, ...], list[Went]] = {}
 
     def begin(self, request: int, known: int, visible: tuple[Landing, ...]) -> list[Went]:
@@ -215,7 +215,7 @@ class Steps:
         calling: Calling,
         known: Known,
         visible: tuple[Landing, ...],
-        answer: Answer | None,
+        answer: LogResponse | None,
     ) -> list[Went]:
         projection = _projection(known)
         call = _call(calling.request, projection, batches_of(visible), answer)
@@ -312,7 +312,7 @@ def _call(
     request: int,
     projection: MemoryProjection[int],
     batches: list[Batch],
-    answer: Answer | None,
+    answer: LogResponse | None,
 ) -> Execution[int, int]:
     log: Any = _PresentLog(batches, answer)
     reader = CatchUpReader(
@@ -327,7 +327,7 @@ def _call(
         policy=_POLICY,
         known_log=known_log,
         turns=Turns(),
-        note=forget,
+        note=ignore_event,
     )
 
 

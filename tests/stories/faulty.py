@@ -12,6 +12,7 @@ from typing import Self
 
 from landed.log.client.log import Log, LogInfo
 from landed.log.client.pages import batches_of
+from landed.log.errors import ConnectFailedError
 from landed.log.rules import (
     Appended,
     Batch,
@@ -24,7 +25,7 @@ from landed.log.rules import (
     Trim,
     Write,
 )
-from landed.shared.errors import ConnectFailedError, LandedError, OutcomeUnknownError
+from landed.shared.errors import LandedError, OutcomeUnknownError
 from landed.shared.ids import AggregateKey
 
 

@@ -9,8 +9,8 @@ from uuid import UUID
 
 from landed.aggregates import Applied, CommandOutcome, Done, Fault, ResponseSource, StateAt
 from landed.log.client.log import Log
+from landed.log.errors import AggregateMissingError, TrimmedError
 from landed.log.rules import Batch, Read, ReadFilters
-from landed.shared.errors import AggregateMissingError, TrimmedError
 from landed.shared.ids import ClientId
 from landed.testing.simulation.bank.domain import BankOrder, Transfer, account_key, decode
 

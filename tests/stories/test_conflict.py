@@ -19,7 +19,7 @@ from landed.aggregates import (
     RetryPolicy,
     Unresolved,
 )
-from landed.shared.errors import BusyError, VersionConflictError
+from landed.log.errors import BusyError, VersionConflictError
 from landed.shared.ids import EventId
 from landed.testing.simulation.bank.domain import Deposit, account_key, fingerprint_of
 from tests.stories.faulty import Answer, DelayApply, LoseRequest

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from landed.aggregates import Applied, ResponseSource, Unresolved
-from landed.shared.errors import SequenceInFlightError, SequenceTakenError
+from landed.log.errors import SequenceInFlightError, SequenceTakenError
 from tests.stories.faulty import Answer
 from tests.stories.fleet import X, done, fleet, key
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from landed.aggregates import Applied, KeyReused, ResponseSource, Unresolved
-from landed.shared.errors import (
+from landed.log.errors import (
     AggregateMissingError,
     ReadTimeoutError,
     SequenceInFlightError,

@@ -18,8 +18,8 @@ from landed.aggregates import (
     Unresolved,
 )
 from landed.aggregates.projections import Advance
+from landed.log.errors import AggregateMissingError, SequenceTakenError
 from landed.log.limits import Limits
-from landed.shared.errors import AggregateMissingError, SequenceTakenError
 from tests.stories.faulty import Answer, LoseAnswer, Pass
 from tests.stories.fleet import StoryProjection, X, Y, done, fleet, key
 

@@ -30,7 +30,7 @@ PAGE_BATCHES = 3
 RESPONSE_MAX = 1007
 
 
-class RefusedError(Exception):
+class LogRejectedError(Exception):
     def __init__(self, code: int, **fields: object) -> None:
         self.code, self.fields = code, fields
 
@@ -103,7 +103,7 @@ class Celeriant:
             self._send(writer, ANSWERS.get(type, type), [correlation, *answered])
         except ConflictsError as failed:
             self._send(writer, CONFLICTS[type], [correlation, *failed.args])
-        except RefusedError as refused:
+        except LogRejectedError as refused:
             text = json.dumps(refused.fields, separators=(",", ":"))
             self._send(writer, ERROR, [correlation, refused.code, text])
         return None
@@ -125,21 +125,21 @@ class Celeriant:
     def _details(self, key: Key) -> list[Any]:
         found = self.aggregates.get(key)
         if found is None:
-            raise RefusedError(7001)
+            raise LogRejectedError(7001)
         flags = [found.is_deleted, found.may_return, found.goes_on]
         return [found.first, found.version, found.event_seq, *flags, *found.last]
 
     def _living(self, key: Key, missing: int) -> Aggregate:
         found = self.aggregates.get(key)
         if found is None or found.is_deleted:
-            raise RefusedError(missing)
+            raise LogRejectedError(missing)
         return found
 
     def _read(self, key: Key, filters: list[Any]) -> list[Any]:
         found = self._living(key, 1001)
         start, end = filters[:2]
         if start < found.first:
-            raise RefusedError(1000, requested=start, minimum_available=found.first)
+            raise LogRejectedError(1000, requested=start, minimum_available=found.first)
         inside = [b for b in found.batches if start <= b[0] <= (end or found.version)]
         page, rest = inside[:PAGE_BATCHES], inside[PAGE_BATCHES:]
         kept = [batch for batch in (_filtered(batch, *filters[2:]) for batch in page) if batch]
@@ -148,7 +148,7 @@ class Celeriant:
     def _list(self, shard: int, org: Any, type: Any, cursor: int | None) -> list[Any]:
         """The newest first, a few at a time; and the one before the page again, as it once was."""
         if shard:
-            raise RefusedError(9002, detail="no such shard", num_shards=1)
+            raise LogRejectedError(9002, detail="no such shard", num_shards=1)
         found = [
             [each.is_deleted, *key, each.version, 0, 0, each.first, each.version, *[0] * 6]
             for key, each in reversed(self.aggregates.items())
@@ -161,27 +161,27 @@ class Celeriant:
 
     def _write(self, client: bytes, user: bytes | None, parts: dict[Key, list[Any]]) -> list[Any]:
         if not parts:
-            raise RefusedError(9002, detail="nothing to route by", num_shards=1)
+            raise LogRejectedError(9002, detail="nothing to route by", num_shards=1)
         for events, may_create, expected, is_enforced in parts.values():
             if not events and (expected is None or may_create or is_enforced):
-                raise RefusedError(2014)
+                raise LogRejectedError(2014)
             if any(event[4] == 0 for event in events):
-                raise RefusedError(2001, client_seq=0)
+                raise LogRejectedError(2001, client_seq=0)
         if not any(events for events, *_ in parts.values()):
-            raise RefusedError(2000)
+            raise LogRejectedError(2000)
         for key, (events, may_create, _, _) in parts.items():
             found = self.aggregates.get(key)
             if events and found and found.is_deleted and not found.may_return:
-                raise RefusedError(2006)
+                raise LogRejectedError(2006)
             if events and not may_create and (not found or found.is_deleted):
-                raise RefusedError(2005)
+                raise LogRejectedError(2005)
         self._check_guards({key: part[2] for key, part in parts.items()})
         for key, (events, _, _, is_enforced) in parts.items():
             found = self.aggregates.get(key)
             highest = found.highest.get(client, 0) if found else 0
             lowest = min((event[0] for event in events), default=0)
             if events and is_enforced and highest and lowest <= highest:
-                raise RefusedError(2002, last_client_seq=highest, attempted_client_seq=lowest)
+                raise LogRejectedError(2002, last_client_seq=highest, attempted_client_seq=lowest)
         appended = [
             self._append(key, client, user, events) for key, (events, *_) in parts.items() if events
         ]
@@ -219,7 +219,7 @@ class Celeriant:
     def _trim(self, key: Key, keep_from: int, client: bytes, user: bytes | None) -> list[Any]:
         found = self._living(key, 3000)
         if keep_from > found.version:
-            raise RefusedError(3004, requested=keep_from, max_aggregate_version=found.version)
+            raise LogRejectedError(3004, requested=keep_from, max_aggregate_version=found.version)
         found.first = max(found.first, keep_from)
         found.batches = [batch for batch in found.batches if batch[0] >= found.first]
         return []

@@ -15,7 +15,8 @@ import msgspec
 import msgspec.inspect
 
 from landed.aggregates.state_values import copy_attributes, find_difference
-from landed.shared.errors import ConfigurationError, UndecodableEventError
+from landed.log.errors import UndecodableEventError
+from landed.shared.errors import ConfigurationError
 from landed.shared.ids import dashed_uuid
 from landed.shared.json_values import from_plain, to_plain
 from landed.shared.refused import Refused

@@ -39,17 +39,17 @@ from landed.aggregates.known_kinds import KnownKinds
 from landed.aggregates.old_answers import OldAnswers
 from landed.aggregates.snapshots import EventIdentity, Snapshots
 from landed.log.client.log import Log, for_decisions
-from landed.log.rules import Batch, Event, Part, Read, ReadFilters, Write
-from landed.log.rules.epochs import WRONG_EPOCH, build_epoch_guard
-from landed.shared.clock import SystemClock
-from landed.shared.errors import (
+from landed.log.errors import (
     AggregateClosedError,
     AggregateMissingError,
-    LandedError,
     NoFeedError,
     TrimmedError,
     VersionConflictError,
 )
+from landed.log.rules import Batch, Event, Part, Read, ReadFilters, Write
+from landed.log.rules.epochs import WRONG_EPOCH, build_epoch_guard
+from landed.shared.clock import SystemClock
+from landed.shared.errors import LandedError
 from landed.shared.ids import AggregateKey
 from landed.shared.refused import Refused
 

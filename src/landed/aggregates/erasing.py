@@ -8,8 +8,8 @@ from typing import Final, NamedTuple
 from landed.aggregates.key_records import KEY_RECORDS, Names
 from landed.aggregates.old_answers import empty_answer
 from landed.log.client.log import Log
+from landed.log.errors import AggregateMissingError
 from landed.log.rules import Batch, Delete, DeletePart, Read, ReadFilters
-from landed.shared.errors import AggregateMissingError
 from landed.shared.ids import AggregateKey
 
 TIMEOUT_S: Final = 10.0

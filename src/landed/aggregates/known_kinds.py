@@ -9,8 +9,9 @@ from typing import Final
 from landed.aggregates.aggregate import Aggregate
 from landed.aggregates.key_records import Names, event_of
 from landed.log.client.log import Log
+from landed.log.errors import AggregateMissingError
 from landed.log.rules import Part, Read, Write
-from landed.shared.errors import AggregateMissingError, ConfigurationError, LandedError
+from landed.shared.errors import ConfigurationError, LandedError
 
 TIMEOUT_S: Final = 5.0
 

@@ -7,8 +7,8 @@ from typing import Final
 
 from landed.aggregates.key_records import Names, emptied_part, event_of, is_key, read_record
 from landed.log.client.log import Log
+from landed.log.errors import AggregateMissingError, VersionConflictError
 from landed.log.rules import Batch, FeedRead, Part, Read, ReadFilters, Trim, Write
-from landed.shared.errors import AggregateMissingError, VersionConflictError
 from landed.shared.ids import AggregateKey
 
 TIMEOUT_S: Final = 5.0

@@ -20,14 +20,14 @@ from landed.aggregates.deciding import AggregateStore
 from landed.log.client.log import Log
 from landed.log.connect import connect
 from landed.shared.errors import ConfigurationError
-from landed.shared.extras import if_installed
+from landed.shared.extras import import_optional
 from landed.shared.postgres.dsn import require_driver
 
 T = TypeVar("T")
 
 Work = Callable[[AggregateStore], Coroutine[Any, Any, T]]
 
-_LOOPS: Final = if_installed("uvloop") or asyncio
+_LOOPS: Final = import_optional("uvloop") or asyncio
 """To be woken by another thread is half of what a request costs here, and uvloop does it with fewer system calls."""
 
 _IS_ASKING: Final = ContextVar("_IS_ASKING", default=False)

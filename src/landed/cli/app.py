@@ -16,7 +16,7 @@ import typer
 from typer.core import TyperGroup
 
 from landed.shared.errors import ConfigurationError, LandedError
-from landed.shared.extras import how_to_install
+from landed.shared.extras import install_hint
 from landed.shared.redaction import redacted_in
 
 EXIT_FAILED: Final = 1
@@ -160,7 +160,7 @@ def run(arguments: list[str]) -> int:
     except LandedError as error:
         return _failed(_shown(str(error), arguments), EXIT_FAILED)
     except ImportError as error:
-        how = how_to_install(error.name or "")
+        how = install_hint(error.name or "")
         if not how:
             raise
         return _failed(how, EXIT_MISUSED)

@@ -16,7 +16,7 @@ from queue import Full, Queue
 from typing import Final, TextIO
 
 from landed.shared.clock import Clock
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 
 FREQUENT: Final = frozenset(
     {
@@ -59,10 +59,10 @@ class LogFormat(StrEnum):
 
 def log_to(
     form: LogFormat, clock: Clock, *, is_verbose: bool = False, out: TextIO | None = None
-) -> Note:
+) -> EventCallback:
     """Make a ``Note`` that prints one line for each event."""
     if form is LogFormat.NONE:
-        return forget
+        return ignore_event
     line_of = _json_line if form is LogFormat.JSON else _text_line
     write = LineWriter().write if out is None else partial(_print, out)
     told_ms: dict[str, float] = {}

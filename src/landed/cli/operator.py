@@ -232,13 +232,13 @@ def opened(database: str | None, app: str | None = None) -> Iterator[OpenedDatab
     """
     from landed.effects.database.metadata import digest_key
     from landed.effects.database.session import LedgerContext
-    from landed.shared.digest_key import given_digest_key
+    from landed.shared.digest_key import load_digest_key
 
     with connected(database, app) as (engine, loaded):
         refuse_missing(engine)
         name = _name_of(engine)
         if loaded is None:
-            context = LedgerContext(name, given_digest_key(None) or digest_key(engine))
+            context = LedgerContext(name, load_digest_key(None) or digest_key(engine))
         else:
             loaded.ledger.prepare(is_migrating=False)
             context = loaded.ledger.ledger_context

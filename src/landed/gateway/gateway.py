@@ -32,11 +32,12 @@ from landed.gateway.requests import (
 from landed.gateway.stream import Copy, Followed, Follower, Streamed, tell
 from landed.idempotency.key_store import is_anonymous, name_of
 from landed.log.client.log import Log
+from landed.log.errors import VersionConflictError
 from landed.offline.entries import CANNOT_TELL, QueuedEvent, Run
 from landed.offline.recovery.plan import AggregateRepair, plan_repair
 from landed.offline.sending.landing import InLog, NotTaken, land
 from landed.offline.sending.taken_numbers import NotShown, Regressed, owners_of
-from landed.shared.errors import ConfigurationError, LandedError, VersionConflictError
+from landed.shared.errors import ConfigurationError, LandedError
 from landed.shared.ids import AggregateKey, ClientId, EventId, UserId
 from landed.shared.refused import PROBLEM_TYPE, Refused
 

@@ -13,8 +13,9 @@ from starlette.types import Receive, Scope, Send
 
 from landed.aggregates.aggregate import split_event
 from landed.gateway.follower import AskLog, Follower
+from landed.log.errors import AggregateMissingError, TrimmedError
 from landed.log.rules import Batch, Details, FeedKind, Page, Read, ReadFilters
-from landed.shared.errors import AggregateMissingError, LandedError, TrimmedError
+from landed.shared.errors import LandedError
 from landed.shared.ids import AggregateKey, UserId
 
 __all__ = ["AskLog", "Followed", "Follower", "Streamed", "tell"]

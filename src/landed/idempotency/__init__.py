@@ -3,12 +3,12 @@
 Start with guard.py. ``Landed.once`` builds on it.
 """
 
-from landed.shared.extras import explained
+from landed.shared.extras import missing_extra_error
 
 try:
     import sqlalchemy as _  # noqa: F401  # asked for here, so that its lack is one sentence
 except ModuleNotFoundError as error:
-    raise explained(error) from None
+    raise missing_extra_error(error) from None
 
 from landed.effects.rules.headers import FenceText
 from landed.idempotency.contract import WELL_KNOWN, Promises, contract_from, describe

@@ -19,7 +19,7 @@ from landed.effects.transactions.under_session import session_factory
 from landed.idempotency.status import erase
 from landed.idempotency.tables import check_tables, create_tables
 from landed.idempotency.turns import Turns
-from landed.shared.digest_key import given_digest_key
+from landed.shared.digest_key import load_digest_key
 from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import digest_parts, keyed_digest
 
@@ -136,7 +136,7 @@ class KeyStore:
     @cached_property
     def digest_key(self) -> bytes | None:
         """The secret from ``LANDED_DIGEST_KEY``, if it is set."""
-        return given_digest_key(None)
+        return load_digest_key(None)
 
     def protect(self, fingerprint: bytes) -> bytes:
         """Key a fingerprint, so that a copy of the database does not allow guessing the request."""

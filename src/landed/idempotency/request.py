@@ -12,7 +12,7 @@ from typing import Final, TypeVar
 from landed.effects.rules.headers import FenceText, parse_expires, parse_fence
 from landed.idempotency.refusals import RefusalReason, RequestRefusedError
 from landed.shared.fingerprint import NotExactError, canonical_json, digest_parts, parse_json
-from landed.shared.idempotency_key import BadKeyError, key_in_path, only_key
+from landed.shared.idempotency_key import BadKeyError, key_in_path, parse_key_header
 
 T = TypeVar("T")
 
@@ -62,7 +62,7 @@ def read_key(lines: list[tuple[str, str]], *, is_required: bool) -> str | None:
     """
     values = [value for name, value in lines if name == "idempotency-key"]
     try:
-        return only_key(values) if values or is_required else None
+        return parse_key_header(values) if values or is_required else None
     except BadKeyError as e:
         raise RequestRefusedError(RefusalReason.BAD_KEY, str(e)) from None
 

@@ -4,6 +4,18 @@ Start with connect.py; rules/judge.py decides what may be written.
 """
 
 from landed.log.client.log import Log, LogInfo
+from landed.log.errors import (
+    AggregateClosedError,
+    AggregateMissingError,
+    BusyError,
+    InvalidWriteError,
+    LogRejectedError,
+    ReadFailedError,
+    SequenceInFlightError,
+    SequenceTakenError,
+    TrimmedError,
+    VersionConflictError,
+)
 from landed.log.rules import (
     ANY,
     Appended,
@@ -23,13 +35,17 @@ from landed.log.rules import (
     Trim,
     Write,
 )
+from landed.shared.errors import NotSentError, OutcomeUnknownError
 from landed.shared.ids import AggregateKey, ClientId, EventId, UserId
 
 __all__ = [
     "ANY",
+    "AggregateClosedError",
     "AggregateKey",
+    "AggregateMissingError",
     "Appended",
     "Batch",
+    "BusyError",
     "ClientId",
     "Delete",
     "DeletePart",
@@ -40,13 +56,22 @@ __all__ = [
     "FeedKind",
     "FeedPage",
     "FeedRead",
+    "InvalidWriteError",
     "Log",
     "LogInfo",
+    "LogRejectedError",
+    "NotSentError",
+    "OutcomeUnknownError",
     "Page",
     "Part",
     "Read",
+    "ReadFailedError",
     "ReadFilters",
+    "SequenceInFlightError",
+    "SequenceTakenError",
     "Trim",
+    "TrimmedError",
     "UserId",
+    "VersionConflictError",
     "Write",
 ]

@@ -11,8 +11,8 @@ from urllib.parse import parse_qsl, quote, unquote
 from landed.log.limits import Limits, with_settings
 from landed.shared.clock import Clock, SystemClock
 from landed.shared.errors import ConfigurationError
-from landed.shared.extras import explained
-from landed.shared.instrumentation import Note, forget
+from landed.shared.extras import missing_extra_error
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.shared.redaction import redacted
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ async def connect(
     *,
     limits: Limits | None = None,
     clock: Clock | None = None,
-    note: Note = forget,
+    on_event: EventCallback = ignore_event,
     password: str | None = None,
     **options: object,
 ) -> Log:
@@ -75,7 +75,7 @@ async def connect(
         )
     if scheme in _SERVED:
         address, _, query = rest.partition("?")
-        return _connect_pool(scheme, address, note, {**_parse_query(query), **options})
+        return _connect_pool(scheme, address, on_event, {**_parse_query(query), **options})
     from landed.log.client.embedded import EmbeddedLog
 
     if scheme in _POSTGRES_SCHEMES and password is None:
@@ -86,7 +86,7 @@ async def connect(
         url,
         limits=limits or Limits(),
         clock=clock or SystemClock(),
-        note=note,
+        on_event=on_event,
         password=password,
         **options,
     )
@@ -98,7 +98,7 @@ async def open_engine(
     *,
     limits: Limits,
     clock: Clock,
-    note: Note = forget,
+    on_event: EventCallback = ignore_event,
     password: str | None = None,
     **options: object,
 ) -> Engine:
@@ -124,9 +124,9 @@ async def open_engine(
     bounds = {name: chosen.pop(name) for name in list(chosen) if name in _LIMITS}
     limits = with_settings(limits, [f"{name}={value}" for name, value in bounds.items()])
     if scheme in _POSTGRES_SCHEMES:
-        return await _on_postgres(address, chosen, password, limits, clock, note)
+        return await _on_postgres(address, chosen, password, limits, clock, on_event)
     if scheme == _JETSTREAM:
-        return await _on_jetstream(address, chosen, limits, clock, note)
+        return await _on_jetstream(address, chosen, limits, clock, on_event)
     if chosen:
         raise ConfigurationError(
             f"{next(iter(chosen))!r} is no option of this engine; there are: "
@@ -137,7 +137,7 @@ async def open_engine(
             raise ConfigurationError(f"a log in memory has no name; {_HOW}: {redacted(url)!r}")
         from landed.log.storage.memory import open_memory
 
-        return await open_memory(limits=limits, clock=clock, note=note)
+        return await open_memory(limits=limits, clock=clock, on_event=on_event)
     path = unquote(address.removeprefix("///"))
     if not address.startswith("///") or not path:
         raise ConfigurationError(
@@ -145,7 +145,7 @@ async def open_engine(
         )
     from landed.log.storage.sqlite import open_sqlite
 
-    return await open_sqlite(path, limits=limits, clock=clock, note=note)
+    return await open_sqlite(path, limits=limits, clock=clock, on_event=on_event)
 
 
 async def _on_postgres(
@@ -154,7 +154,7 @@ async def _on_postgres(
     password: str | None,
     limits: Limits,
     clock: Clock,
-    note: Note,
+    on_event: EventCallback,
 ) -> Engine:
     from landed.shared.postgres.dsn import SCHEME, parse_dsn
 
@@ -164,20 +164,20 @@ async def _on_postgres(
     # Only now: without the driver this package cannot be imported, and parsing has just told so.
     from landed.log.storage.postgres import open_postgres
 
-    return await open_postgres(dsn, limits=limits, clock=clock, note=note)
+    return await open_postgres(dsn, limits=limits, clock=clock, on_event=on_event)
 
 
 async def _on_jetstream(
-    address: str, options: dict[str, object], limits: Limits, clock: Clock, note: Note
+    address: str, options: dict[str, object], limits: Limits, clock: Clock, on_event: EventCallback
 ) -> Engine:
     try:
         from landed.log.storage.jetstream import open_jetstream
     except ModuleNotFoundError as error:
-        raise ConfigurationError(str(explained(error))) from None
+        raise ConfigurationError(str(missing_extra_error(error))) from None
     from landed.log.storage.jetstream.address import parse_address
 
     return await open_jetstream(
-        parse_address(address, options), limits=limits, clock=clock, note=note
+        parse_address(address, options), limits=limits, clock=clock, on_event=on_event
     )
 
 
@@ -191,7 +191,9 @@ def _parse_query(query: str) -> dict[str, object]:
     return dict(pairs)
 
 
-def _connect_pool(scheme: str, address: str, note: Note, options: dict[str, object]) -> Log:
+def _connect_pool(
+    scheme: str, address: str, on_event: EventCallback, options: dict[str, object]
+) -> Log:
     import os
     from random import Random
 
@@ -207,11 +209,11 @@ def _connect_pool(scheme: str, address: str, note: Note, options: dict[str, obje
             raise ConfigurationError(
                 "a Unix socket is named by its path: landed+unix:///run/log.sock"
             )
-        return Pool(pool_options([path], options), jitter=Random(), note=note)  # noqa: S311
+        return Pool(pool_options([path], options), jitter=Random(), on_event=on_event)  # noqa: S311
     nodes = address.removeprefix("//").rstrip("/")
     if not address.startswith("//") or not nodes or "/" in nodes or "@" in nodes:
         raise ConfigurationError(
             f"nodes are named host:port[,host:port], not {redacted(address)!r}"
         )
     addresses = [str(parse_address(text, default_port=PORT)) for text in nodes.split(",")]
-    return Pool(pool_options(addresses, options), jitter=Random(), note=note)  # noqa: S311  # no secret
+    return Pool(pool_options(addresses, options), jitter=Random(), on_event=on_event)  # noqa: S311  # no secret

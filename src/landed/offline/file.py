@@ -58,7 +58,7 @@ class QueueFile(OwnedByProcess):
     @contextmanager
     def _transaction(self) -> Iterator[sqlite3.Connection]:
         """Begin as a writer, so that nothing read can go stale before it is acted on."""
-        self.refuse_if_inherited("this queue")  # before its lock, which a lost thread may hold
+        self.raise_if_inherited("this queue")  # before its lock, which a lost thread may hold
         with self._turn:
             if self._is_closed:
                 raise QueueError(f"{self._name} is closed")

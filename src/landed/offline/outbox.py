@@ -12,10 +12,11 @@ from typing import Any, Final, NamedTuple, Protocol
 from uuid import UUID
 
 from landed.log.client.log import Log, for_decisions
+from landed.log.errors import SequenceTakenError
 from landed.log.rules import ANY, Event, Write
 from landed.offline.errors import SequenceOrderError
 from landed.offline.sending.taken_numbers import owners_of
-from landed.shared.errors import ConfigurationError, OutcomeUnknownError, SequenceTakenError
+from landed.shared.errors import ConfigurationError, OutcomeUnknownError
 from landed.shared.ids import AggregateKey, ClientId
 
 _MADE_HERE: Final = object()

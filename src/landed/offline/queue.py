@@ -18,7 +18,7 @@ from landed.offline.store import QueueStore
 from landed.offline.transaction import Saving
 from landed.shared.clock import Clock, SystemClock
 from landed.shared.ids import AggregateKey, ClientId
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 
 T = TypeVar("T")
 
@@ -36,7 +36,7 @@ class AsyncQueue:
         *,
         policy: SendingPolicy | None = None,
         rng: Random | None = None,
-        note: Note = forget,
+        note: EventCallback = ignore_event,
     ) -> None:
         """Use an open store. ``open`` makes one from a path."""
         self._store = store
@@ -58,7 +58,7 @@ class AsyncQueue:
         policy: SendingPolicy | None = None,
         clock: Clock | None = None,
         rng: Random | None = None,
-        note: Note = forget,
+        note: EventCallback = ignore_event,
     ) -> AsyncQueue:
         """Open or make the store at a path, and own it until ``close``.
 
@@ -179,7 +179,7 @@ class AsyncQueue:
         await self.close()
 
     def _do(self, work: Callable[[], T]) -> Awaitable[T]:
-        self._store.refuse_if_inherited("this queue")  # its thread did not come along
+        self._store.raise_if_inherited("this queue")  # its thread did not come along
         return asyncio.get_running_loop().run_in_executor(self._thread, work)
 
     def _sender(self, log: Log) -> Sender:
@@ -201,7 +201,11 @@ class DeviceQueue:
     """
 
     def __init__(
-        self, store: QueueStore, *, policy: SendingPolicy | None = None, note: Note = forget
+        self,
+        store: QueueStore,
+        *,
+        policy: SendingPolicy | None = None,
+        note: EventCallback = ignore_event,
     ) -> None:
         """Use an open store. ``open`` makes one from a path."""
         self._store = store
@@ -217,7 +221,7 @@ class DeviceQueue:
         limits: QueueLimits | None = None,
         policy: SendingPolicy | None = None,
         clock: Clock | None = None,
-        note: Note = forget,
+        note: EventCallback = ignore_event,
     ) -> DeviceQueue:
         """Open or make the store at a path. See ``AsyncQueue.open``."""
         store = QueueStore.open(path, clock=clock or SystemClock(), limits=limits)
@@ -278,7 +282,7 @@ class DeviceQueue:
             finally:
                 queue.let_go()
 
-        self._store.refuse_if_inherited("this queue")
+        self._store.raise_if_inherited("this queue")
         with self._one_sender:
             return asyncio.run(opened())
 

@@ -9,9 +9,9 @@ from uuid import UUID, uuid4
 
 from landed.shared.errors import (
     ConfigurationError,
+    IncompatibleStorageError,
     StorageDamagedError,
     StorageError,
-    StorageForeignError,
 )
 from landed.shared.sqlite_files import create_private
 
@@ -89,7 +89,7 @@ def connect_file(path: Path) -> sqlite3.Connection:
         if isinstance(error, sqlite3.OperationalError):
             raise ConfigurationError(f"cannot open the queue {path}: {error}") from None
         if isinstance(error, sqlite3.DatabaseError):
-            raise StorageForeignError(f"{path} is no queue: {error}") from None
+            raise IncompatibleStorageError(f"{path} is no queue: {error}") from None
         raise
 
 
@@ -167,8 +167,8 @@ def check_format(connection: sqlite3.Connection, name: str) -> None:
     except sqlite3.OperationalError as error:
         raise StorageError(f"cannot read {name}: {error}") from None
     except sqlite3.DatabaseError as error:
-        raise StorageForeignError(f"{name} is no queue: {error}") from None
+        raise IncompatibleStorageError(f"{name} is no queue: {error}") from None
     if application != APPLICATION_ID:
-        raise StorageForeignError(f"{name} is no queue of Landed")
+        raise IncompatibleStorageError(f"{name} is no queue of Landed")
     if found != FORMAT:
-        raise StorageForeignError(f"{name} has format {found}; this version knows {FORMAT}")
+        raise IncompatibleStorageError(f"{name} has format {found}; this version knows {FORMAT}")

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Final, TypeVar
 from uuid import UUID, uuid4
 
+from landed.log.errors import MalformedWriteError, RequestTooLargeError
 from landed.log.storage.sqlite.lock import FileLock
 from landed.offline.entries import QueuedEvent, QueueLimits, Run, Saved, SettledNumbers, Status
 from landed.offline.errors import (
@@ -23,11 +24,7 @@ from landed.offline.schema import ABANDONED, QUEUED, SYNCED, configured, connect
 from landed.offline.status import COLUMNS, entry_of, status_in
 from landed.offline.transaction import Saving
 from landed.shared.clock import Clock
-from landed.shared.errors import (
-    ConfigurationError,
-    MalformedWriteError,
-    RequestTooLargeError,
-)
+from landed.shared.errors import ConfigurationError
 from landed.shared.ids import AggregateKey, ClientId
 from landed.shared.sqlite_files import OpenFiles
 

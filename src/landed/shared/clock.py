@@ -65,7 +65,7 @@ STEP_US: Final = 1_000_000
 """A wall clock that lost more than this against the monotonic one was put back; less is drift."""
 
 
-class LedgerTime:
+class NonDecreasingClock:
     """The wall clock, except that it never goes back: then it goes on by the monotonic clock.
 
     It must go on, or what is due a second later would wait until the wall clock has caught up.

@@ -11,7 +11,7 @@ ENVIRONMENT: Final = "LANDED_DIGEST_KEY"
 KEY_BYTES_MIN: Final = 16
 
 
-def given_digest_key(given: bytes | None) -> bytes | None:
+def load_digest_key(given: bytes | None) -> bytes | None:
     """Find the key that identities are digested with; None: the one that is kept in the database.
 
     In order: what was handed in, ``LANDED_DIGEST_KEY`` (text), the file that ``LANDED_DIGEST_KEY_FILE``

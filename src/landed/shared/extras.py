@@ -22,7 +22,7 @@ EXTRA_OF: Final = {
 """Packages that a plain installation lacks, by the name they are imported under."""
 
 
-def how_to_install(module: str) -> str:
+def install_hint(module: str) -> str:
     """Say which extra brings a module, in one sentence; empty if none of ours does."""
     package = module.partition(".")[0]
     if package not in EXTRA_OF:
@@ -32,7 +32,7 @@ def how_to_install(module: str) -> str:
     )
 
 
-def if_installed(module: str) -> Any:
+def import_optional(module: str) -> Any:
     """Import a module that a program may have for itself; None where it is missing."""
     try:
         return import_module(module)
@@ -40,6 +40,6 @@ def if_installed(module: str) -> Any:
         return None
 
 
-def explained(error: ModuleNotFoundError) -> ImportError:
+def missing_extra_error(error: ModuleNotFoundError) -> ImportError:
     """The error to raise in place of one about a missing package."""
-    return ImportError(how_to_install(error.name or "") or str(error), name=error.name)
+    return ImportError(install_hint(error.name or "") or str(error), name=error.name)

@@ -32,7 +32,7 @@ class OwnedByProcess:
         """It belongs to the parent: use nothing of it, and close nothing."""
         return self._process != os.getpid()
 
-    def refuse_if_inherited(self, what: str) -> None:
+    def raise_if_inherited(self, what: str) -> None:
         """Say what to do instead of using it in a forked child.
 
         Raises:

@@ -16,8 +16,8 @@ from uvicorn.protocols.http.h11_impl import H11Protocol, RequestResponseCycle
 from landed.shared.listening import (
     ACCEPTED_AT_ONCE,
     MISDIRECTED,
-    is_called_directly,
-    let_many_wait,
+    is_direct_host,
+    raise_backlog,
 )
 
 REQUEST_S: Final = 10.0
@@ -48,7 +48,7 @@ async def serve(
         running: entered in place of the app's own lifespan, so that what fails in it is raised here.
         grace_s: how long requests under way may take to end.
         connections_max: more at once are answered with 503.
-        is_open: the app asks nobody who he is; see ``is_called_directly``.
+        is_open: the app asks nobody who he is; see ``is_direct_host``.
     """
     config = uvicorn.Config(
         _Open(app) if is_open else app,
@@ -82,7 +82,7 @@ class _Open:
     async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
         if scope["type"] != "lifespan":
             host = b",".join(value for name, value in scope["headers"] if name == b"host")
-            if not is_called_directly(host.decode("latin-1")):
+            if not is_direct_host(host.decode("latin-1")):
                 start = {"status": 421, "headers": [(b"content-type", b"text/plain")]}
                 await send({"type": "http.response.start", **start})
                 await send({"type": "http.response.body", "body": MISDIRECTED.encode()})
@@ -129,7 +129,7 @@ class _Server(uvicorn.Server):
 
     async def startup(self, sockets: list[socket.socket] | None = None) -> None:
         await super().startup(sockets)
-        let_many_wait(sockets or ())
+        raise_backlog(sockets or ())
         self._on_ready()
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:

@@ -30,7 +30,7 @@ class BadKeyError(ValueError):
     """The header is no key. The text says how to write one; no other key is taken in its place."""
 
 
-def only_key(lines: Sequence[str]) -> str:
+def parse_key_header(lines: Sequence[str]) -> str:
     """Return the text of a request's one key.
 
     Args:

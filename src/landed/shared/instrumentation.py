@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-Note = Callable[[str, Mapping[str, object]], None]
+EventCallback = Callable[[str, Mapping[str, object]], None]
 """Take a fact. Handed in like the clock; must not raise and must not block."""
 
 
-def forget(_name: str, _fields: Mapping[str, object]) -> None:
+def ignore_event(_name: str, _fields: Mapping[str, object]) -> None:
     """Note nothing. The default where nobody listens."""

@@ -15,13 +15,13 @@ ACCEPTED_AT_ONCE: Final = 16
 process has no file descriptor left, with a report each: with thousands of them nothing else runs
 for many seconds."""
 MISDIRECTED: Final = "this server asks nobody who he is, so it answers only to its address or to localhost, not to other names"
-"""For who is refused by ``is_called_directly``."""
+"""For who is refused by ``is_direct_host``."""
 WAITING_MAX: Final = 4096
 """Connections the kernel completes before we accept them. A short queue drops the dials of a
 connection storm, and each of those waits a second before it tries again."""
 
 
-def is_called_directly(host: str) -> bool:
+def is_direct_host(host: str) -> bool:
     """Say whether a request was sent to this machine by its address, or as ``localhost``.
 
     A name of any other kind may have been made to lead here by a web page, whose script would then speak as
@@ -91,7 +91,7 @@ def bind_unix(path: str) -> socket.socket:
     return listening
 
 
-def let_many_wait(sockets: Iterable[Listening]) -> None:
+def raise_backlog(sockets: Iterable[Listening]) -> None:
     """Let the kernel queue more connections than are accepted at once. After the server has started."""
     for listening in sockets:
         if listening.fileno() < 0:

@@ -16,7 +16,7 @@ _BEGINS: Final = (
 """Nothing stands before it that belongs to a longer word; an escaped line break or bracket does not."""
 
 
-def mentions_of(reference: str) -> re.Pattern[bytes] | None:
+def reference_pattern(reference: str) -> re.Pattern[bytes] | None:
     """What finds a reference in a content: ``cus_9f2``, an address, or ``order/77``.
 
     Of the last also ``{"order": 77}`` and ``{"order_id": "77"}`` speak. It is found as JSON and forms

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from landed.shared.errors import ConfigurationError
-from landed.shared.extras import explained
+from landed.shared.extras import missing_extra_error
 
 if TYPE_CHECKING:
     from cryptography.fernet import Fernet
@@ -178,7 +178,7 @@ def _cipher(key: str) -> tuple[bytes, Fernet]:
     try:
         from cryptography.fernet import Fernet  # noqa: PLC0415  # an extra
     except ModuleNotFoundError as e:
-        raise explained(e) from None
+        raise missing_extra_error(e) from None
     try:
         secret = base64.b64decode(key.strip(), altchars=_ALTCHARS[bool({*"-_"} & {*key})])
     except (binascii.Error, ValueError):

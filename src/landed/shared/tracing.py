@@ -11,24 +11,24 @@ from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import Any, Final, Protocol
 
-from landed.shared.extras import if_installed
+from landed.shared.extras import import_optional
 
-_TRACE: Final = if_installed("opentelemetry.trace")
+_TRACE: Final = import_optional("opentelemetry.trace")
 _IS_NAMED: Final = "OTEL_PYTHON_TRACER_PROVIDER" in os.environ
 
 
-class Tell(Protocol):
+class SpanUpdater(Protocol):
     """Add attributes to a span, as they become known. ``error``: what went wrong without an exception."""
 
     def __call__(self, *, error: str | None = None, **attributes: object) -> None: ...
 
 
-def span(name: str, **attributes: object) -> AbstractContextManager[Tell]:
+def span(name: str, **attributes: object) -> AbstractContextManager[SpanUpdater]:
     """Time what is done within the block; an exception that leaves it is recorded."""
     return _recorded(_TRACE, name, attributes) if _is_traced() else _UNTRACED
 
 
-def note_effect(effect_id: object, key: str) -> None:
+def record_effect_enqueued(effect_id: object, key: str) -> None:
     """Note on the span around it, also one of the program's own, that an effect was asked for."""
     if _is_traced():
         attributes = _named({"effect": effect_id, "key": key})
@@ -51,7 +51,7 @@ _UNTRACED: Final = nullcontext(_ignore)
 
 
 @contextmanager
-def _recorded(trace: Any, name: str, attributes: dict[str, object]) -> Iterator[Tell]:
+def _recorded(trace: Any, name: str, attributes: dict[str, object]) -> Iterator[SpanUpdater]:
     with trace.get_tracer("landed").start_as_current_span(
         name, attributes=_named(attributes)
     ) as current:

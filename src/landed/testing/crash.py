@@ -8,7 +8,7 @@ import signal
 from collections.abc import Mapping
 
 from landed.shared.errors import ConfigurationError
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 
 
 class Crash(BaseException):  # no error: the end of a process, in a process that goes on
@@ -19,7 +19,7 @@ class Crash(BaseException):  # no error: the end of a process, in a process that
         self.point = point
 
 
-def crash_at(point: str, *, passes: int = 0, kill: bool = True) -> Note:
+def crash_at(point: str, *, passes: int = 0, kill: bool = True) -> EventCallback:
     """Return a listener for log events that ends the process at a crash point.
 
     Args:

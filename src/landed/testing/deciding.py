@@ -33,7 +33,7 @@ from landed.log.rules import Appended, FeedRead, Write
 from landed.log.server.listener import serve
 from landed.shared.errors import LandedError, StorageError
 from landed.shared.ids import EventId
-from landed.shared.instrumentation import forget
+from landed.shared.instrumentation import ignore_event
 from landed.shared.refused import Refused
 from landed.testing.drawing import Draw, draw_for
 from landed.testing.simulation import SimLoop, on_host, sim_loop
@@ -215,13 +215,15 @@ async def _live(
 ) -> None:
     with on_host(SERVER):
         clock = sim_loop().clock()
-        engine = await Disk("memory").open(clock=clock, note=forget)
-        server = await serve(engine, host=SERVER, port=10_000, clock=clock, note=forget)
+        engine = await Disk("memory").open(clock=clock, note=ignore_event)
+        server = await serve(engine, host=SERVER, port=10_000, clock=clock, on_event=ignore_event)
     logs, stores = [], []
     for number in range(2):
         stream = sim_loop().stream(f"replica-{number}")
         with on_host(f"replica-{number}"):
-            pool = Pool(PoolOptions(addresses=(f"{SERVER}:10000",)), jitter=stream, note=forget)
+            pool = Pool(
+                PoolOptions(addresses=(f"{SERVER}:10000",)), jitter=stream, on_event=ignore_event
+            )
         logs.append(_FaultyLog(pool, plan, stream, run))
         stores.append(AggregateStore(PROGRAM, logs[-1], rng=stream))
     disturbing = asyncio.create_task(_disturb(engine, stores, logs, plan.disturb_every_s, rng))

@@ -3,12 +3,12 @@
 Start with ``Ledger`` in ledger.py: declare, join, start.
 """
 
-from landed.shared.extras import explained
+from landed.shared.extras import missing_extra_error
 
 try:
     import sqlalchemy as _  # noqa: F401  # asked for here, so that its lack is one sentence
 except ModuleNotFoundError as error:
-    raise explained(error) from None
+    raise missing_extra_error(error) from None
 
 from landed.effects.declaring.calls import Ask, Call, SealAsk
 from landed.effects.declaring.effect_type import EffectType, Ordering

@@ -34,9 +34,9 @@ from landed.effects.rules.states import TERMINAL
 from landed.effects.transactions.joined import joined
 from landed.effects.transactions.tx import Tx
 from landed.shared.clock import Clock, SystemClock
-from landed.shared.digest_key import given_digest_key
+from landed.shared.digest_key import load_digest_key
 from landed.shared.errors import ConfigurationError
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.shared.payload_keys import hold
 from landed.webhooks.declaring.declarations import Declarations
 from landed.webhooks.deliveries.producers import Producer
@@ -88,7 +88,7 @@ class Ledger(Declarations):
         digest_key: bytes | None = None,
         payload_keys: Sequence[str] | None = None,
         clock: Clock | None = None,
-        note: Note = forget,
+        note: EventCallback = ignore_event,
         is_relaxed: bool = False,
     ) -> None:
         if not name or len(name) > 200:
@@ -123,7 +123,7 @@ class Ledger(Declarations):
     @cached_property
     def ledger_context(self) -> LedgerContext:
         """The ledger's name, digest key and clock, as the records take them."""
-        key = given_digest_key(self._digest_key) or digest_key(self.engine)
+        key = load_digest_key(self._digest_key) or digest_key(self.engine)
         return LedgerContext(self.name, key, self._clock)
 
     @cached_property

@@ -17,7 +17,7 @@ from landed.effects.sending.context import WorkerContext
 from landed.effects.sending.executor import Executor
 from landed.effects.sending.rate_limit import RateLimiter
 from landed.shared.errors import ConfigurationError
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.declaring.retention import check_retention
 from landed.webhooks.handling.handlers import HandlerAgent
@@ -122,7 +122,7 @@ class Worker:
         self,
         agents: Sequence[Agent],
         *,
-        note: Note,
+        note: EventCallback,
         grace_s: float = GRACE_S,
         wake_up: Wakeup | None = None,
     ) -> None:

@@ -12,9 +12,10 @@ from fastapi import Depends, FastAPI, Request, Response
 from fastapi.responses import StreamingResponse
 
 from landed.aggregates import Done, Fault, StateAt, Unavailable
+from landed.log.errors import AggregateMissingError
 from landed.shared.clock import Clock
-from landed.shared.errors import AggregateMissingError, LandedError
-from landed.shared.instrumentation import Note, forget
+from landed.shared.errors import LandedError
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.testing.simulation.bank.decide import AccountAnswer, answer_of, command_of
 from landed.testing.simulation.bank.domain import BankOrder, account_key
 from landed_demo.accounts import reading
@@ -55,7 +56,7 @@ class AccountService:
         settings: Settings,
         *,
         clock: Clock | None = None,
-        note: Note = forget,
+        note: EventCallback = ignore_event,
     ) -> None:
         self._shared = None if settings.projection is None else _shared_states(settings, note)
         self._settings = settings
@@ -215,7 +216,7 @@ class AccountService:
         return StreamingResponse(lines, media_type="text/event-stream", headers=headers)
 
 
-def _shared_states(settings: Settings, note: Note) -> "PostgresProjection[int]":
+def _shared_states(settings: Settings, note: EventCallback) -> "PostgresProjection[int]":
     """The projection that all replicas share."""
     from landed.aggregates.projections.postgres import PostgresProjection  # noqa: PLC0415  # optional: an extra
 

@@ -13,9 +13,10 @@ from typing import Final, NamedTuple
 from uuid import UUID
 
 from landed.log.client.log import Log
+from landed.log.errors import NoFeedError
 from landed.log.rules import FeedEntry, FeedKind, FeedPage, FeedRead
-from landed.shared.errors import LandedError, NoFeedError
-from landed.shared.instrumentation import Note, forget
+from landed.shared.errors import LandedError
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.testing.simulation.bank.domain import is_account
 
 WAIT_S: Final = 2.0
@@ -97,7 +98,9 @@ class Changes:
         names: accounts to list even before they are written, and what to call them.
     """
 
-    def __init__(self, log: Log, *, names: Mapping[UUID, str], note: Note = forget) -> None:
+    def __init__(
+        self, log: Log, *, names: Mapping[UUID, str], note: EventCallback = ignore_event
+    ) -> None:
         self._log = log
         self._names = names
         self._note = note

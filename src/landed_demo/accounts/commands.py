@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from landed.aggregates.projections.interface import Projection
     from landed.log.client.log import Log
     from landed.shared.clock import Clock
-    from landed.shared.instrumentation import Note
+    from landed.shared.instrumentation import EventCallback
     from landed_demo.accounts.settings import Settings
 
 OpenLog = Callable[[], Awaitable["Log"]]
@@ -70,9 +70,11 @@ class Commands:
         *,
         projection: Projection[int] | None,
         clock: Clock | None,
-        note: Note,
+        note: EventCallback,
     ) -> None:
-        self._open_log: OpenLog = (lambda: connect(log, note=note)) if isinstance(log, str) else log
+        self._open_log: OpenLog = (
+            (lambda: connect(log, on_event=note)) if isinstance(log, str) else log
+        )
         self._settings = settings
         self._headers = ReplicaHeaders(settings.replica, settings.policy.window_s)
         self._projection: Projection[int] = projection or MemoryProjection[int](clock=clock)

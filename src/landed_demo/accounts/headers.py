@@ -10,7 +10,7 @@ from starlette.datastructures import Headers, MutableHeaders
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from landed.aggregates import ServiceIdentity
-from landed.shared.idempotency_key import BadKeyError, key_text, only_key
+from landed.shared.idempotency_key import BadKeyError, key_text, parse_key_header
 from landed.shared.ids import EventId
 
 KEY_HEADER: Final = "idempotency-key"
@@ -46,7 +46,7 @@ def read_key(
     Raises:
         BadKeyError: no key in it, several lines, or none at all where one is required.
     """
-    text = only_key(lines) if lines or is_required else str(uuid4())
+    text = parse_key_header(lines) if lines or is_required else str(uuid4())
     echo = lines[0].strip(" \t") if lines else text
     return RequestKey(text, echo, identity.event_id_of(text, scope=scope), is_minted=not lines)
 

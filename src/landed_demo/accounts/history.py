@@ -10,8 +10,8 @@ import msgspec
 
 from landed.aggregates import StateAt
 from landed.log.client.log import Log
+from landed.log.errors import TrimmedError
 from landed.log.rules import Batch, Read, ReadFilters
-from landed.shared.errors import TrimmedError
 from landed.testing.simulation.bank.domain import BankEventType, account_key, decode
 
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)

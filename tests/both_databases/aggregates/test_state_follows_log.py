@@ -15,11 +15,11 @@ from pydantic import BaseModel
 from landed import Aggregate, ConfigurationError, Landed, Refused, connect, event
 from landed.aggregates.code_digest import compute_code_digest
 from landed.cli.app import run
+from landed.log.errors import UndecodableEventError
 from landed.log.rules import FeedRead
 from landed.log.server.listener import serve
 from landed.shared.clock import SystemClock
-from landed.shared.errors import UndecodableEventError
-from landed.shared.instrumentation import forget
+from landed.shared.instrumentation import ignore_event
 from tests.support.logs_on_postgres import look_into
 
 
@@ -237,7 +237,7 @@ async def test_a_running_replica_notices_a_restore_of_postgres(
 async def _served(url: str, port: int = 0):
     async with await connect(url) as log:
         server = await serve(
-            log._engine, host="127.0.0.1", port=port, clock=SystemClock(), note=forget
+            log._engine, host="127.0.0.1", port=port, clock=SystemClock(), on_event=ignore_event
         )
         try:
             yield f"landed://127.0.0.1:{server.port}", server.port

@@ -12,7 +12,7 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Aggregate, Landed, event
 from landed.cli.app import run
-from landed.shared.errors import StorageForeignError
+from landed.shared.errors import IncompatibleStorageError
 
 
 @pytest.fixture(params=["sqlite", "postgres"])
@@ -74,7 +74,7 @@ def test_a_program_that_must_not_migrate_says_who_does(url, capsys):
     if url.startswith("postgres"):  # beside a file of SQLite the log is a file, not a table
         calls.append(partial(shop.do_sync, add, key="2", card="x", cents=5))
     for call in calls:
-        with pytest.raises(StorageForeignError, match="run 'landed migrate --database URL'"):
+        with pytest.raises(IncompatibleStorageError, match="run 'landed migrate --database URL'"):
             call()
     assert run(["migrate", "--database", url]) == 0
     capsys.readouterr()

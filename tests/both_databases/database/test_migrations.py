@@ -17,7 +17,7 @@ from landed.effects.database import migrations
 from landed.effects.database.session import LedgerContext, open_engine
 from landed.effects.database.tables import metadata, quarantine
 from landed.idempotency import StoredAnswer, create_tables, guard
-from landed.shared.errors import ConfigurationError, StorageError, StorageForeignError
+from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from tests.both_databases import worker_lives
 from tests.support import forked
 from tests.support.lines import next_line
@@ -103,7 +103,7 @@ def test_a_database_of_a_newer_version_is_refused(ledger_db):
     ledger_db.transact(
         lambda conn: conn.execute(insert(migrations.applied).values(tables="ledger", version=99))
     )
-    with pytest.raises(StorageForeignError, match="newer release"):
+    with pytest.raises(IncompatibleStorageError, match="newer release"):
         meta.prepare(ledger_db.engine, ledger_db.ledger_context)
 
 
@@ -127,7 +127,7 @@ def _note(done, name, _conn):
 
 def test_a_database_without_tables_is_refused_where_nothing_may_be_migrated(empty_url):
     engine = open_engine(empty_url)
-    with pytest.raises(StorageForeignError, match="landed migrate"):
+    with pytest.raises(IncompatibleStorageError, match="landed migrate"):
         meta.prepare(engine, CONTEXT, is_migrating=False)
     engine.dispose()
 

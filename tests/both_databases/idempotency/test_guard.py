@@ -382,12 +382,12 @@ def test_replicas_that_make_the_tables_at_once_all_become_ready(ledger_db):
 
 
 def test_tables_of_a_newer_version_are_refused(db):
-    from landed.shared.errors import StorageForeignError
+    from landed.shared.errors import IncompatibleStorageError
 
     db.transact(
         lambda conn: conn.execute(
             insert(migrations.applied).values(tables=TABLES.name, version=TABLES.newest + 1)
         )
     )
-    with pytest.raises(StorageForeignError, match="Upgrade it"):
+    with pytest.raises(IncompatibleStorageError, match="Upgrade it"):
         db.transact(create_tables)

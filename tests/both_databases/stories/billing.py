@@ -46,7 +46,7 @@ from landed import (
 from landed.effects.database.tables import effects, receipts, reviews, schedule
 from landed.effects.sending.context import WorkerContext, WorkerSettings
 from landed.providers import CloudEvents
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.sinks import Delivered, OutgoingMessage
 from landed.testing import FaultyRecipient
 from landed.webhooks.worker import Worker, agents_of
@@ -122,7 +122,9 @@ async def run_worker(landed: Landed, *queues: str) -> int:
 class Billing:
     """One run of the service, from its start to a stop or a crash."""
 
-    def __init__(self, engine: Engine, bank: FaultyRecipient, bus: Path, note: Note) -> None:
+    def __init__(
+        self, engine: Engine, bank: FaultyRecipient, bus: Path, note: EventCallback
+    ) -> None:
         self.bank, self.bus = bank, bus
         self.sessions = sessionmaker(engine)
         self.landed = landed = Landed(LEDGER, self.sessions)
@@ -241,7 +243,7 @@ class Billing:
 
 @asynccontextmanager
 async def billing(
-    db: LedgerDb, bank: FaultyRecipient, bus: Path, *, note: Note = forget
+    db: LedgerDb, bank: FaultyRecipient, bus: Path, *, note: EventCallback = ignore_event
 ) -> AsyncIterator[Billing]:
     """Start the service, and stop it at the end of the block."""
     with db.engine.begin() as conn:

@@ -37,7 +37,7 @@ from landed.effects.rules.states import EffectState
 from landed.effects.sending.context import WorkerContext, WorkerSettings
 from landed.effects.sending.rate_limit import RateLimiter
 from landed.shared.errors import ConfigurationError, StorageError
-from landed.shared.instrumentation import forget
+from landed.shared.instrumentation import ignore_event
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.producers import Producer
 from landed.webhooks.deliveries.signatures import StandardScheme
@@ -99,7 +99,7 @@ async def test_a_wake_up_ends_a_rest_at_once_and_a_lost_one_costs_latency_only()
     life.wake()
     async with asyncio.timeout(30):
         await resting
-    running = asyncio.ensure_future(run(agent, WorkerRun(idle_max_s=0.02), note=forget))
+    running = asyncio.ensure_future(run(agent, WorkerRun(idle_max_s=0.02), note=ignore_event))
     await until(lambda: agent.ran > 3)
     running.cancel()
     await asyncio.gather(running, return_exceptions=True)
@@ -130,8 +130,8 @@ async def test_a_wake_up_within_a_look_that_came_too_late_for_it_is_not_lost(
 
         async def work(self, piece: int) -> None: ...
 
-    agent = OfAQueue("of a queue", slots=1, note=forget) if of_a_queue else Looking()
-    running = asyncio.ensure_future(run(agent, life, note=forget))
+    agent = OfAQueue("of a queue", slots=1, note=ignore_event) if of_a_queue else Looking()
+    running = asyncio.ensure_future(run(agent, life, note=ignore_event))
     await until(lambda: len(looks) == 2)
     life.stop()
     await running
@@ -184,7 +184,7 @@ async def test_finished_work_wakes_the_other_queues_and_not_what_only_time_bring
     for rest in rests:
         rest._idle_s = 60.0
     resting = [asyncio.ensure_future(rest.take()) for rest in rests]
-    running = [asyncio.ensure_future(run(a, life, note=forget)) for a in (busy, other, timed)]
+    running = [asyncio.ensure_future(run(a, life, note=ignore_event)) for a in (busy, other, timed)]
     await until(resting[0].done)
     assert not resting[1].done()
     life.stop()
@@ -199,7 +199,7 @@ async def test_a_round_that_does_not_end_within_the_grace_is_cancelled():
             await asyncio.Event().wait()
             return 1
 
-    worker = Worker([Hanging()], note=forget, grace_s=0.01)
+    worker = Worker([Hanging()], note=ignore_event, grace_s=0.01)
     running = asyncio.ensure_future(worker.run())
     await asyncio.sleep(0)
     worker.stop()
@@ -210,7 +210,7 @@ async def test_a_round_that_does_not_end_within_the_grace_is_cancelled():
 async def test_a_queue_claims_no_more_than_its_free_slots():
     class Queue(QueueAgent[int]):
         def __init__(self) -> None:
-            super().__init__("queue", slots=3, note=forget)
+            super().__init__("queue", slots=3, note=ignore_event)
             self.asked: list[int] = []
             self.open = 0
             self.most = 0
@@ -340,7 +340,7 @@ async def test_work_is_done_until_nothing_is_due(ledger_db):
     with fake_recipients() as far:
         async with workers.acme(ledger_db, far) as acme:
             acme.ask_many(f"k{n}" for n in range(3))
-            worker = Worker([acme.executor, acme.reconciler], note=forget)
+            worker = Worker([acme.executor, acme.reconciler], note=ignore_event)
             assert await worker.run_until_idle() == 3
             assert far.effects == 3
 
@@ -384,7 +384,7 @@ def test_the_latest_can_only_win_behind_a_fence():
 # --- Flow -------------------------------------------------------------------------------------
 
 
-def flow_of(clock, *, rate_per_s=None, worker_settings=None, note=forget):
+def flow_of(clock, *, rate_per_s=None, worker_settings=None, note=ignore_event):
     return RateLimiter(
         "acme",
         replace(worker_lives.REPLAYS, rate_per_s=rate_per_s),

@@ -15,8 +15,8 @@ from fastapi.responses import HTMLResponse
 
 from landed import Aggregate, Landed, Refused, event
 from landed.aggregates.key_records import Names
+from landed.log.errors import AggregateMissingError
 from landed.log.rules import Delete, DeletePart, Read, Trim
-from landed.shared.errors import AggregateMissingError
 from landed.shared.ids import ClientId
 
 PAGE = """<!doctype html><meta charset="utf-8"><title>A list</title>

@@ -11,22 +11,19 @@ import pytest
 
 from landed.log.client.log import for_decisions
 from landed.log.connect import connect
+from landed.log.errors import (
+    AggregateMissingError,
+    ConnectFailedError,
+    ConnectionLostError,
+    SequenceTakenError,
+    VersionConflictError,
+)
 from landed.log.limits import Limits
 from landed.log.rules import Appended, Delete, DeletePart, Event, FeedRead, Part, Read, Trim, Write
 from landed.log.server.listener import serve
 from landed.log.storage.memory import open_memory
 from landed.shared.clock import SystemClock
-from landed.shared.errors import (
-    AggregateMissingError,
-    ConnectFailedError,
-    ConnectionLostError,
-    LandedError,
-    NotSentError,
-    Outcome,
-    OutcomeUnknownError,
-    SequenceTakenError,
-    VersionConflictError,
-)
+from landed.shared.errors import LandedError, NotSentError, Outcome, OutcomeUnknownError
 from tests.unit.log.client.node import (
     CLIENT,
     HostileNode,

@@ -28,8 +28,8 @@ from landed.aggregates import (
     Unavailable,
     Unresolved,
 )
+from landed.log.errors import AggregateMissingError
 from landed.log.rules import Batch, FeedEntry, FeedRead, Read
-from landed.shared.errors import AggregateMissingError
 from landed.shared.ids import AggregateKey, EventId
 from landed.testing.simulation.bank.decide import AccountAnswer
 from landed.testing.simulation.bank.domain import BankOrder, Deposit, Transfer, account_key

@@ -14,13 +14,9 @@ import pytest
 
 from landed import connect
 from landed.log import Log
+from landed.log.errors import AggregateMissingError, SequenceTakenError, VersionConflictError
 from landed.log.rules import ANY, Event, FeedRead, Write
-from landed.shared.errors import (
-    AggregateMissingError,
-    LandedError,
-    SequenceTakenError,
-    VersionConflictError,
-)
+from landed.shared.errors import LandedError
 from landed.shared.ids import AggregateKey, ClientId
 from landed.testing.conformance.trial import key
 from tests.integration.jetstream.faults import ALL, CHEAP, Cluster, Fault

@@ -23,7 +23,7 @@ from landed.log.storage.jetstream.store import JetStreamStore
 from landed.log.storage.jetstream.stream import Stream
 from landed.shared.clock import SystemClock
 from landed.shared.errors import ConfigurationError
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.testing.conformance.trial import A, key, write
 from tests.support.jetstream import NatsServers, free_ports
 
@@ -45,14 +45,16 @@ class Node:
         await self.engine.close()
 
 
-async def start(servers: NatsServers, name: str, file: Path, note: Note = forget) -> Node:
+async def start(
+    servers: NatsServers, name: str, file: Path, note: EventCallback = ignore_event
+) -> Node:
     (port,) = free_ports(1)
     address = f"127.0.0.1:{port}"
     engine = await open_jetstream(
         address_of(servers, name, file, advertise=address),
         limits=Limits(),
         clock=SystemClock(),
-        note=note,
+        on_event=note,
     )
     return Node(engine, await serve(engine, port=port, clock=SystemClock()), address)
 

@@ -12,7 +12,7 @@ from landed.log.rules import Unknown
 from landed.log.storage.jetstream.finding import AheadOfStreamError
 from landed.log.storage.jetstream.store import JetStreamStore, MissingError
 from landed.log.storage.jetstream.stream import StoredMessage, Stream
-from landed.shared.errors import ConfigurationError, StorageForeignError
+from landed.shared.errors import ConfigurationError, IncompatibleStorageError
 from landed.shared.sqlite_files import back_up
 from landed.testing.conformance.trial import key, write
 from tests.integration.jetstream.one_node import store_on, writing
@@ -128,7 +128,7 @@ async def test_a_file_of_another_log_is_refused(nats_cluster: NatsServers, tmp_p
     one, other = nats_cluster.new_name(), nats_cluster.new_name()
     await with_writes(store_on(nats_cluster, one, tmp_path / "1.db"), 1)
     await with_writes(store_on(nats_cluster, other, tmp_path / "2.db"), 1)
-    with pytest.raises(StorageForeignError, match="belongs to another log"):
+    with pytest.raises(IncompatibleStorageError, match="belongs to another log"):
         store_on(nats_cluster, other, tmp_path / "1.db").follow()
 
 

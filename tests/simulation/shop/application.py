@@ -17,7 +17,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Api, ApiClient, Contract, Found, Landed, NotFound, ReceivedEvent, Tombstoned
 from landed.effects.sending.context import WorkerContext
 from landed.providers import CloudEvents
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.sinks import OutgoingMessage, SendResult
 from landed.webhooks.worker import Worker, agents_of
 from tests.simulation.shop.checks import DIGEST_KEY, SOURCE
@@ -50,7 +50,7 @@ class Shop:
         clock: SimulatedClock,
         recipients: FakeRecipients,
         *,
-        note: Note,
+        note: EventCallback,
         before_handling: Callable[[str, str], None],
         take: Callable[[OutgoingMessage], SendResult],
     ) -> None:
@@ -171,7 +171,7 @@ class Shop:
 
     # --- What the simulation replaces: time, randomness, crash points and the worker's loop
 
-    def _start(self, clock: SimulatedClock, note: Note) -> None:
+    def _start(self, clock: SimulatedClock, note: EventCallback) -> None:
         runtime = self.landed.ledger
         runtime._clock, runtime._digest_key, runtime.note = clock, DIGEST_KEY, note
         runtime.engine = self.engine = database_file().engine
@@ -195,7 +195,7 @@ class Shop:
             chance=runtime.chance,
         )
         queues = ("handle", "effect", "reconcile", "rescue")
-        self.other_worker = Worker(agents_of(other, queues=queues, slots=1), note=forget)
+        self.other_worker = Worker(agents_of(other, queues=queues, slots=1), note=ignore_event)
 
     async def close(self) -> None:
         """Close the application's and Landed's connections."""

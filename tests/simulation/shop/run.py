@@ -24,7 +24,7 @@ from landed.effects.publishing.sink import Delivered, NotDelivered, OutgoingMess
 from landed.effects.queue.leases import TAKEOVER_S
 from landed.effects.records.settle import Delays
 from landed.effects.rules.states import TERMINAL
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.testing.crash import Crash, crash_at
 from landed.testing.simulation.explore import collect_if_due
 from landed.testing.simulation.loop.event_loop import SimLoop
@@ -60,7 +60,7 @@ class SimulatedShop:
         self._rows = RecordedRows(self.seen)
         self._other_runs: list[asyncio.Task[int]] = []
         self._is_taken_over = False
-        self._crash: Note = forget
+        self._crash: EventCallback = ignore_event
         self._open()
 
     async def run(self) -> None:
@@ -126,7 +126,7 @@ class SimulatedShop:
             self.seen.answered = answered  # the answers of this step were lost with the worker
             self._tell(f"the process dies at {step.crash}")
             is_dead = True
-        self._crash = forget
+        self._crash = ignore_event
         await asyncio.gather(*self._other_runs)
         self._other_runs.clear()
         self._recipients.faults.clear()

@@ -12,16 +12,18 @@ import pytest
 from pydantic import BaseModel
 
 import landed
+import landed.log
 from landed.aggregates import Aggregate, event, is_key_record
 from landed.aggregates.aggregate import fold, news_of
 from landed.aggregates.code_digest import compute_code_digest
 from landed.aggregates.deciding import AggregateStore, Decision, Request
 from landed.aggregates.snapshots import Snapshots
 from landed.log.client.embedded import EmbeddedLog
+from landed.log.errors import UndecodableEventError
 from landed.log.limits import Limits
 from landed.log.rules import FeedRead
 from landed.log.storage.memory import open_memory
-from landed.shared.errors import ConfigurationError, UndecodableEventError
+from landed.shared.errors import ConfigurationError
 from landed.shared.refused import Refused
 from landed.testing.simulation import HostClock
 
@@ -363,7 +365,7 @@ async def test_a_log_with_several_shards_names_the_routing_rule_that_works():
         return EmbeddedLog(await open_memory(limits=limits, clock=clock))
 
     async with await open_sharded("aggregate_id") as log:
-        with pytest.raises(landed.InvalidWriteError, match="--routing-rule org_id"):
+        with pytest.raises(landed.log.InvalidWriteError, match="--routing-rule org_id"):
             await issue(AggregateStore("shop", log), 5)
     async with await open_sharded("org_id") as log:
         await issue(AggregateStore("shop", log), 5)

@@ -9,7 +9,7 @@ import pytest
 from landed.cli import app as door
 from landed.cli.operator import actor_of
 from landed.log.storage.sqlite.format.packs import Opened, whole_packs
-from landed.shared.errors import StorageForeignError
+from landed.shared.errors import IncompatibleStorageError
 from tests.unit.log.storage.sqlite.logfile import A, key, opened, raw
 
 
@@ -67,7 +67,7 @@ def test_a_trigger_in_a_log_is_refused_by_name(path, capsys):
     code, _, err = run(capsys, "verify", path)
     assert code == 1
     assert "thief" in err
-    with pytest.raises(StorageForeignError, match="thief"), opened(path):
+    with pytest.raises(IncompatibleStorageError, match="thief"), opened(path):
         pass
 
 

@@ -182,7 +182,7 @@ async def test_a_commit_in_doubt_ends_the_process_with_a_reason(monkeypatch, cap
     opened = []
 
     async def open_engine(_url, *, limits, clock, note):
-        opened.append(await open_memory(limits=limits, clock=clock, note=note))
+        opened.append(await open_memory(limits=limits, clock=clock, on_event=note))
         return opened[0]
 
     monkeypatch.setattr(sys.modules["landed.log.connect"], "open_engine", open_engine)

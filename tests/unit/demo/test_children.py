@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from landed.cli.demo.demo import _telling
-from landed.shared.instrumentation import forget
+from landed.shared.instrumentation import ignore_event
 from landed_demo import processes
 from landed_demo.processes import Child, State
 
@@ -58,7 +58,7 @@ async def test_whatever_hinders_a_restart_is_told_and_tried_further(
 
 
 def test_people_are_told_once_of_a_part_that_does_not_come_back(capsys: pytest.CaptureFixture[str]):
-    note = _telling(forget)
+    note = _telling(ignore_event)
     for error in ("no room", "no room", "no memory"):
         note("child.failed", {"name": "log", "error": error})
     note("child.ended", {"name": "log", "code": -9})

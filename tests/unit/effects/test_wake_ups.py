@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 
 from landed.effects.queue.agent import QueueAgent, WorkerRun
-from landed.shared.instrumentation import forget
+from landed.shared.instrumentation import ignore_event
 
 
 class Passing(QueueAgent[int]):
     def __init__(self, name: str, source: list[int], hand_on) -> None:
-        super().__init__(name, slots=8, note=forget)
+        super().__init__(name, slots=8, note=ignore_event)
         self._source, self._hand_on = source, hand_on
 
     async def take(self, limit: int) -> list[int]:

@@ -9,12 +9,12 @@ from random import Random
 from uuid import UUID
 
 from landed.log.client.embedded import EmbeddedLog
+from landed.log.errors import AggregateMissingError, TrimmedError
 from landed.log.limits import Limits
 from landed.log.rules import Event, Read, ReadFilters
 from landed.log.storage.memory import open_memory
 from landed.offline import AsyncQueue, QueueLimits
 from landed.offline.store import QueueStore
-from landed.shared.errors import AggregateMissingError, TrimmedError
 from landed.shared.ids import AggregateKey
 from landed.testing.simulation import HostClock, on_host, sim_loop
 from tests.stories.faulty import FaultyLog

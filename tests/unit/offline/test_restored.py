@@ -4,12 +4,13 @@ from uuid import UUID
 
 import pytest
 
+from landed.log.errors import TrimmedError
 from landed.log.rules import ANY, Event, Trim, Write
 from landed.offline.entries import QueuedEvent, Run, SettledNumbers
 from landed.offline.outbox import SequencedWriter, from_stream, from_upstream
 from landed.offline.recovery.plan import plan_repair
 from landed.offline.sending.taken_numbers import Contradiction, NotShown, Regressed, judge_taken
-from landed.shared.errors import OutcomeUnknownError, TrimmedError
+from landed.shared.errors import OutcomeUnknownError
 from landed.shared.ids import EventId
 from tests.stories.faulty import LoseAnswer, LoseRequest
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, Device, landed, world

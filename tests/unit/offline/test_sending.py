@@ -4,21 +4,21 @@ import asyncio
 
 import pytest
 
-from landed.log.rules import ANY, Delete, DeletePart
-from landed.offline import QueueLimits, SendingPolicy
-from landed.offline.errors import SendingFaultError
-from landed.shared.errors import (
+from landed.log.errors import (
     BusyError,
     ConnectFailedError,
-    IdentityRefusedError,
+    IdentityRejectedError,
     InvalidWriteError,
     NotAllowedError,
-    OutcomeUnknownError,
     PoolClosedError,
     SequenceInFlightError,
     SequenceTakenError,
     VersionConflictError,
 )
+from landed.log.rules import ANY, Delete, DeletePart
+from landed.offline import QueueLimits, SendingPolicy
+from landed.offline.errors import SendingFaultError
+from landed.shared.errors import OutcomeUnknownError
 from landed.testing.simulation import sim_loop
 from tests.stories.faulty import Answer, DelayApply, LoseAnswer, LoseRequest, Pass
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
@@ -167,7 +167,7 @@ async def test_an_aggregate_is_tried_again_once_it_is_unblocked():
 
 
 @pytest.mark.parametrize(
-    "refusal", [NotAllowedError("", code=10003), IdentityRefusedError("unknown")]
+    "refusal", [NotAllowedError("", code=10003), IdentityRejectedError("unknown")]
 )
 async def test_a_device_that_the_server_does_not_know_yet_sends_again(refusal):
     """Guards against a mistake in a server's file after which a person must look at every device."""

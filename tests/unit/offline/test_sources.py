@@ -5,6 +5,7 @@ from uuid import UUID
 
 import pytest
 
+from landed.log.errors import SequenceTakenError
 from landed.log.rules import ANY, Event, Write
 from landed.offline import (
     Sequence,
@@ -16,7 +17,7 @@ from landed.offline import (
     number_with_data,
 )
 from landed.offline.errors import SequenceOrderError
-from landed.shared.errors import ConfigurationError, OutcomeUnknownError, SequenceTakenError
+from landed.shared.errors import ConfigurationError, OutcomeUnknownError
 from tests.stories.faulty import LoseAnswer
 from tests.unit.offline.devices import CLIENT, NOTES, landed, world
 

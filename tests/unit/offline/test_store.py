@@ -6,16 +6,15 @@ from uuid import UUID
 
 import pytest
 
+from landed.log.errors import MalformedWriteError, RequestTooLargeError
 from landed.offline import DeviceQueue, QueueLimits, status_of
 from landed.offline.errors import EventIdReusedError, QueueError, QueueFullError
 from landed.offline.store import QueueStore
 from landed.shared.clock import SystemClock
 from landed.shared.errors import (
     ConfigurationError,
-    MalformedWriteError,
-    RequestTooLargeError,
+    IncompatibleStorageError,
     StorageError,
-    StorageForeignError,
     StorageInUseError,
 )
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
@@ -165,11 +164,11 @@ def test_a_file_that_is_something_else_is_left_alone(tmp_path):
     other.commit()
     other.close()
     before = path.read_bytes()
-    with pytest.raises(StorageForeignError):
+    with pytest.raises(IncompatibleStorageError):
         DeviceQueue.open(path)
     assert path.read_bytes() == before
     (tmp_path / "text.db").write_text("hello " * 100)
-    with pytest.raises(StorageForeignError):
+    with pytest.raises(IncompatibleStorageError):
         DeviceQueue.open(tmp_path / "text.db")
     with pytest.raises(ConfigurationError, match="no queue at"):
         status_of(tmp_path / "none.db")

@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from landed.shared import http_server
-from landed.shared.listening import bind, is_called_directly
+from landed.shared.listening import bind, is_direct_host
 
 pytestmark = pytest.mark.real_loop
 
@@ -87,4 +87,4 @@ async def test_a_web_page_cannot_speak_as_a_program_of_this_machine(host, is_ans
 
 @pytest.mark.parametrize("host", ["", "LOCALHOST", "127.0.0.1", "[::1]:80", "192.0.2.1:8080"])
 def test_an_address_is_a_name_that_no_web_page_has(host):
-    assert is_called_directly(host)
+    assert is_direct_host(host)

@@ -7,13 +7,13 @@ from urllib.parse import urlencode
 
 import pytest
 
-from landed.shared.mentions import mentions_of
+from landed.shared.mentions import reference_pattern
 
 PERSON = "jörg.o'neil+shop@example.org"
 
 
 def finds(reference: str, content: str) -> bool:
-    sought = mentions_of(reference)
+    sought = reference_pattern(reference)
     return sought is not None and sought.search(content.encode()) is not None
 
 

@@ -14,15 +14,15 @@ from landed.aggregates.commands.outcomes import FaultKind
 from landed.aggregates.projections import Folded, OwnWrites, VersionGap, fold_page, from_snapshot
 from landed.aggregates.projections.interface import Domain, Projection, View
 from landed.log.client.log import Log, LogInfo
-from landed.log.rules import Details, Page, Read, ReadFilters
-from landed.shared.errors import (
+from landed.log.errors import (
     AggregateMissingError,
     ReadFailedError,
     ReadTimeoutError,
-    StorageError,
     TrimmedError,
     UndecodableEventError,
 )
+from landed.log.rules import Details, Page, Read, ReadFilters
+from landed.shared.errors import StorageError
 from landed.shared.ids import AggregateKey, EventId
 
 S = TypeVar("S")

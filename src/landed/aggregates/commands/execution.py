@@ -14,10 +14,11 @@ from landed.aggregates.commands.outcomes import Done, ResponseSource
 from landed.aggregates.commands.retry_policy import RetryPolicy
 from landed.aggregates.commands.turns import NO_TURN, Turn, Turns
 from landed.aggregates.projections.interface import Projection, RecordedAnswer, View
+from landed.log.errors import SequenceTakenError
 from landed.log.rules import Write
-from landed.shared.errors import LandedError, SequenceTakenError
+from landed.shared.errors import LandedError
 from landed.shared.ids import EventId
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 
 S = TypeVar("S")
 R = TypeVar("R")
@@ -112,7 +113,7 @@ class Execution(Generic[S, R]):
         policy: RetryPolicy,
         known_log: KnownLog,
         turns: Turns,
-        note: Note,
+        note: EventCallback,
     ) -> None:
         self.command = command
         self.event_id = EventId(command.event_id)

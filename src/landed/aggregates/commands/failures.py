@@ -8,13 +8,8 @@ from landed.aggregates.commands.catch_up import CannotFold
 from landed.aggregates.commands.execution import Execution
 from landed.aggregates.commands.moves import Saw, after_read, after_write, is_doubtful
 from landed.aggregates.commands.outcomes import FaultKind
-from landed.shared.errors import (
-    BusyError,
-    LandedError,
-    RefusedError,
-    SequenceTakenError,
-    VersionConflictError,
-)
+from landed.log.errors import BusyError, LogRejectedError, SequenceTakenError, VersionConflictError
+from landed.shared.errors import LandedError
 
 S = TypeVar("S")
 R = TypeVar("R")
@@ -27,7 +22,7 @@ def read_failed(call: Execution[S, R], error: LandedError) -> Saw:
     call.known_log.is_known = False
     call.retry_after_s = _retry_after_s(error)
     if saw is Saw.BROKEN:
-        code = error.code if isinstance(error, RefusedError) else 0
+        code = error.code if isinstance(error, LogRejectedError) else 0
         call.broken = CannotFold(FaultKind.REFUSED, str(error), code)
     return saw
 
@@ -37,7 +32,7 @@ def write_failed(call: Execution[S, R], error: LandedError) -> Saw:
     saw = after_write(error)
     call.detail = str(error)
     call.retry_after_s = _retry_after_s(error)
-    code = error.code if isinstance(error, RefusedError) else 0
+    code = error.code if isinstance(error, LogRejectedError) else 0
     match saw:
         case Saw.UNKNOWN:
             call.unknown = (*call.unknown, call.attempt)

@@ -44,7 +44,7 @@ from landed.aggregates.projections.interface import Domain, Projection
 from landed.log.client.log import Log, for_decisions
 from landed.shared.errors import LandedError
 from landed.shared.ids import AggregateKey
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 
 S = TypeVar("S")
 R = TypeVar("R")
@@ -76,7 +76,7 @@ class SafeLoop(Generic[S]):
         projection: Projection[S] | None = None,
         policy: RetryPolicy | None = None,
         rng: random.Random | None = None,
-        note: Note = forget,
+        note: EventCallback = ignore_event,
     ) -> None:
         self.identity = identity
         self.policy = policy or RetryPolicy()

@@ -12,19 +12,16 @@ from enum import StrEnum
 from typing import Any, Final, NamedTuple
 
 from landed.aggregates.projections.interface import View
-from landed.shared.errors import (
+from landed.log.errors import (
     AggregateClosedError,
     AggregateMissingError,
-    LandedError,
     NotLeaderError,
-    Outcome,
     PoolUnavailableError,
-    RetryAction,
     SequenceInFlightError,
     SequenceTakenError,
-    StorageError,
     VersionConflictError,
 )
+from landed.shared.errors import LandedError, Outcome, RetryAction, StorageError
 
 
 class At(StrEnum):

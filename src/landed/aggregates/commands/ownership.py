@@ -11,8 +11,8 @@ from typing import Any, TypeVar
 
 from landed.aggregates.projections.fold import fingerprint_in
 from landed.aggregates.projections.interface import Domain
+from landed.log.errors import AggregateMissingError, ReadFailedError, TrimmedError
 from landed.log.rules import Batch, Page, Read, ReadFilters
-from landed.shared.errors import AggregateMissingError, ReadFailedError, TrimmedError
 from landed.shared.ids import AggregateKey, ClientId, EventId
 
 T = TypeVar("T")

@@ -28,8 +28,9 @@ from landed.aggregates.commands.outcomes import FaultKind
 from landed.aggregates.commands.ownership import ForeignEvent, OwnEvent, find_request, who_owns
 from landed.aggregates.projections.fold import fingerprint_in
 from landed.aggregates.projections.interface import Advance, AnswerToKeep, RecordedAnswer
+from landed.log.errors import AggregateMissingError
 from landed.log.rules import Event, Part, Write
-from landed.shared.errors import AggregateMissingError, LandedError, StorageError
+from landed.shared.errors import LandedError, StorageError
 from landed.shared.ids import AggregateKey
 
 S = TypeVar("S")

@@ -34,8 +34,8 @@ from sqlalchemy.exc import (
 )
 
 from landed.log.rules import FeedEntry, FeedPage, FeedRead
-from landed.shared.errors import LandedError, StorageError, StorageForeignError
-from landed.shared.instrumentation import Note, forget
+from landed.shared.errors import IncompatibleStorageError, LandedError, StorageError
+from landed.shared.instrumentation import EventCallback, ignore_event
 
 PAGE: Final = 200
 """Changes in one transaction, unless told otherwise: enough that commits cost little."""
@@ -102,7 +102,7 @@ class TableProjection:
         *,
         name: str,
         page: int = PAGE,
-        note: Note = forget,
+        note: EventCallback = ignore_event,
     ) -> None:
         self._log = log
         self._engine = engine
@@ -131,7 +131,7 @@ class TableProjection:
         while True:
             try:
                 await self.run_once(wait_s=WAIT_S)
-            except StorageForeignError:
+            except IncompatibleStorageError:
                 raise
             except LandedError as e:
                 self._note("tables.failed", {"name": self._name, "error": str(e)})
@@ -191,7 +191,7 @@ class TableProjection:
         except DBAPIError as e:
             raise _failed(e) from e
         if (found.log_id, found.restore_epoch) != (log_id, info.restore_epoch):
-            raise StorageForeignError(
+            raise IncompatibleStorageError(
                 f"the tables of {self._name!r} were made from log {found.log_id} (restored "
                 f"{found.restore_epoch} times), and this is {log_id} (restored "
                 f"{info.restore_epoch} times): they may hold what it does not; empty them and call "

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 if TYPE_CHECKING:
-    from landed.shared.instrumentation import Note
+    from landed.shared.instrumentation import EventCallback
 
 FOLDER = Path(".landed-demo")
 
@@ -76,7 +76,7 @@ async def _demo(port: int, *, is_verbose: bool) -> None:
     )
 
 
-def _telling(note: Note) -> Note:
+def _telling(note: EventCallback) -> EventCallback:
     """Tell people of a part that does not come back, whatever is logged; the same thing once."""
     told: set[tuple[object, object]] = set()
 

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from landed.log.limits import Limits
     from landed.log.server import Server
     from landed.log.server.access import Access
-    from landed.shared.instrumentation import Note
+    from landed.shared.instrumentation import EventCallback
 
 FILES_EVERY_S: Final = 1.0
 """How often it looks for a renewed certificate or another list of callers."""
@@ -211,7 +211,7 @@ async def _serve(options: ServeOptions) -> None:
     asyncio.get_running_loop().set_exception_handler(_logging_errors(events))
     async with AsyncExitStack() as stack:
         engine = await open_engine(
-            options.engine, limits=options.limits, clock=clock, note=events, **options.extra
+            options.engine, limits=options.limits, clock=clock, on_event=events, **options.extra
         )
         stack.push_async_callback(engine.close)
         host, port = options.listen
@@ -222,7 +222,7 @@ async def _serve(options: ServeOptions) -> None:
             port=port,
             limits=options.limits,
             clock=clock,
-            note=events,
+            on_event=events,
             access=access,
             tls=tls,
         )
@@ -251,7 +251,9 @@ async def _serve(options: ServeOptions) -> None:
         )
 
 
-def _logging_errors(note: Note) -> Callable[[asyncio.AbstractEventLoop, dict[str, Any]], None]:
+def _logging_errors(
+    note: EventCallback,
+) -> Callable[[asyncio.AbstractEventLoop, dict[str, Any]], None]:
     """Log errors that no session handles, with their traceback."""
 
     def handle(_loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
@@ -337,7 +339,7 @@ def _opened(guard: Guard) -> tuple[Access | None, SSLContext | None]:
 
 
 async def _follow_files(
-    guard: Guard, server: Server, access: Access | None, tls: SSLContext | None, note: Note
+    guard: Guard, server: Server, access: Access | None, tls: SSLContext | None, note: EventCallback
 ) -> None:
     """Take over what changes in the callers' file and the certificate, without a restart."""
     from landed.shared.errors import ConfigurationError

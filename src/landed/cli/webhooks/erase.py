@@ -109,7 +109,7 @@ def _in_database(
     from landed.idempotency.key_store import name_of, scope_of
     from landed.idempotency.status import answers_about, erase_answers
     from landed.idempotency.tables import TABLES
-    from landed.shared.mentions import mentions_of
+    from landed.shared.mentions import reference_pattern
     from landed.webhooks.operations.explain import stories
     from landed.webhooks.operations.forgetting import forget, kept_of
 
@@ -120,7 +120,7 @@ def _in_database(
     def answers(conn: Connection) -> tuple[list[bytes], int]:
         if not version(conn, TABLES):
             return [], 0
-        return answers_about(conn, mentions_of(what), scopes=scopes)
+        return answers_about(conn, reference_pattern(what), scopes=scopes)
 
     kept = db.read(lambda conn: kept_of(conn, what))
     given, unreadable = db.read(answers)

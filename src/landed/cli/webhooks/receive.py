@@ -15,7 +15,7 @@ from landed.cli.log_lines import LogFormat
 
 if TYPE_CHECKING:
     from landed.app import Landed
-    from landed.shared.instrumentation import Note
+    from landed.shared.instrumentation import EventCallback
     from landed.webhooks.receiving import WebhookApp
 
 DEFAULT_LISTEN: Final = "127.0.0.1:8080"
@@ -67,7 +67,12 @@ def receive(
 
 
 async def _receive(
-    app: Landed, address: ListenAddress, note: Note, *, is_grouping: bool, is_migrating: bool
+    app: Landed,
+    address: ListenAddress,
+    note: EventCallback,
+    *,
+    is_grouping: bool,
+    is_migrating: bool,
 ) -> None:
     from landed.webhooks.receiving import Receiver, WebhookApp
 
@@ -116,7 +121,7 @@ def _refuse_open_address(address: ListenAddress, *, is_trusted: bool) -> None:
         )
 
 
-def _quiet(note: Note, *, is_verbose: bool) -> Note:
+def _quiet(note: EventCallback, *, is_verbose: bool) -> EventCallback:
     def noting(name: str, fields: Any) -> None:
         if is_verbose or name not in ("intake.received", "crash_point"):
             note(name, fields)

@@ -21,7 +21,7 @@ from landed.shared.errors import ConfigurationError, LandedError
 
 if TYPE_CHECKING:
     from landed.app import Landed
-    from landed.shared.instrumentation import Note
+    from landed.shared.instrumentation import EventCallback
     from landed.webhooks.worker import Worker
 
 COUNTED_EVERY_S: Final = 15.0
@@ -108,7 +108,7 @@ def worker(
         asyncio.run(_work(app, options, note))
 
 
-async def _work(app: Landed, options: WorkOptions, note: Note) -> None:
+async def _work(app: Landed, options: WorkOptions, note: EventCallback) -> None:
     from landed.effects.sending.context import WorkerContext
     from landed.webhooks.worker import Worker, agents_of, queue_of
 
@@ -243,7 +243,7 @@ def leave_after(seconds: float) -> None:
     timer.start()
 
 
-def _both(first: Note, second: Note) -> Note:
+def _both(first: EventCallback, second: EventCallback) -> EventCallback:
     def note(name: str, fields: Mapping[str, object]) -> None:
         first(name, fields)
         second(name, fields)

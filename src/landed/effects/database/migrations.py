@@ -29,7 +29,7 @@ from sqlalchemy.schema import CreateTable
 from landed.effects.database.schema import PREFIX, SCHEMA, begin_migration, schema_on
 from landed.effects.database.session import is_postgres, transact
 from landed.effects.database.tables import metadata
-from landed.shared.errors import StorageForeignError
+from landed.shared.errors import IncompatibleStorageError
 
 applied: Final = Table(
     PREFIX + "migrations",
@@ -108,12 +108,12 @@ def check_version(conn: Connection, tables: TableSet = LEDGER) -> None:
     """
     found, newest = version(conn, tables), tables.newest
     if found > newest:
-        raise StorageForeignError(
+        raise IncompatibleStorageError(
             f"the {tables.name} tables of this database have version {found}, made by a newer "
             f"release; this one knows {newest}. Upgrade it"
         )
     if found < newest:
-        raise StorageForeignError(
+        raise IncompatibleStorageError(
             f"the {tables.name} tables of this database have version {found}, this release needs "
             f"{newest}: run 'landed migrate --database URL'"
         )

@@ -40,7 +40,7 @@ from sqlalchemy.pool import ConnectionPoolEntry
 from landed.effects.database.cancellable import CancellableConnection
 from landed.effects.database.forked import refuse_in_child
 from landed.effects.errors import RetryTransactionError
-from landed.shared.clock import Clock, LedgerTime, SystemClock
+from landed.shared.clock import Clock, NonDecreasingClock, SystemClock
 from landed.shared.errors import ConfigurationError, StorageError
 from landed.shared.fingerprint import keyed_digest
 from landed.shared.redaction import redacted
@@ -106,10 +106,10 @@ class LedgerContext:
     clock: Clock = field(default_factory=SystemClock)
     remembered: list[str] = field(default_factory=list, init=False, repr=False, compare=False)
     """What was read of the database once: see ``metadata.installation``."""
-    _time: LedgerTime = field(init=False, repr=False, compare=False)
+    _time: NonDecreasingClock = field(init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "_time", LedgerTime(self.clock))
+        object.__setattr__(self, "_time", NonDecreasingClock(self.clock))
 
     def on(self, conn: Connection) -> LedgerConnection:
         """This ledger's records, within the transaction of a connection."""

@@ -9,7 +9,7 @@ from typing import Final
 from zoneinfo import ZoneInfo
 
 from landed.shared.errors import ConfigurationError
-from landed.shared.extras import explained
+from landed.shared.extras import missing_extra_error
 
 _FIELDS: Final = 5
 
@@ -39,7 +39,7 @@ class CronSchedule:
         try:
             from cronsim import CronSim, CronSimError  # noqa: PLC0415  # optional dependency
         except ModuleNotFoundError as e:
-            raise explained(e) from None
+            raise missing_extra_error(e) from None
         try:
             # Parsers disagree on whether a sixth field is the first or the last.
             if not isinstance(expression, str) or len(expression.split()) != _FIELDS:  # type: ignore[redundant-expr]

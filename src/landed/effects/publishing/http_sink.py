@@ -19,7 +19,7 @@ from landed.effects.publishing.sink import (
 )
 from landed.shared.clock import Clock, SystemClock
 from landed.shared.errors import ConfigurationError
-from landed.shared.extras import how_to_install
+from landed.shared.extras import install_hint
 from landed.shared.redaction import redacted
 from landed.shared.signing_key import SigningKey, check_secret
 
@@ -54,7 +54,7 @@ class HttpSink:
         clock: Clock | None = None,
     ) -> None:
         if httpx is None:
-            raise ConfigurationError(how_to_install("httpx"))
+            raise ConfigurationError(install_hint("httpx"))
         if urlsplit(url).scheme not in ("http", "https"):
             raise ConfigurationError(
                 f"An outbox URL must start with http:// or https://, not {redacted(url)!r}. "

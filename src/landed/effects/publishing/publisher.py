@@ -32,7 +32,7 @@ from landed.effects.queue import outbox, reviews, schedule, stopped_queues
 from landed.effects.queue.leases import TAKEOVER_S, Leases
 from landed.effects.queue.unreadable import wait_for_key
 from landed.shared.errors import StorageError
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.shared.payload_keys import UnreadablePayload
 
 
@@ -71,7 +71,7 @@ class Publisher:
         sink: AsyncSink,
         owner: str,
         chance: random.Random,
-        note: Note = forget,
+        note: EventCallback = ignore_event,
         settings: PublishingSettings | None = None,
         is_skipping: bool = False,
         limits: Limits | None = None,
@@ -278,7 +278,7 @@ def publishers(
     *,
     owner: str,
     chance: random.Random,
-    note: Note = forget,
+    note: EventCallback = ignore_event,
     settings: PublishingSettings | None = None,
 ) -> list[Publisher]:
     """The publishers of a ledger: one for each destination, so that none waits for another's; alerts."""

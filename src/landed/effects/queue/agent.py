@@ -13,7 +13,7 @@ from collections.abc import Coroutine, Sequence
 from typing import Any, Final, Generic, Protocol, TypeVar
 
 from landed.shared.errors import StorageError
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 
 W = TypeVar("W")
 
@@ -139,7 +139,7 @@ class IdleBackoff:
         await self._worker_run.rest(idle_s, is_wakeful=self._is_wakeful, since=since)
 
 
-async def run(agent: Agent, worker_run: WorkerRun, *, note: Note) -> None:
+async def run(agent: Agent, worker_run: WorkerRun, *, note: EventCallback) -> None:
     """Run an agent until the stop. A failure of one round is noted, and the next one comes.
 
     An agent with a ``run`` of its own (``QueueAgent``) is run by that. At the stop, a round that is
@@ -189,7 +189,7 @@ async def until_stopped(worker_run: WorkerRun, tasks: set[asyncio.Future[int]]) 
             await asyncio.gather(*left, return_exceptions=True)
 
 
-def note_failure(note: Note, name: str, error: BaseException) -> None:
+def note_failure(note: EventCallback, name: str, error: BaseException) -> None:
     """Note that a round, or an item of work, failed; storage's failures are told from our own.
 
     An error that is not ours is named by its class and its line: its text may hold a payload.
@@ -208,7 +208,7 @@ class QueueAgent(ABC, Generic[W]):
     Each queue has its own slots, so that a slow recipient holds up no other.
     """
 
-    def __init__(self, name: str, *, slots: int, note: Note) -> None:
+    def __init__(self, name: str, *, slots: int, note: EventCallback) -> None:
         self.name = name
         self.slots = slots
         self.is_idle = True

@@ -45,7 +45,7 @@ from landed.effects.sending.rate_limit import RateLimiter, Slot
 from landed.effects.sending.results import AttemptCompleter, Waiting
 from landed.shared.errors import StorageError
 from landed.shared.payload_keys import UnreadablePayload
-from landed.shared.tracing import Tell, span
+from landed.shared.tracing import SpanUpdater, span
 
 _MARGIN: Final = 0.05
 """Part of an attempt's time kept back, so that a sender is cut off before the send deadline."""
@@ -128,7 +128,7 @@ class Attempts:
         begun: BegunAttempt,
         contract: Contract,
         effect_type: EffectType[Any],
-        tell: Tell,
+        tell: SpanUpdater,
         *,
         started_ms: float,
         is_resend: bool,

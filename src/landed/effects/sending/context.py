@@ -16,7 +16,7 @@ from landed.effects.declaring.registry import EffectRegistry
 from landed.effects.records import contracts, settle
 from landed.effects.records.effect_view import EffectView
 from landed.effects.rules.contract import Contract
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 
 T = TypeVar("T")
 
@@ -50,7 +50,7 @@ class WorkerContext:
     registry: EffectRegistry
     worker: str
     """Written to attempts and leases; shown, never compared with anything."""
-    note: Note = forget
+    note: EventCallback = ignore_event
     chance: random.Random = field(default_factory=random.Random)
     worker_settings: WorkerSettings = field(default_factory=WorkerSettings)
     make_database: Callable[[Engine, LedgerContext], LedgerDatabase] = LedgerDatabase

@@ -18,7 +18,7 @@ from landed.effects.rules.answers import Ambiguous, AttemptAnswer, NotSent
 from landed.effects.sending.addresses import pin_public_address
 from landed.effects.sending.connections import NOT_SENT, trusted
 from landed.shared.errors import ConfigurationError
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 
 _BODY_BYTES_MAX: Final = 1024 * 1024
 
@@ -48,7 +48,7 @@ class HttpOut:
         client: httpx.AsyncClient | None = None,
         *,
         user_supplied: bool = False,
-        note: Note = forget,
+        note: EventCallback = ignore_event,
         connections: int = 100,
         verify: ssl.SSLContext | bool = True,
     ) -> None:

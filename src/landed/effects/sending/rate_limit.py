@@ -21,7 +21,7 @@ from landed.effects.rules.answers import Ambiguous, AttemptAnswer, NotSent
 from landed.effects.rules.contract import Contract
 from landed.effects.sending.context import WorkerSettings
 from landed.shared.clock import Clock
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 
 K = TypeVar("K")
 V = TypeVar("V")
@@ -60,7 +60,7 @@ class RateLimiter:
         clock: Clock,
         chance: random.Random,
         worker_settings: WorkerSettings,
-        note: Note,
+        note: EventCallback,
         type_limits: Mapping[str, int] | None = None,
     ) -> None:
         self.recipient = recipient

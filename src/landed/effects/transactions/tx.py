@@ -29,7 +29,7 @@ from landed.effects.rules.keys import EFFECT_KEY_CHARS_MAX
 from landed.effects.rules.ordering import Order
 from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import canonical_json
-from landed.shared.tracing import note_effect
+from landed.shared.tracing import record_effect_enqueued
 
 P = TypeVar("P")
 R = TypeVar("R")
@@ -380,7 +380,7 @@ class Tx:
             raise (as_retry(e) or e) from e.__cause__
 
     def _noted(self, effect_type: str, requested: EffectRef) -> EffectRef:
-        note_effect(requested.effect_id, f"{effect_type}/{requested.key}")
+        record_effect_enqueued(requested.effect_id, f"{effect_type}/{requested.key}")
         return requested
 
 

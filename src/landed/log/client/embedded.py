@@ -7,18 +7,14 @@ import os
 
 from landed.log.client.log import Log, LogInfo, LogRequest, T
 from landed.log.client.validation import check_values
+from landed.log.errors import PoolClosedError, ReadTimeoutError
 from landed.log.protocol.codes import error_of
 from landed.log.protocol.messages import ListAggregates, WireAnswer, operation_of
-from landed.log.rules import Answer, Mutation, Request
+from landed.log.rules import LogResponse, Mutation, Request
 from landed.log.storage.ask import ask
 from landed.log.storage.interface import Engine
 from landed.log.storage.listing import list_page
-from landed.shared.errors import (
-    ConfigurationError,
-    OutcomeUnknownError,
-    PoolClosedError,
-    ReadTimeoutError,
-)
+from landed.shared.errors import ConfigurationError, OutcomeUnknownError
 
 
 class EmbeddedLog(Log):
@@ -70,7 +66,7 @@ class EmbeddedLog(Log):
             return answer
         raise error_of(operation_of(request), answer)
 
-    async def _submit(self, request: Request, timeout_s: float | None) -> Answer:
+    async def _submit(self, request: Request, timeout_s: float | None) -> LogResponse:
         future = ask(self._engine, request)
         if future.done() or timeout_s is None:
             return await future
@@ -102,7 +98,7 @@ class EmbeddedLog(Log):
             raise PoolClosedError("the log is closed")
 
 
-def _give_up(future: asyncio.Future[Answer], request: Request, timeout_s: float) -> None:
+def _give_up(future: asyncio.Future[LogResponse], request: Request, timeout_s: float) -> None:
     if future.done():
         return
     if isinstance(request, Mutation):

@@ -8,8 +8,9 @@ from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
+from landed.log.errors import NoFeedError, NotAllowedError
 from landed.log.rules import FeedEntry, FeedPage, FeedRead
-from landed.shared.errors import LandedError, NoFeedError, NotAllowedError
+from landed.shared.errors import LandedError
 from landed.shared.ids import AggregateKey
 
 WAIT_MS: Final = 2_000

@@ -6,9 +6,9 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Final
 
 from landed.log.client.validation import from_the_start
+from landed.log.errors import ConnectionLostError, LogRejectedError, RemoteProtocolError
 from landed.log.protocol.messages import ListAggregates, ListedAggregates
 from landed.log.rules import Batch, Page, Read
-from landed.shared.errors import ConnectionLostError, RefusedError, RemoteProtocolError
 from landed.shared.ids import AggregateKey
 
 NO_SUCH_SHARD: Final = 9002
@@ -28,7 +28,7 @@ async def aggregates_of(
     while True:
         try:
             page = await fetch(wanted)
-        except RefusedError as refused:
+        except LogRejectedError as refused:
             if refused.code == NO_SUCH_SHARD and wanted.shard:
                 return
             raise

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from landed.log.errors import LocalProtocolError, MalformedWriteError
 from landed.log.protocol.codec import check_types, encode_request
 from landed.log.protocol.msgpack_reader import MalformedBodyError
 from landed.log.rules import Mutation, Read, ReadFilters, Request, Trim, Write
-from landed.shared.errors import LocalProtocolError, MalformedWriteError
 
 _UNFILTERED: Final = [*ReadFilters()[1:]]
 

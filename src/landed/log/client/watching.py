@@ -8,17 +8,17 @@ from contextlib import suppress
 from typing import Final
 
 from landed.log.client.follower import FeedFollower
-from landed.log.rules import Batch, FeedEntry, FeedKind, Read, ReadFilters
-from landed.shared.errors import (
+from landed.log.errors import (
     AggregateMissingError,
     BusyError,
     NodeFailedError,
     NotLeaderError,
-    NotSentError,
     PoolClosedError,
     ReadFailedError,
     TrimmedError,
 )
+from landed.log.rules import Batch, FeedEntry, FeedKind, Read, ReadFilters
+from landed.shared.errors import NotSentError
 from landed.shared.ids import AggregateKey
 
 LOOK_S: Final = 5.0

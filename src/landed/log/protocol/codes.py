@@ -9,6 +9,22 @@ from collections.abc import Callable, Iterable, Mapping
 from enum import Enum
 from typing import Final, NamedTuple
 
+from landed.log.errors import (
+    AggregateClosedError,
+    AggregateMissingError,
+    BusyError,
+    InvalidWriteError,
+    LogRejectedError,
+    NodeFailedError,
+    NoFeedError,
+    NotAllowedError,
+    NotLeaderError,
+    RequestTooLargeError,
+    SequenceInFlightError,
+    SequenceTakenError,
+    TrimmedError,
+    VersionConflictError,
+)
 from landed.log.protocol.messages import (
     EXTENSIONS,
     MUTATIONS,
@@ -19,24 +35,7 @@ from landed.log.protocol.messages import (
 )
 from landed.log.protocol.refusals import failure_of, number_of, text_of
 from landed.log.rules import VersionConflict
-from landed.shared.errors import (
-    AggregateClosedError,
-    AggregateMissingError,
-    BusyError,
-    InvalidWriteError,
-    LandedError,
-    NodeFailedError,
-    NoFeedError,
-    NotAllowedError,
-    NotLeaderError,
-    OutcomeUnknownError,
-    RefusedError,
-    RequestTooLargeError,
-    SequenceInFlightError,
-    SequenceTakenError,
-    TrimmedError,
-    VersionConflictError,
-)
+from landed.shared.errors import LandedError, OutcomeUnknownError
 from landed.shared.ids import AggregateKey
 
 
@@ -89,7 +88,7 @@ def error_of(operation: Operation, answer: WireAnswer | Failure | NotUnderstood)
         return (_unknown if is_change else _node_failed)(row, failure, key)
     if row.error is _too_large and not is_change:
         # The node speaks of a write where there was none: a no all the same.
-        return RefusedError(_described(row, failure), code=row.code)
+        return LogRejectedError(_described(row, failure), code=row.code)
     error = row.error(row, failure, key)
     if isinstance(answer, VersionConflict) and isinstance(error, VersionConflictError):
         error.others = answer.others
@@ -99,7 +98,7 @@ def error_of(operation: Operation, answer: WireAnswer | Failure | NotUnderstood)
 def _not_understood(operation: Operation) -> LandedError:
     if operation in EXTENSIONS:
         return NoFeedError()
-    return RefusedError(
+    return LogRejectedError(
         "the node did nothing: the request is too large for it (max_request_size), or not readable, "
         "or the node demands to know who is calling (LANDED_API_KEY)"
     )
@@ -109,7 +108,7 @@ def _unlisted(failure: Failure, *, is_change: bool) -> LandedError:
     message = f"the node answered with a code that is in no table ({failure.code})"
     if is_change:
         return OutcomeUnknownError("server", detail=message, code=failure.code)
-    return RefusedError(message, code=failure.code)
+    return LogRejectedError(message, code=failure.code)
 
 
 # --- Errors ---------------------------------------------------------------------------------------
@@ -120,7 +119,7 @@ def _described(row: Code, failure: Failure) -> str:
     return f"{row.meaning} ({row.code})" + (f": {detail}" if detail else "")
 
 
-def _plain(kind: type[RefusedError]) -> _MakeError:
+def _plain(kind: type[LogRejectedError]) -> _MakeError:
     """Errors that hold nothing but a text and the code."""
     return lambda row, failure, _key: kind(_described(row, failure), code=row.code)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from landed.log.protocol.msgpack_reader import MalformedBodyError
-from landed.shared.extras import how_to_install, if_installed
+from landed.shared.extras import import_optional, install_hint
 
 
 def decompressor(dictionary: bytes) -> Callable[[bytes, int], bytes]:
@@ -14,9 +14,9 @@ def decompressor(dictionary: bytes) -> Callable[[bytes, int], bytes]:
     Raises:
         MalformedBodyError: the package for it is missing; and, of a body, that it is damaged.
     """
-    zstandard = if_installed("zstandard")
+    zstandard = import_optional("zstandard")
     if zstandard is None:
-        raise MalformedBodyError(f"it compresses its answers; {how_to_install('zstandard')}")
+        raise MalformedBodyError(f"it compresses its answers; {install_hint('zstandard')}")
     reader = zstandard.ZstdDecompressor(dict_data=zstandard.ZstdCompressionDict(dictionary))
 
     def plain(body: bytes, size: int) -> bytes:

@@ -13,6 +13,7 @@ from typing import Final, Literal, NamedTuple
 
 from msgspec import Struct
 
+from landed.log.errors import LocalProtocolError, RemoteProtocolError, RequestTooLargeError
 from landed.log.limits import AGGREGATES_MAX, EVENTS_MAX, Limits
 from landed.log.protocol import codec
 from landed.log.protocol.compression import decompressor
@@ -46,7 +47,6 @@ from landed.log.protocol.refusals import answer_of, failure_from, failure_of, te
 from landed.log.protocol.versions import OURS, VERSIONS, ProtocolVersion
 from landed.log.rules import Appended, Unknown, VersionConflict, Write
 from landed.log.rules.writes import PlainWrite
-from landed.shared.errors import LocalProtocolError, RemoteProtocolError, RequestTooLargeError
 
 
 class NeedData(Enum):

@@ -10,7 +10,7 @@ from uuid import UUID
 
 from landed.log.protocol.messages import Failure, Identify
 from landed.shared.errors import ConfigurationError
-from landed.shared.extras import explained, how_to_install, if_installed
+from landed.shared.extras import import_optional, install_hint, missing_extra_error
 from landed.shared.ids import ClientId
 
 BITS_MAX: Final = 2048
@@ -40,7 +40,7 @@ class KeyPair:
             from cryptography.hazmat.primitives import serialization  # noqa: PLC0415  # an extra
             from cryptography.hazmat.primitives.asymmetric import rsa  # noqa: PLC0415
         except ModuleNotFoundError as error:
-            raise explained(error) from None
+            raise missing_extra_error(error) from None
         self._private: Any = None
         try:
             if b"PRIVATE" in pem:
@@ -80,8 +80,8 @@ def client_id_of(public: bytes) -> ClientId:
 
 def proven(asked: Identify, now_ms: int) -> bytes | Failure:
     """Check a proof. Returns the public key that it is of, in DER."""
-    if if_installed("cryptography") is None:
-        return Failure(WRONG_SIGNATURE, {"detail": how_to_install("cryptography")})
+    if import_optional("cryptography") is None:
+        return Failure(WRONG_SIGNATURE, {"detail": install_hint("cryptography")})
     from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm  # noqa: PLC0415
     from cryptography.hazmat.primitives import hashes, serialization  # noqa: PLC0415
     from cryptography.hazmat.primitives.asymmetric import padding, rsa  # noqa: PLC0415

@@ -11,7 +11,7 @@ from enum import IntEnum
 from typing import NamedTuple
 from uuid import UUID
 
-from landed.log.rules import Answer, Delete, FeedRead, GetDetails, Read, Request, Trim, Write
+from landed.log.rules import Delete, FeedRead, GetDetails, LogResponse, Read, Request, Trim, Write
 from landed.log.rules.events import U64
 from landed.shared.ids import AggregateKey, ClientId
 
@@ -216,7 +216,9 @@ class NotUnderstood(NamedTuple):
 ListRequest = ListOrgs | ListTypes | ListAggregates
 Listed = ListedOrgs | ListedTypes | ListedAggregates
 WireRequest = Request | Identify | Probe | ListOrgs | ListTypes | ListAggregates | WatchChanges
-WireAnswer = Answer | Identified | ProbedLog | ListedOrgs | ListedTypes | ListedAggregates | Changes
+WireAnswer = (
+    LogResponse | Identified | ProbedLog | ListedOrgs | ListedTypes | ListedAggregates | Changes
+)
 
 _OPERATIONS: Mapping[type, Operation] = {
     GetDetails: Operation.DETAILS,

@@ -21,7 +21,7 @@ from landed.log.rules import (
     NoEvents,
     NotLeader,
     NotLoaded,
-    Refusal,
+    Rejection,
     ReservedType,
     SequenceInFlight,
     SequenceJump,
@@ -164,7 +164,7 @@ def failure_of(operation: Operation, answer: WireAnswer) -> Failure:
     return Failure(code, fields)
 
 
-def answer_of(operation: Operation, failure: Failure) -> Refusal | Unknown | Failure:
+def answer_of(operation: Operation, failure: Failure) -> Rejection | Unknown | Failure:
     """Turn a number into the refusal it stands for in answer to this operation.
 
     Returns:

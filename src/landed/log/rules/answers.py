@@ -10,7 +10,7 @@ from landed.shared.ids import AggregateKey, ClientId, UserId
 _Kind = TypeVar("_Kind", bound=type)
 
 
-def _told_apart(kind: _Kind) -> _Kind:
+def _distinct_type(kind: _Kind) -> _Kind:
     """Make an answer equal only to its own kind.
 
     A named tuple equals any tuple of the same values: a sequence in flight would equal one that is
@@ -33,7 +33,7 @@ def _differs(answer: tuple[object, ...], other: object) -> bool:
 # --- Yes ----------------------------------------------------------------------------------------
 
 
-@_told_apart
+@_distinct_type
 class Appended(NamedTuple):
     """The write is durable and readable. One new version a part with events, in their order."""
 
@@ -41,17 +41,17 @@ class Appended(NamedTuple):
     """Over the wire a write of several parts is not told its versions (rule W12): then empty."""
 
 
-@_told_apart
+@_distinct_type
 class Trimmed(NamedTuple):
     """The trim holds, or held already."""
 
 
-@_told_apart
+@_distinct_type
 class Deleted(NamedTuple):
     """Every aggregate named is deleted."""
 
 
-@_told_apart
+@_distinct_type
 class Page(NamedTuple):
     """A prefix of what the read selects, in ascending version order."""
 
@@ -60,7 +60,7 @@ class Page(NamedTuple):
     """Where to go on. Its absence, not an empty page, ends the reading (rule R10)."""
 
 
-@_told_apart
+@_distinct_type
 class Details(NamedTuple):
     """An aggregate's state without its events. Deleted ones answer too."""
 
@@ -76,7 +76,7 @@ class Details(NamedTuple):
     last_user_id: UserId | None
 
 
-@_told_apart
+@_distinct_type
 class FeedPage(NamedTuple):
     """Entries after the position asked for, in feed order."""
 
@@ -92,12 +92,12 @@ class FeedPage(NamedTuple):
 # A number is None where a node did not say it; None is never 0 (rule A3).
 
 
-@_told_apart
+@_distinct_type
 class NoEvents(NamedTuple):
     key: AggregateKey | None
 
 
-@_told_apart
+@_distinct_type
 class ReservedType(NamedTuple):
     """An event has major type 0."""
 
@@ -105,7 +105,7 @@ class ReservedType(NamedTuple):
     client_seq: int | None
 
 
-@_told_apart
+@_distinct_type
 class SequenceTaken(NamedTuple):
     """At or below the highest sequence, durably. By whom is another question (rule I12)."""
 
@@ -114,7 +114,7 @@ class SequenceTaken(NamedTuple):
     attempted_seq: int | None
 
 
-@_told_apart
+@_distinct_type
 class SequenceInFlight(NamedTuple):
     """At or below a sequence that is accepted but not yet durable (rule I9)."""
 
@@ -123,7 +123,7 @@ class SequenceInFlight(NamedTuple):
     attempted_seq: int | None
 
 
-@_told_apart
+@_distinct_type
 class TooLarge(NamedTuple):
     """More than a request may have. Too many bytes could never be sent to a reader either."""
 
@@ -133,7 +133,7 @@ class TooLarge(NamedTuple):
     """Of what: bytes or events."""
 
 
-@_told_apart
+@_distinct_type
 class SequenceJump(NamedTuple):
     """So far above the highest sequence that it looks like a mistake; it would close off all in between."""
 
@@ -142,7 +142,7 @@ class SequenceJump(NamedTuple):
     attempted_seq: int | None
 
 
-@_told_apart
+@_distinct_type
 class VersionConflict(NamedTuple):
     key: AggregateKey | None
     expected: int | None
@@ -151,21 +151,21 @@ class VersionConflict(NamedTuple):
     """The same of every other part whose expected version is another one."""
 
 
-@_told_apart
+@_distinct_type
 class AggregateMissing(NamedTuple):
     """Never written, or deleted, and the request does not create it."""
 
     key: AggregateKey | None
 
 
-@_told_apart
+@_distinct_type
 class AggregateClosed(NamedTuple):
     """Deleted for good."""
 
     key: AggregateKey | None
 
 
-@_told_apart
+@_distinct_type
 class BelowFirstVersion(NamedTuple):
     """A read from below the first version left."""
 
@@ -173,13 +173,13 @@ class BelowFirstVersion(NamedTuple):
     first_version: int | None
 
 
-@_told_apart
+@_distinct_type
 class TrimBeyondEnd(NamedTuple):
     requested: int | None
     version: int | None
 
 
-@_told_apart
+@_distinct_type
 class Misrouted(NamedTuple):
     """The keys lie on several shards, or there is nothing to route by."""
 
@@ -188,24 +188,24 @@ class Misrouted(NamedTuple):
     detail: str
 
 
-@_told_apart
+@_distinct_type
 class Busy(NamedTuple):
     """Shedding load; nothing was accepted."""
 
 
-@_told_apart
+@_distinct_type
 class NotLoaded(NamedTuple):
     """The store is damaged or refuses, until it is mended; nothing was accepted."""
 
     detail: str
 
 
-@_told_apart
+@_distinct_type
 class NotLeader(NamedTuple):
     leader_address: str | None
 
 
-Refusal = (
+Rejection = (
     NoEvents
     | ReservedType
     | SequenceTaken
@@ -226,7 +226,7 @@ Refusal = (
 # --- Nobody knows -------------------------------------------------------------------------------
 
 
-@_told_apart
+@_distinct_type
 class Unknown(NamedTuple):
     """The step that makes it durable failed; it may or may not come to light.
 
@@ -237,4 +237,4 @@ class Unknown(NamedTuple):
 
 
 LogSuccess = Appended | Trimmed | Deleted | Page | Details | FeedPage
-Answer = LogSuccess | Refusal | Unknown
+LogResponse = LogSuccess | Rejection | Unknown

@@ -15,7 +15,7 @@ from landed.log.rules.answers import (
     AggregateClosed,
     AggregateMissing,
     NoEvents,
-    Refusal,
+    Rejection,
     ReservedType,
     SequenceInFlight,
     SequenceJump,
@@ -55,9 +55,9 @@ AdmittedChanges = tuple[AggregateChange, ...]
 """One for each part of the request that changes its aggregate. Empty: admitted, and nothing changes."""
 
 
-def judge_write(
+def validate_write(
     write: Write, state: KnownState, *, now_ms: int, seq_jump_max: int
-) -> AdmittedChanges | Refusal:
+) -> AdmittedChanges | Rejection:
     """Say whether a write may be appended, and what it makes of each aggregate.
 
     All parts are judged before any is appended, and the first that fails is the answer (rules M1,
@@ -82,7 +82,7 @@ def judge_write(
             if part.enforce_sequence:
                 taken = state.highest_seq(key, write.client_id)
                 in_flight = state.in_flight(key, write.client_id)
-            refusal = judge_numbers(
+            refusal = check_version_and_sequence(
                 key,
                 part.expected_version,
                 head.version,
@@ -99,7 +99,7 @@ def judge_write(
     return tuple(changes)
 
 
-def judge_numbers(
+def check_version_and_sequence(
     key: AggregateKey,
     expected_version: int | None,
     version: int,
@@ -108,7 +108,7 @@ def judge_numbers(
     taken: int | None,
     in_flight: int | None,
     seq_jump_max: int,
-) -> Refusal | None:
+) -> Rejection | None:
     """Say whether an aggregate's newest version and a writer's sequences let a part in.
 
     Plain numbers, because the commonest write is judged by them alone.
@@ -122,7 +122,7 @@ def judge_numbers(
         taken: the writer's highest sequence that is durable, 0 if none; None if the sequence is
             not enforced, and so not judged.
         in_flight: its highest sequence that is accepted and not durable yet; None if none.
-        seq_jump_max: as for ``judge_write``.
+        seq_jump_max: as for ``validate_write``.
     """
     # Before the sequence: a writer with a stale view must learn of the conflict, not of a
     # duplicate. Obeying the wrong one doubles the write (rules W3, I13).
@@ -142,7 +142,9 @@ def judge_numbers(
     return None
 
 
-def judge_delete(delete: Delete, state: KnownState, *, now_ms: int) -> AdmittedChanges | Refusal:
+def validate_delete(
+    delete: Delete, state: KnownState, *, now_ms: int
+) -> AdmittedChanges | Rejection:
     """Say whether aggregates may be deleted: all or none.
 
     A missing aggregate anywhere comes before a conflict anywhere (rule D2).
@@ -170,7 +172,7 @@ def judge_delete(delete: Delete, state: KnownState, *, now_ms: int) -> AdmittedC
     return tuple(changes)
 
 
-def judge_trim(trim: Trim, state: KnownState, *, now_ms: int) -> AdmittedChanges | Refusal:
+def validate_trim(trim: Trim, state: KnownState, *, now_ms: int) -> AdmittedChanges | Rejection:
     """Say whether the first readable version of an aggregate may rise (rules T1, T3)."""
     head = state.head(trim.key)
     if head.lifecycle is not Lifecycle.LIVE:
@@ -190,8 +192,8 @@ def judge_trim(trim: Trim, state: KnownState, *, now_ms: int) -> AdmittedChanges
 
 
 def _with_others(
-    refusal: Refusal, parts: tuple[Part, ...] | tuple[DeletePart, ...], state: KnownState
-) -> Refusal:
+    refusal: Rejection, parts: tuple[Part, ...] | tuple[DeletePart, ...], state: KnownState
+) -> Rejection:
     """Name every conflict at once, so that a writer catches up in one step (rule M10)."""
     if not isinstance(refusal, VersionConflict) or len(parts) == 1:
         return refusal
@@ -203,7 +205,7 @@ def _with_others(
     return refusal._replace(others=tuple(other for other in others if other[1] != other[2]))
 
 
-def _check_form(write: Write) -> Refusal | None:
+def _check_form(write: Write) -> Rejection | None:
     """Check what can be said without looking at any aggregate (rule W2)."""
     is_empty = True
     for part in write.parts:
@@ -217,7 +219,7 @@ def _check_form(write: Write) -> Refusal | None:
     return NoEvents(write.parts[0].key) if is_empty else None
 
 
-def _check_existence(part: Part, head: Head) -> Refusal | None:
+def _check_existence(part: Part, head: Head) -> Rejection | None:
     """An unknown or deleted aggregate is written, and so created, only if both sides allow it (rule W4)."""
     if head.lifecycle is Lifecycle.LIVE:
         return None

@@ -102,7 +102,7 @@ def _within(value: int, low: int | None, high: int | None) -> bool:
     return (low is None or value >= low) and (high is None or value <= high)
 
 
-def details_of(key: AggregateKey, head: Head) -> Details | AggregateMissing:
+def build_details(key: AggregateKey, head: Head) -> Details | AggregateMissing:
     """Answer a question for details from the head that readers may see (rules N1, N3)."""
     if head.lifecycle is Lifecycle.NEVER:
         return AggregateMissing(key)

@@ -21,7 +21,7 @@ def shard_of(key: AggregateKey, limits: Limits) -> int:
     return int.from_bytes(key.packed[start : start + _ID_BYTES]) % limits.num_shards
 
 
-def misrouted(request: Write | Delete, limits: Limits) -> Misrouted | None:
+def check_routing(request: Write | Delete, limits: Limits) -> Misrouted | None:
     """Say why a request of several keys cannot be routed; None if it can (rules M2, G6).
 
     A key named twice is malformed (rule M9). A server refuses it when it reads the request; a caller

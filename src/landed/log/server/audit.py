@@ -6,13 +6,13 @@ from typing import Any, Final
 
 from landed.log.protocol.messages import Failure, WireAnswer
 from landed.log.rules import Delete, Deleted, Trim, Trimmed, Write
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 
 _NAMED_MAX: Final = 3
 """Aggregates named in a line; of more it has the number."""
 
 
-def record(note: Note, who: str, request: Any, answer: WireAnswer | Failure) -> None:
+def record(on_event: EventCallback, who: str, request: Any, answer: WireAnswer | Failure) -> None:
     """Note a refusal, a delete or a trim.
 
     Args:
@@ -40,4 +40,4 @@ def record(note: Note, who: str, request: Any, answer: WireAnswer | Failure) -> 
     }
     if isinstance(request, Write | Trim | Delete):
         fields["client_id"] = str(request.client_id)
-    note(f"audit.{kind}", fields)
+    on_event(f"audit.{kind}", fields)

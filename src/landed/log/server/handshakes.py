@@ -17,7 +17,7 @@ from typing import Any, Final
 
 from landed.log.limits import Limits
 from landed.log.server.counters import Counters
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 
 _EXHAUSTED: Final = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM})
 _EXHAUSTED_S: Final = 1.0
@@ -40,7 +40,7 @@ class Handshakes:
         session: Callable[[], asyncio.BaseProtocol],
         limits: Limits,
         counters: Counters,
-        note: Note,
+        on_event: EventCallback,
     ) -> None:
         listening.setblocking(False)
         self.sockets = (listening,)
@@ -48,7 +48,7 @@ class Handshakes:
         self._session = session
         self._limits = limits
         self._counters = counters
-        self._note = note
+        self._on_event = on_event
         self._under_way: dict[asyncio.Task[None], str] = {}
         """With the network of each; the oldest first."""
         self._of_network: defaultdict[str, dict[asyncio.Task[None], None]] = defaultdict(dict)
@@ -70,7 +70,7 @@ class Handshakes:
             try:
                 connection, address = await loop.sock_accept(self.sockets[0])
             except OSError as error:  # one that is gone again, or no room
-                self._note("server.accept_failed", {"error": str(error)})
+                self._on_event("server.accept_failed", {"error": str(error)})
                 await asyncio.sleep(_EXHAUSTED_S if error.errno in _EXHAUSTED else 0)
                 continue
             network = network_of(address)
@@ -94,7 +94,7 @@ class Handshakes:
         self._forget(oldest)
         oldest.cancel()
         self._counters.connections_refused += 1
-        self._note("server.connection_refused", {"handshakes": len(self), "address": network})
+        self._on_event("server.connection_refused", {"handshakes": len(self), "address": network})
 
     def _forget(self, task: asyncio.Task[None]) -> None:
         network = self._under_way.pop(task, None)
@@ -122,7 +122,7 @@ class Handshakes:
             if isinstance(error, ssl.SSLError):
                 self._owed_s += _HANDSHAKE_S
             why = str(error) or "it said nothing"
-            self._note("server.handshake_failed", {"address": network, "error": why})
+            self._on_event("server.handshake_failed", {"address": network, "error": why})
 
 
 async def _first_byte(loop: asyncio.AbstractEventLoop, connection: socket.socket) -> None:

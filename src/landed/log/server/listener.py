@@ -16,8 +16,8 @@ from landed.log.server.shared import Shared
 from landed.log.storage.interface import Engine
 from landed.shared.clock import Clock, WallMs
 from landed.shared.errors import ListenFailedError
-from landed.shared.instrumentation import Note, forget
-from landed.shared.listening import ACCEPTED_AT_ONCE, bind, bind_unix, let_many_wait
+from landed.shared.instrumentation import EventCallback, ignore_event
+from landed.shared.listening import ACCEPTED_AT_ONCE, bind, bind_unix, raise_backlog
 
 STOOD_STILL_S: Final = 1.0
 """A sweep that comes so much later was held up: the process was stopped, or its machine slept."""
@@ -33,18 +33,18 @@ class Server:
         engine: Engine,
         limits: Limits,
         clock: Clock,
-        note: Note,
+        on_event: EventCallback,
         *,
         access: Access | None = None,
         tls: ssl.SSLContext | None = None,
     ) -> None:
         self._loop = asyncio.get_running_loop()
         self._limits = limits
-        self._note = note
+        self._on_event = on_event
         self._shared = Shared(
             engine,
             limits,
-            note,
+            on_event,
             self._loop,
             access=access,
             on_first=self._start_sweeping,
@@ -106,10 +106,10 @@ class Server:
                 self.host = host
             else:
                 self.host, self.port = self._listening.sockets[0].getsockname()[:2]
-            let_many_wait(self._listening.sockets)
+            raise_backlog(self._listening.sockets)
         except OSError as error:
             raise ListenFailedError.of(host, port, error) from error
-        self._note("server.listening", {"host": self.host, "port": self.port})
+        self._on_event("server.listening", {"host": self.host, "port": self.port})
 
     async def _listen(self, host: str, port: int) -> asyncio.Server | Handshakes:
         shared = self._shared
@@ -121,7 +121,7 @@ class Server:
         if self._tls is not None:
             listening = unix or bind(host, port)
             return Handshakes(
-                listening, self._tls, session, self._limits, shared.counters, self._note
+                listening, self._tls, session, self._limits, shared.counters, self._on_event
             )
         if unix is not None:
             return await self._loop.create_unix_server(session, sock=unix, backlog=ACCEPTED_AT_ONCE)
@@ -160,7 +160,7 @@ class Server:
             self._sweeper.cancel()
             self._sweeper = None
         if listening is not None:
-            self._note("server.closed", {"port": self.port, "cut_off": self.connections})
+            self._on_event("server.closed", {"port": self.port, "cut_off": self.connections})
 
     def _grace(self, grace_s: float | None) -> float:
         return self._limits.shutdown_grace_s if grace_s is None else grace_s
@@ -197,7 +197,7 @@ class Server:
         if self._stopped.is_set():
             return
         self._stopped.set()
-        self._note("server.engine_stopped", {"connections": self.connections})
+        self._on_event("server.engine_stopped", {"connections": self.connections})
         self._shared.is_closing = True
         if self._listening is not None:
             self._listening.close()
@@ -211,7 +211,7 @@ async def serve(
     port: int = 0,
     limits: Limits | None = None,
     clock: Clock,
-    note: Note = forget,
+    on_event: EventCallback = ignore_event,
     access: Access | None = None,
     tls: ssl.SSLContext | None = None,
 ) -> Server:
@@ -225,6 +225,6 @@ async def serve(
     Raises:
         ListenFailedError: the address is taken, not ours or not allowed.
     """
-    server = Server(engine, limits or Limits(), clock, note, access=access, tls=tls)
+    server = Server(engine, limits or Limits(), clock, on_event, access=access, tls=tls)
     await server.listen(host, port)
     return server

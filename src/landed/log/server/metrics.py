@@ -16,13 +16,13 @@ if TYPE_CHECKING:
 class EventCounts:
     """A ``Note`` that counts facts by name and hands them on."""
 
-    def __init__(self, note: Callable[[str, Mapping[str, object]], None]) -> None:
-        self._note = note
+    def __init__(self, on_event: Callable[[str, Mapping[str, object]], None]) -> None:
+        self._on_event = on_event
         self.counts: Counter[str] = Counter()
 
     def __call__(self, name: str, fields: Mapping[str, object]) -> None:
         self.counts[name] += 1
-        self._note(name, fields)
+        self._on_event(name, fields)
 
 
 def pages(server: Server, facts: EventCounts) -> Mapping[str, AdminPage]:

@@ -220,7 +220,7 @@ class RequestPipeline:
             if caller is not None:
                 self.owed_s += REQUEST_S
                 if (refusal := caller.refusal_of(received.request)) is not None:
-                    record(shared.note, caller.name, received.request.as_write(), refusal)
+                    record(shared.on_event, caller.name, received.request.as_write(), refusal)
                     exchange.done(refusal)
                     continue
             shared.engine.submit_plain(received.request, exchange.done)
@@ -317,12 +317,12 @@ class RequestPipeline:
         elif self.caller is not None:
             refusal = self.caller.refusal_of(request)
             if refusal is not None:
-                record(self._shared.note, self.caller.name, request, refusal)
+                record(self._shared.on_event, self.caller.name, request, refusal)
             return refusal
         else:
             detail = "set LANDED_API_KEY, or show a certificate that the callers' file names"
             found = Failure(UNKNOWN_CALLER, {"detail": detail})
-        record(self._shared.note, self.address, request, found)
+        record(self._shared.on_event, self.address, request, found)
         self._violated(ProtocolViolation(f"an unknown caller ({found.code})", None, 0))
         return found
 
@@ -383,7 +383,7 @@ class RequestPipeline:
 
     def _removed(self, exchange: PipelinedRequest, answer: WireAnswer | Failure) -> None:
         who = self.address if self.caller is None else self.caller.name
-        record(self._shared.note, who, exchange.received.request, answer)
+        record(self._shared.on_event, who, exchange.received.request, answer)
         exchange.done(answer)
 
     def _cut_feed(self) -> None:
@@ -402,7 +402,7 @@ class RequestPipeline:
         self.discard()
         shared = self._shared
         shared.counters.violations += 1
-        shared.note("server.protocol_violated", {"reason": violation.reason})
+        shared.on_event("server.protocol_violated", {"reason": violation.reason})
 
 
 def _cost_s(received: Received) -> float:

@@ -66,7 +66,7 @@ class Session(asyncio.BufferedProtocol):
             is_full = not shared.make_room()
         if shared.is_closing or is_full:
             shared.counters.connections_refused += 1
-            shared.note("server.connection_refused", {"connections": len(shared.sessions)})
+            shared.on_event("server.connection_refused", {"connections": len(shared.sessions)})
             self._phase = SessionPhase.GONE
             self._transport.abort()
             return
@@ -198,7 +198,7 @@ class Session(asyncio.BufferedProtocol):
     def drop_slow(self, reason: str) -> None:
         """Give up a client that does not take its answers."""
         self._shared.counters.dropped_slow += 1
-        self._shared.note(
+        self._shared.on_event(
             "server.client_dropped", {"reason": reason, "unsent_bytes": self.unsent_bytes}
         )
         self.abort()
@@ -363,12 +363,12 @@ class Session(asyncio.BufferedProtocol):
     def _drop_idle(self) -> None:
         self._shared.counters.dropped_idle += 1
         if self._pipeline.unmade:
-            self._shared.note("server.request_unfinished", {"bytes": self._pipeline.unmade})
+            self._shared.on_event("server.request_unfinished", {"bytes": self._pipeline.unmade})
         if self._transport is not None:
             self._transport.close()
 
     def _fail(self, error: Exception) -> None:
-        self._shared.note("server.session_failed", {"error": repr(error)})
+        self._shared.on_event("server.session_failed", {"error": repr(error)})
         if self._transport is None:
             self._forget()
         self.abort()

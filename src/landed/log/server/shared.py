@@ -13,7 +13,7 @@ from landed.log.server.memory_limit import Admission
 from landed.log.server.shares import Shares
 from landed.log.server.watches import Watches
 from landed.log.storage.interface import Engine
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 
 RECEIVE_BYTES: Final = 256 * 1024
 """What one read from a socket may bring; as much as a transport would allocate by itself."""
@@ -53,7 +53,7 @@ class Shared:
         self,
         engine: Engine,
         limits: Limits,
-        note: Note,
+        on_event: EventCallback,
         loop: asyncio.AbstractEventLoop,
         *,
         access: Access | None,
@@ -65,7 +65,7 @@ class Shared:
         self.access = access
         """Who may use the server; None: every program that reaches it."""
         self.limits = limits
-        self.note = note
+        self.on_event = on_event
         self.counters = Counters()
         self.watches = Watches(engine, loop)
         self.admission = Admission(limits.admitted_bytes_max)

@@ -9,7 +9,7 @@ from typing import Final
 from uuid import UUID
 
 from landed.log.protocol.messages import Change, ChangeKind, Changes, WatchChanges
-from landed.log.rules import Answer, FeedEntry, FeedKind, FeedPage, FeedRead
+from landed.log.rules import FeedEntry, FeedKind, FeedPage, FeedRead, LogResponse
 from landed.log.storage.interface import Engine
 from landed.shared.ids import AggregateKey
 
@@ -64,15 +64,15 @@ class Watcher:
         ):
             return
         if entry.kind is FeedKind.TRIMMED:
-            self._note(Change(key, ChangeKind.TRIMMED, keep_from=version))
+            self._record_change(Change(key, ChangeKind.TRIMMED, keep_from=version))
         elif entry.kind is FeedKind.DELETED:
-            self._note(Change(key, ChangeKind.DELETED))
+            self._record_change(Change(key, ChangeKind.DELETED))
         else:
             if version == 1:
-                self._note(Change(key, ChangeKind.CREATED))
+                self._record_change(Change(key, ChangeKind.CREATED))
             before = self._pending.get((key, ChangeKind.WRITTEN))
             first = version if before is None or before.first is None else before.first
-            self._note(Change(key, ChangeKind.WRITTEN, min(first, version), version))
+            self._record_change(Change(key, ChangeKind.WRITTEN, min(first, version), version))
 
     def take(self) -> Changes | None:
         """What is to be told now; empty only to show that the connection is alive."""
@@ -97,7 +97,7 @@ class Watcher:
         if self._timer is not None:
             self._timer.cancel()
 
-    def _note(self, change: Change) -> None:
+    def _record_change(self, change: Change) -> None:
         if self.wanted.kinds is not None and change.kind not in self.wanted.kinds:
             return
         self._pending.pop((change.key, change.kind), None)  # the last change is told last
@@ -169,7 +169,7 @@ class Watches:
             self._is_asking = True
             self._engine.submit(FeedRead(self._after, wait_ms=WAIT_MS), self._came)
 
-    def _came(self, answer: Answer) -> None:
+    def _came(self, answer: LogResponse) -> None:
         self._is_asking = False
         if not isinstance(answer, FeedPage):
             self._loop.call_later(PAUSE_S, self._ask)

@@ -6,18 +6,18 @@ import asyncio
 from collections.abc import Sequence
 from types import MethodType
 
-from landed.log.rules import Answer, Request
+from landed.log.rules import LogResponse, Request
 from landed.log.storage.interface import Engine
 
 
-def ask(engine: Engine, request: Request) -> asyncio.Future[Answer]:
+def ask(engine: Engine, request: Request) -> asyncio.Future[LogResponse]:
     """Submit a request now; the future holds its answer.
 
     A cancelled future does not take the request back (rule W20).
     """
-    future: asyncio.Future[Answer] = asyncio.get_running_loop().create_future()
+    future: asyncio.Future[LogResponse] = asyncio.get_running_loop().create_future()
 
-    def done(answer: Answer) -> None:
+    def done(answer: LogResponse) -> None:
         if not future.done():
             future.set_result(answer)
 
@@ -25,17 +25,17 @@ def ask(engine: Engine, request: Request) -> asyncio.Future[Answer]:
     return future
 
 
-def ask_all(engine: Engine, requests: Sequence[Request]) -> asyncio.Future[list[Answer]]:
+def ask_all(engine: Engine, requests: Sequence[Request]) -> asyncio.Future[list[LogResponse]]:
     """Submit many requests now, in order; the future holds their answers, in the same order.
 
     No task and no future per request: this is what a benchmark measures an engine with.
     """
     loop = asyncio.get_running_loop()
-    future: asyncio.Future[list[Answer]] = loop.create_future()
-    answers: list[Answer | None] = [None] * len(requests)
+    future: asyncio.Future[list[LogResponse]] = loop.create_future()
+    answers: list[LogResponse | None] = [None] * len(requests)
     missing = len(requests)
 
-    def done(at: int, answer: Answer) -> None:
+    def done(at: int, answer: LogResponse) -> None:
         nonlocal missing
         answers[at] = answer
         missing -= 1

@@ -12,7 +12,6 @@ from msgspec import Struct
 from landed.log.protocol.codec import decode_events, encode_events
 from landed.log.rules import (
     AggregateMissing,
-    Answer,
     Batch,
     BelowFirstVersion,
     Event,
@@ -20,6 +19,7 @@ from landed.log.rules import (
     FeedPage,
     FeedRead,
     Head,
+    LogResponse,
     NotLeader,
     Page,
     Read,
@@ -29,7 +29,7 @@ from landed.log.rules.writes import PlainWrite
 from landed.log.storage.aggregate_state import AggregateState
 from landed.shared.ids import AggregateKey, ClientId
 
-OnAnswer = Callable[[Answer], None]
+OnAnswer = Callable[[LogResponse], None]
 
 
 class LogIdentity(NamedTuple):

@@ -17,13 +17,13 @@ from landed.log.protocol.messages import (
     ListTypes,
 )
 from landed.log.rules import (
-    Answer,
     Details,
     FeedEntry,
     FeedKind,
     FeedPage,
     FeedRead,
     GetDetails,
+    LogResponse,
     Misrouted,
 )
 from landed.log.storage.ask import ask_all
@@ -31,7 +31,7 @@ from landed.log.storage.interface import Engine
 
 
 def list_page(
-    request: ListRequest, engine: Engine, done: Callable[[Answer | Listed], None]
+    request: ListRequest, engine: Engine, done: Callable[[LogResponse | Listed], None]
 ) -> None:
     """Answer a request for a list. Its cursor is a position in the feed.
 
@@ -41,7 +41,7 @@ def list_page(
         done(Misrouted(True, 1, "everything is listed on shard 0"))
         return
 
-    def found(page: Answer) -> None:
+    def found(page: LogResponse) -> None:
         if not isinstance(page, FeedPage):
             done(page)
             return
@@ -55,7 +55,7 @@ def list_page(
         else:
             newest = {entry.key: entry for entry in entries if entry.kind is not FeedKind.TRIMMED}
 
-            def looked_up(future: asyncio.Future[list[Answer]]) -> None:
+            def looked_up(future: asyncio.Future[list[LogResponse]]) -> None:
                 answers = future.result()
                 rows = _current(list(newest.values()), answers, is_last=cursor is None)
                 done(ListedAggregates(rows, cursor))
@@ -75,7 +75,7 @@ def _is_wanted(request: ListRequest, entry: FeedEntry) -> bool:
 
 
 def _current(
-    entries: Sequence[FeedEntry], answers: Sequence[Answer], *, is_last: bool
+    entries: Sequence[FeedEntry], answers: Sequence[LogResponse], *, is_last: bool
 ) -> tuple[ListedAggregate, ...]:
     """Those whose last change is on this page, or behind the last one: so each is listed once."""
     return tuple(

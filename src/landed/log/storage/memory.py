@@ -30,9 +30,9 @@ from landed.log.rules.reads import select, selects_batch
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import LogIdentity, Staged, Stored
 from landed.shared.clock import Clock
-from landed.shared.errors import StorageDamagedError, StorageForeignError
+from landed.shared.errors import IncompatibleStorageError, StorageDamagedError
 from landed.shared.ids import AggregateKey, ClientId
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 
 _OVERHEAD: Final = 64
 """Encoded bytes of an event or a batch besides payloads, about; for page budgets."""
@@ -42,10 +42,12 @@ _COUNT: Final = count()
 """Tells logs apart that one process opens in one millisecond: a projection must notice a swap."""
 
 
-async def open_memory(*, limits: Limits, clock: Clock, note: Note = forget) -> GroupCommitWriter:
+async def open_memory(
+    *, limits: Limits, clock: Clock, on_event: EventCallback = ignore_event
+) -> GroupCommitWriter:
     """Open an empty log in memory. It is gone when the process is."""
     store = MemoryStore(limits, log_id=UUID(int=clock.wall_ms() << 32 | next(_COUNT)))
-    writer = GroupCommitWriter(store, limits=limits, clock=clock, note=note)
+    writer = GroupCommitWriter(store, limits=limits, clock=clock, on_event=on_event)
     await writer.open()
     return writer
 
@@ -82,7 +84,7 @@ class MemoryStore:
             StorageForeignError: another shard count or routing rule.
         """
         if self._frozen != (limits.num_shards, limits.routing_rule):
-            raise StorageForeignError(
+            raise IncompatibleStorageError(
                 f"the log was made with {self._frozen[0]} shards by {self._frozen[1]}"
             )
 

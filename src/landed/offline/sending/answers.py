@@ -8,19 +8,15 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import Final
 
-from landed.shared.errors import (
-    ConfigurationError,
-    IdentityRefusedError,
-    LandedError,
+from landed.log.errors import (
+    IdentityRejectedError,
     LocalProtocolError,
     NotAllowedError,
-    Outcome,
     PoolClosedError,
-    RetryAction,
     SequenceTakenError,
-    StorageError,
     VersionConflictError,
 )
+from landed.shared.errors import ConfigurationError, LandedError, Outcome, RetryAction, StorageError
 
 _NOT_THIS: Final = 10007
 """The device is known, and may not write to this aggregate."""
@@ -45,7 +41,7 @@ def after_write(error: LandedError) -> Next:
             return Next.FAULT
         case PoolClosedError() | ConfigurationError():
             return Next.RAISE
-        case StorageError() | IdentityRefusedError():
+        case StorageError() | IdentityRejectedError():
             return Next.REPEAT
         case NotAllowedError() if error.code != _NOT_THIS:
             # The server does not know this device, or takes it for another: nothing is wrong with the event.

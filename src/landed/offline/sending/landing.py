@@ -5,6 +5,12 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from landed.log.client.log import Log
+from landed.log.errors import (
+    LogRejectedError,
+    RequestTooLargeError,
+    SequenceTakenError,
+    VersionConflictError,
+)
 from landed.log.rules import ANY, Write
 from landed.offline.entries import Run, SettledNumbers
 from landed.offline.errors import SendingFaultError
@@ -16,13 +22,7 @@ from landed.offline.sending.taken_numbers import (
     judge_taken,
     owners_of,
 )
-from landed.shared.errors import (
-    LandedError,
-    RefusedError,
-    RequestTooLargeError,
-    SequenceTakenError,
-    VersionConflictError,
-)
+from landed.shared.errors import LandedError
 from landed.shared.ids import ClientId, UserId
 
 
@@ -86,7 +86,7 @@ async def land(
         if following is not Next.BLOCK:
             raise
         if not fewer:
-            code = error.code if isinstance(error, RefusedError) else 0
+            code = error.code if isinstance(error, LogRejectedError) else 0
             is_large = isinstance(error, RequestTooLargeError)
             return NotTaken(code, "too large" if is_large else str(error))
     else:

@@ -12,6 +12,7 @@ from random import Random
 from typing import Final, NamedTuple, Protocol, TypeVar
 
 from landed.log.client.log import Log
+from landed.log.errors import BusyError
 from landed.offline.entries import CANNOT_TELL, Blocked, Run, SettledNumbers
 from landed.offline.errors import SendingFaultError
 from landed.offline.recovery.plan import Recovered, plan_repair
@@ -23,13 +24,8 @@ from landed.offline.sending.taken_numbers import (
     owners_of,
 )
 from landed.offline.store import QueueStore
-from landed.shared.errors import (
-    BusyError,
-    ConfigurationError,
-    LandedError,
-    OutcomeUnknownError,
-)
-from landed.shared.instrumentation import Note
+from landed.shared.errors import ConfigurationError, LandedError, OutcomeUnknownError
+from landed.shared.instrumentation import EventCallback
 
 T = TypeVar("T")
 
@@ -90,7 +86,7 @@ class Sender:
         in_thread: InThread,
         policy: SendingPolicy,
         rng: Random,
-        note: Note,
+        note: EventCallback,
         connected: asyncio.Event,
     ) -> None:
         self._store = store

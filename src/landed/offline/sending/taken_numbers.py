@@ -9,9 +9,9 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from landed.log.client.log import Log
+from landed.log.errors import AggregateMissingError, TrimmedError
 from landed.log.rules import Read, ReadFilters
 from landed.offline.entries import Run, SettledNumbers
-from landed.shared.errors import AggregateMissingError, TrimmedError
 from landed.shared.ids import AggregateKey, ClientId, EventId
 
 

@@ -74,7 +74,7 @@ class Connections(OwnedByProcess):
             StorageError: the database failed, or not in time. ``is_outcome_known`` is False if it
                 may have been done.
         """
-        self.refuse_if_inherited("this connection to PostgreSQL")
+        self.raise_if_inherited("this connection to PostgreSQL")
         call = _Call()
         loop = asyncio.get_running_loop()
         future = loop.run_in_executor(self._threads, self._run, work, call, phase, is_repeatable)

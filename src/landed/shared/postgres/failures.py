@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 import psycopg
 
-from landed.shared.errors import StorageError, StorageRefusedError
+from landed.shared.errors import StorageError, StorageRejectedError
 
 
 class TransactionPhase(Enum):
@@ -134,7 +134,7 @@ def storage_error(
     if why.remedy:
         message += f"; {why.remedy}"
     if why.kind is FailureKind.REFUSED:
-        return StorageRefusedError(message)
+        return StorageRejectedError(message)
     return StorageError(message, is_outcome_known=why.kind is not FailureKind.UNKNOWN)
 
 

@@ -12,7 +12,7 @@ from typing import Any, Final, LiteralString, NamedTuple
 
 import psycopg
 
-from landed.shared.errors import StorageError, StorageForeignError
+from landed.shared.errors import IncompatibleStorageError, StorageError
 from landed.shared.postgres.failures import TransactionPhase, storage_error
 from landed.shared.postgres.settings import transaction
 
@@ -61,7 +61,7 @@ def migrate(
         if _is_current(connection, part, newest):
             return ()
         if not is_allowed:
-            raise StorageForeignError(
+            raise IncompatibleStorageError(
                 f"the tables of the {part} are missing or old: run 'landed migrate --database URL'"
             )
         with transaction(connection):
@@ -115,7 +115,7 @@ def _found(connection: psycopg.Connection[Any], part: str, newest: int) -> int:
         raise StorageError("a count of the applied steps has no row")
     found = int(row[0])
     if found > newest:
-        raise StorageForeignError(
+        raise IncompatibleStorageError(
             f"the {part} in this database has schema {found}, written by a newer version; this one "
             f"knows {newest}: upgrade it"
         )

@@ -9,13 +9,13 @@ from uuid import UUID
 from landed.log.limits import EVENTS_MAX
 from landed.log.rules import (
     ANY,
-    Answer,
     Appended,
     Details,
     Event,
     FeedPage,
     FeedRead,
     GetDetails,
+    LogResponse,
     Page,
     Part,
     Read,
@@ -177,9 +177,9 @@ async def a_read_after_the_answer_sees_the_write(trial: EngineUnderTest) -> None
 @requirement()
 async def whatever_is_asked_from_within_the_answer_sees_the_write(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
-    seen: list[asyncio.Future[Answer]] = []
+    seen: list[asyncio.Future[LogResponse]] = []
 
-    def answered(answer: Answer) -> None:
+    def answered(answer: LogResponse) -> None:
         assert answer == Appended((2,))
         seen.append(trial.ask(GetDetails(key())))
         seen.append(trial.ask(Read(key(), ReadFilters(2))))

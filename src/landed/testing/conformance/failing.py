@@ -6,15 +6,15 @@ from dataclasses import replace
 
 from landed.log.rules import (
     AggregateMissing,
-    Answer,
     Appended,
+    LogResponse,
     Read,
     SequenceInFlight,
     SequenceTaken,
     Unknown,
     VersionConflict,
 )
-from landed.shared.errors import StorageForeignError
+from landed.shared.errors import IncompatibleStorageError
 from landed.testing.conformance.registry import EngineControl, requirement
 from landed.testing.conformance.trial import EngineUnderTest, expect, key, write
 
@@ -72,7 +72,7 @@ async def answers_come_in_the_order_of_the_changes(trial: EngineUnderTest) -> No
     order: list[int] = []
 
     def note(n: int) -> None:
-        def done(answer: Answer) -> None:
+        def done(answer: LogResponse) -> None:
             assert isinstance(answer, Appended)
             order.append(n)
 
@@ -94,7 +94,7 @@ async def placement_is_frozen_by_the_first_start(trial: EngineUnderTest) -> None
     for limits in others:
         try:
             await trial.restart(limits)
-        except StorageForeignError:
+        except IncompatibleStorageError:
             pass
         else:
             raise AssertionError(f"it opened with {limits.num_shards} by {limits.routing_rule}")

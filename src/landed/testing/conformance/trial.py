@@ -10,7 +10,6 @@ from uuid import UUID
 from landed.log.limits import Limits
 from landed.log.rules import (
     ANY,
-    Answer,
     Appended,
     Batch,
     Delete,
@@ -22,6 +21,7 @@ from landed.log.rules import (
     FeedPage,
     FeedRead,
     GetDetails,
+    LogResponse,
     Page,
     Part,
     Read,
@@ -55,7 +55,7 @@ class ControlledEngine(Engine, Protocol):
 Opener = Callable[[Limits], Awaitable[ControlledEngine]]
 """Open the log on trial; called again after a close, it must open the same data."""
 
-_Answer = TypeVar("_Answer", bound=Answer)
+_Answer = TypeVar("_Answer", bound=LogResponse)
 
 
 class EngineUnderTest:
@@ -99,11 +99,11 @@ class EngineUnderTest:
 
     # --- words
 
-    def ask(self, request: Request) -> asyncio.Future[Answer]:
+    def ask(self, request: Request) -> asyncio.Future[LogResponse]:
         """Submit now, await later."""
         return ask(self.engine, request)
 
-    def ask_all(self, requests: Iterable[Request]) -> asyncio.Future[list[Answer]]:
+    def ask_all(self, requests: Iterable[Request]) -> asyncio.Future[list[LogResponse]]:
         """Submit all now, in order."""
         return ask_all(self.engine, list(requests))
 
@@ -214,12 +214,12 @@ def delete(
     return Delete(A, tuple(DeletePart(each, at, recreate, go_on) for each in keys))
 
 
-def expect(kind: type[_Answer], answer: Answer) -> _Answer:
+def expect(kind: type[_Answer], answer: LogResponse) -> _Answer:
     """Return the answer, which must be of this kind."""
     assert isinstance(answer, kind), f"expected {kind.__name__}, got {answer}"
     return answer
 
 
-def count(kind: type[Answer], answers: Iterable[Answer]) -> int:
+def count(kind: type[LogResponse], answers: Iterable[LogResponse]) -> int:
     """How many answers are of a kind."""
     return sum(isinstance(answer, kind) for answer in answers)

@@ -14,11 +14,12 @@ from uuid import UUID
 
 from landed.aggregates.projections import MemoryProjection
 from landed.log.client.embedded import EmbeddedLog
+from landed.log.errors import AggregateMissingError
 from landed.log.rules import Batch, FeedRead, Read
 from landed.log.storage.sqlite.tools.verify import verify
-from landed.shared.errors import AggregateMissingError, StorageError
+from landed.shared.errors import StorageError
 from landed.shared.ids import AggregateKey, EventId
-from landed.shared.instrumentation import forget
+from landed.shared.instrumentation import ignore_event
 from landed.testing.simulation.bank.domain import Deposit
 from landed.testing.simulation.disk.faulty_store import Flaw
 from landed.testing.simulation.disk.file_reader import File, filed
@@ -299,7 +300,7 @@ class SimulatedRun:
 
     async def _read_log(self) -> Truth:
         """What is on the disk, read by a new engine."""
-        engine = await self._disk.open(clock=sim_loop().clock("auditor"), note=forget)
+        engine = await self._disk.open(clock=sim_loop().clock("auditor"), note=ignore_event)
         try:
             return await self._read(EmbeddedLog(engine))
         finally:

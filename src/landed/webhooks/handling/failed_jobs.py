@@ -16,7 +16,7 @@ from landed.effects.errors import (
 from landed.effects.queue import outbox, reviews, schedule
 from landed.effects.records.origins import run_of
 from landed.shared.errors import StorageError
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 from landed.webhooks.deliveries.classify import QuarantineReason
 from landed.webhooks.handling.failures import FailedHandling, Failure, failure_of
 from landed.webhooks.handling.jobs import LATER_US, Job
@@ -33,7 +33,7 @@ class FailedJobs:
         *,
         settings: HandlingSettings,
         chance: random.Random,
-        note: Note,
+        note: EventCallback,
     ) -> None:
         self._database = database
         self._settings = settings

@@ -19,7 +19,7 @@ from landed.effects.queue import schedule
 from landed.effects.queue.agent import QueueAgent, WorkerRun
 from landed.effects.queue.leases import Leases
 from landed.shared.errors import ConfigurationError, StorageError
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.handling.failed_jobs import FailedJobs
 from landed.webhooks.handling.in_session import HandlerError
@@ -42,7 +42,7 @@ class HandlerAgent(QueueAgent[Job]):
         registry: Registry,
         *,
         owner: str,
-        note: Note = forget,
+        note: EventCallback = ignore_event,
         chance: random.Random,
         settings: HandlingSettings | None = None,
     ) -> None:

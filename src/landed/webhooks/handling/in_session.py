@@ -24,7 +24,7 @@ from landed.effects.errors import RetryTransactionError
 from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
 from landed.effects.transactions.under_session import UnderSession, commit_session, lend, opened
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.handling.jobs import Job
 from landed.webhooks.handling.transaction import HandlerTransaction
@@ -51,7 +51,12 @@ class InSession:
 
 
 async def run_in_session(
-    job: Job, ledger_context: LedgerContext, registry: Registry, *, timeout_s: float, note: Note
+    job: Job,
+    ledger_context: LedgerContext,
+    registry: Registry,
+    *,
+    timeout_s: float,
+    note: EventCallback,
 ) -> bool:
     """Run one async handler and commit. The result and the errors are those of ``HandlerRunner.run``."""
     handler: Any = job.handler.function

@@ -15,9 +15,9 @@ from landed.effects.queue import outbox, schedule
 from landed.effects.queue.unreadable import wait_for_key
 from landed.effects.records import effect_view, effects
 from landed.shared.errors import ConfigurationError
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 from landed.shared.payload_keys import PayloadUnreadableError, readable
-from landed.shared.tracing import Tell, span
+from landed.shared.tracing import SpanUpdater, span
 from landed.webhooks.declaring.registry import Handler, Registry
 from landed.webhooks.handling.events import event_of, settlement_of, stored_rows
 from landed.webhooks.records.unclaimed import report_unrunnable
@@ -50,7 +50,7 @@ class Job(Struct, frozen=True):
         subject = f" ({self.event.subject})" if self.event.subject else ""
         return f"{self.event.id or self.event.receipt_id}{subject}"
 
-    def traced(self) -> AbstractContextManager[Tell]:
+    def traced(self) -> AbstractContextManager[SpanUpdater]:
         """The span of one call of its function."""
         is_event = self.row.kind == "handle"
         return span(
@@ -69,7 +69,7 @@ def load(
     claims: Sequence[schedule.Claim],
     *,
     claimed_ms: float,
-    note: Note,
+    note: EventCallback,
 ) -> list[Job]:
     """Read all that was claimed; what cannot be handled is put off, with its reason."""
     outbox.count_lost(db.conn, claims)

@@ -18,7 +18,7 @@ from landed.effects.database.session import is_postgres
 from landed.effects.errors import RetryTransactionError
 from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 from landed.shared.threads import on_thread
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.handling.in_session import HandlerError, InSession, run_in_session
@@ -32,7 +32,9 @@ _GRACE_S: Final = 1.0
 class HandlerRunner:
     """Runs a handler and marks its work as done in the same transaction."""
 
-    def __init__(self, database: LedgerDatabase, registry: Registry, *, note: Note) -> None:
+    def __init__(
+        self, database: LedgerDatabase, registry: Registry, *, note: EventCallback
+    ) -> None:
         self._database = database
         self._registry = registry
         self._note = note

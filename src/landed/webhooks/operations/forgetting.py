@@ -26,7 +26,7 @@ from landed.effects.database.tables import (
     reconciliations,
 )
 from landed.effects.rules.states import TERMINAL
-from landed.shared.mentions import mentions_of
+from landed.shared.mentions import reference_pattern
 from landed.shared.payload_keys import UnreadablePayload, UnreadableText
 from landed.webhooks.operations.actions import Action, ActionResult, Facts, perform
 from landed.webhooks.operations.lookup import subjects_named
@@ -73,7 +73,7 @@ def kept_of(conn: Connection, reference: str) -> Kept:
     """
     kept = Kept()
     found = set(subjects_named(conn, reference, limit=None, is_certain=True))
-    if (sought := mentions_of(reference)) is not None:
+    if (sought := reference_pattern(reference)) is not None:
         for id, columns in _CONTENTS:
             found |= _speaking(conn, id, columns, sought, kept)
     kept.effects = _among(conn, effects.c.effect_id, found)

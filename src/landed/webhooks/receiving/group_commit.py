@@ -18,7 +18,7 @@ from sqlalchemy.exc import DataError
 from landed.effects.database.session import LedgerConnection, LedgerContext, is_held, transact
 from landed.effects.queue.wakeup import Notify, silent
 from landed.shared.errors import StorageError
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 from landed.webhooks.deliveries.classify import QuarantinedEvent, is_beyond_floor
 from landed.webhooks.deliveries.events import RejectedDelivery
 from landed.webhooks.receiving.admission import AdmittedDelivery, beyond_retention
@@ -75,7 +75,7 @@ class ReceiptGroups:
         engine: Engine,
         ledger_context: LedgerContext,
         *,
-        note: Note,
+        note: EventCallback,
         sizes: GroupLimits,
         is_grouping: bool = True,
         notify: Notify = silent,
@@ -199,7 +199,7 @@ class ReceiptGroups:
 
 
 def keep_all(
-    db: LedgerConnection, group: Sequence[AdmittedDelivery], *, note: Note
+    db: LedgerConnection, group: Sequence[AdmittedDelivery], *, note: EventCallback
 ) -> list[DeliveryOutcome]:
     """Keep a group of deliveries in the caller's transaction; one outcome for each."""
     floors = {

@@ -15,7 +15,7 @@ from landed.effects.database.session import (
     is_postgres,
     raise_durability,
 )
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.events import RejectedDelivery
 from landed.webhooks.receiving.admission import (
@@ -46,7 +46,7 @@ def receive_within(
     headers: Headers,
     body: bytes,
     *,
-    note: Note,
+    note: EventCallback,
 ) -> DeliveryAnswer:
     """Take one delivery in the caller's transaction. Commits nothing; the answer is provisional.
 
@@ -62,7 +62,9 @@ def receive_within(
     return keep_within(db, admitted, note=note)
 
 
-def keep_within(db: LedgerConnection, admitted: AdmittedDelivery, *, note: Note) -> DeliveryAnswer:
+def keep_within(
+    db: LedgerConnection, admitted: AdmittedDelivery, *, note: EventCallback
+) -> DeliveryAnswer:
     """Store an authentic delivery in the caller's transaction, and make that transaction's commit durable."""
     raise_durability(db.conn)
     try:

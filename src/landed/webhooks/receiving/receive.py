@@ -18,8 +18,8 @@ from landed.effects.database import receiving_time
 from landed.effects.database.session import LedgerContext, transact
 from landed.effects.queue.wakeup import Notify, silent
 from landed.shared.errors import ConfigurationError, LandedError
-from landed.shared.instrumentation import Note, forget
-from landed.shared.tracing import Tell, span
+from landed.shared.instrumentation import EventCallback, ignore_event
+from landed.shared.tracing import SpanUpdater, span
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.events import RejectedDelivery
 from landed.webhooks.deliveries.producers import HEADERS_MAX, Paths
@@ -86,7 +86,7 @@ class Receiver:
         registry: Registry,
         *,
         endpoints: Mapping[str, Sequence[str]] | None = None,
-        note: Note = forget,
+        note: EventCallback = ignore_event,
         bounds: ReceiverLimits | None = None,
         is_grouping: bool = True,
         notify: Notify = silent,
@@ -151,7 +151,7 @@ class Receiver:
             return answer
 
     async def _receive(
-        self, endpoint: str, headers: Headers, body: bytes, tell: Tell
+        self, endpoint: str, headers: Headers, body: bytes, tell: SpanUpdater
     ) -> DeliveryAnswer:
         self._do_chores()
         namespaces = self.endpoints.get(endpoint)
@@ -324,7 +324,7 @@ class Receiver:
             self.note("intake.failed", {"error": str(e), "members": 0})
 
 
-def _trace(tell: Tell, answer: DeliveryAnswer) -> None:
+def _trace(tell: SpanUpdater, answer: DeliveryAnswer) -> None:
     if isinstance(answer, RejectedDelivery):
         tell(outcome=answer.reason, error=answer.detail)
     else:

@@ -12,7 +12,7 @@ from sqlalchemy import Connection, Engine
 
 from landed.effects.database.session import LedgerContext, transact
 from landed.shared.errors import LandedError
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 from landed.webhooks.records import rejections
 
 REASONS_MAX: Final = 256
@@ -30,7 +30,9 @@ class _Key(NamedTuple):
 class Refusals:
     """Counts refusals. Safe to use from several threads."""
 
-    def __init__(self, engine: Engine, ledger_context: LedgerContext, *, note: Note) -> None:
+    def __init__(
+        self, engine: Engine, ledger_context: LedgerContext, *, note: EventCallback
+    ) -> None:
         self._engine = engine
         self._ledger_context = ledger_context
         self._note = note

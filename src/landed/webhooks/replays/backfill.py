@@ -22,7 +22,7 @@ from landed.effects.errors import ActionRefusedError, CeilingReachedError, TooOl
 from landed.effects.records.deadlines import IS_IN_DOUBT
 from landed.effects.records.origins import LIVE, origin_of
 from landed.effects.rules.states import EffectState
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.events import RejectedDelivery
 from landed.webhooks.receiving.admission import AdmittedDelivery, DeliveryVerifier, RefusedDelivery
@@ -65,7 +65,7 @@ class RunContext:
     engine: Engine
     ledger_context: LedgerContext
     registry: Registry
-    note: Note = forget
+    note: EventCallback = ignore_event
     batch: int = BATCH
 
     def transact(self, work: Callable[[LedgerConnection], T], *, is_durable: bool = True) -> T:

@@ -22,7 +22,8 @@ from landed.aggregates.commands.moves import (
     when_giving_up,
 )
 from landed.aggregates.projections.interface import View
-from landed.shared import errors
+from landed.log import errors
+from landed.shared.errors import LandedError, OutcomeUnknownError, StorageError
 from landed.shared.ids import AggregateKey
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
@@ -88,12 +89,12 @@ def test_a_taken_sequence_is_never_a_success_by_itself() -> None:
         (errors.SequenceInFlightError(highest_seq=1, attempted_seq=1), Saw.IN_FLIGHT),
         (errors.AggregateMissingError(code=2005), Saw.MISSING),
         (errors.AggregateClosedError(), Saw.MISSING),
-        (errors.OutcomeUnknownError("server", code=2007), Saw.UNKNOWN),
-        (errors.OutcomeUnknownError("server", code=2008), Saw.UNKNOWN),
-        (errors.OutcomeUnknownError("cancelled"), Saw.UNKNOWN),
+        (OutcomeUnknownError("server", code=2007), Saw.UNKNOWN),
+        (OutcomeUnknownError("server", code=2008), Saw.UNKNOWN),
+        (OutcomeUnknownError("cancelled"), Saw.UNKNOWN),
         (errors.RemoteProtocolError("garbage"), Saw.UNKNOWN),
-        (errors.StorageError("lost", is_outcome_known=False), Saw.UNKNOWN),
-        (errors.StorageError("full"), Saw.BUSY),
+        (StorageError("lost", is_outcome_known=False), Saw.UNKNOWN),
+        (StorageError("full"), Saw.BUSY),
         (errors.BusyError(), Saw.BUSY),
         (errors.NodeFailedError(code=2009), Saw.BUSY),
         (errors.NotLeaderError(leader_address=None), Saw.NOT_SENT),
@@ -107,7 +108,7 @@ def test_a_taken_sequence_is_never_a_success_by_itself() -> None:
         (errors.LocalProtocolError("no"), Saw.REFUSED),
     ],
 )
-def test_every_error_of_a_write_has_one_word(error: errors.LandedError, saw: Saw) -> None:
+def test_every_error_of_a_write_has_one_word(error: LandedError, saw: Saw) -> None:
     assert after_write(error) is saw
 
 
@@ -119,15 +120,13 @@ def test_every_error_of_a_write_has_one_word(error: errors.LandedError, saw: Saw
         (errors.ConnectFailedError(), Saw.READ_FAILED),
         (errors.PoolClosedError(), Saw.READ_FAILED),
         (errors.BusyError(), Saw.READ_FAILED),
-        (errors.StorageError("down"), Saw.READ_FAILED),
+        (StorageError("down"), Saw.READ_FAILED),
         (errors.RemoteProtocolError("garbage"), Saw.READ_FAILED),
         (errors.NotAllowedError(code=10001), Saw.BROKEN),
         (errors.LocalProtocolError("no"), Saw.BROKEN),
     ],
 )
-def test_every_error_of_a_read_is_transient_or_for_good(
-    error: errors.LandedError, saw: Saw
-) -> None:
+def test_every_error_of_a_read_is_transient_or_for_good(error: LandedError, saw: Saw) -> None:
     assert after_read(error) is saw
 
 

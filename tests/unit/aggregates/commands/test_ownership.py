@@ -13,13 +13,8 @@ from landed.aggregates.commands.ownership import (
     find_request,
     who_owns,
 )
+from landed.log.errors import AggregateMissingError, ReadFailedError, ReadTimeoutError, TrimmedError
 from landed.log.rules import Batch, Event, Page, Read
-from landed.shared.errors import (
-    AggregateMissingError,
-    ReadFailedError,
-    ReadTimeoutError,
-    TrimmedError,
-)
 from landed.shared.ids import AggregateKey, ClientId, EventId
 from landed.testing.simulation.bank.domain import Accounts
 

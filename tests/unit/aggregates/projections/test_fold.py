@@ -16,8 +16,8 @@ from landed.aggregates.projections import (
     fold_page,
     from_snapshot,
 )
+from landed.log.errors import UndecodableEventError
 from landed.log.rules import Batch, Event
-from landed.shared.errors import UndecodableEventError
 from landed.shared.ids import ClientId, EventId
 from landed.testing.simulation.bank.domain import Accounts, Deposit, account_key, fingerprint_of
 from tests.stories.snapshots import SNAPSHOT, SnapshotAccounts

@@ -30,7 +30,7 @@ from landed.log.limits import Limits
 from landed.log.rules import ANY, Event, FeedEntry, Write
 from landed.log.storage.memory import open_memory
 from landed.shared.clock import Clock, SystemClock, WallMs
-from landed.shared.errors import StorageForeignError
+from landed.shared.errors import IncompatibleStorageError
 from landed.shared.ids import AggregateKey
 
 pytestmark = pytest.mark.real_loop
@@ -153,7 +153,7 @@ async def test_another_log_is_refused_until_the_tables_are_emptied(engine: Engin
         await tables.catch_up()
         await write(other, "b")
         moved = TableProjection(other, engine, take, name="t")
-        with pytest.raises(StorageForeignError, match="start_over"):
+        with pytest.raises(IncompatibleStorageError, match="start_over"):
             await moved.catch_up()
         with engine.begin() as connection:
             connection.execute(lines.delete())

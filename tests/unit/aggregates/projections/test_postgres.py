@@ -14,7 +14,7 @@ import pytest
 
 from landed.aggregates.projections import AnswerToKeep, RecordedAnswer
 from landed.aggregates.projections.postgres import PostgresProjection, rebuild, store
-from landed.shared.errors import ConfigurationError, StorageError, StorageForeignError
+from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from landed.shared.ids import ClientId
 from landed.shared.postgres.connections import Connections
 from landed.shared.postgres.dsn import parse_dsn
@@ -259,7 +259,7 @@ async def test_states_of_another_shape_are_named_and_not_taken(postgres_url: str
             await stack.enter_async_context(it.running())
             await met(it)
         await one.advance(step())
-        with pytest.raises(StorageForeignError, match="landed projection rebuild"):
+        with pytest.raises(IncompatibleStorageError, match="landed projection rebuild"):
             await look(other)
 
 

@@ -13,10 +13,10 @@ import httpx
 from landed.aggregates import RetryPolicy, ServiceIdentity
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.client.log import Log
+from landed.log.errors import AggregateMissingError
 from landed.log.limits import Limits
 from landed.log.rules import Event, Read
 from landed.log.storage.memory import open_memory
-from landed.shared.errors import AggregateMissingError
 from landed.testing.simulation import HostClock
 from landed.testing.simulation.bank.domain import account_key
 from landed_demo.accounts import AccountService, Settings

@@ -9,8 +9,8 @@ from uuid import UUID, uuid4
 import pytest
 
 from landed.aggregates import StateAt
+from landed.log.errors import ReadFailedError
 from landed.log.rules import ANY, Event, Write
-from landed.shared.errors import ReadFailedError
 from landed.shared.ids import AggregateKey
 from landed_demo.accounts import changes as changes_room
 from landed_demo.accounts.changes import WAITING_ACCOUNTS_MAX, Change, Changes, Listener

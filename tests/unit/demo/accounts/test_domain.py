@@ -11,8 +11,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from landed.aggregates import Accept, Reject
+from landed.log.errors import UndecodableEventError
 from landed.log.rules import Event
-from landed.shared.errors import UndecodableEventError
 from landed.shared.ids import EventId
 from landed.testing.simulation.bank.decide import command_of
 from landed.testing.simulation.bank.domain import (

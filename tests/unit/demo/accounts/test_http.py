@@ -9,8 +9,9 @@ import pytest
 from fastapi import Request
 
 from landed.aggregates import RetryPolicy, ServiceIdentity
+from landed.log.errors import NoFeedError
 from landed.log.rules import Delete, DeletePart, Trim
-from landed.shared.errors import NoFeedError, OutcomeUnknownError
+from landed.shared.errors import OutcomeUnknownError
 from landed.shared.ids import ClientId
 from landed.testing.simulation.bank.domain import account_key
 from landed_demo.accounts.problems import ProblemError

@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from landed.shared.clock import LedgerTime, MonotonicMs, WallMs
+from landed.shared.clock import MonotonicMs, NonDecreasingClock, WallMs
 
 T_MS = 1_700_000_000_000
 
@@ -35,7 +35,7 @@ def host() -> Host:
 
 
 def test_it_is_the_wall_clock_while_that_goes_on(host: Host):
-    time = LedgerTime(host)
+    time = NonDecreasingClock(host)
     for ms in (0, 1, 1000, 86_400_000):
         host.passes(ms)
         assert time.now_us() == host.wall * 1000
@@ -44,7 +44,7 @@ def test_it_is_the_wall_clock_while_that_goes_on(host: Host):
 
 
 def test_it_goes_on_where_the_clock_is_put_back(host: Host):
-    time = LedgerTime(host)
+    time = NonDecreasingClock(host)
     before = time.now_us()
     host.wall -= 3_600_000
     assert time.now_us() == before
@@ -57,7 +57,7 @@ def test_it_goes_on_where_the_clock_is_put_back(host: Host):
 
 
 def test_a_clock_that_was_put_back_while_nobody_asked_is_noticed(host: Host):
-    time = LedgerTime(host)
+    time = NonDecreasingClock(host)
     before = time.now_us()
     host.passes(3_600_000)
     host.wall -= 1_800_000
@@ -65,7 +65,7 @@ def test_a_clock_that_was_put_back_while_nobody_asked_is_noticed(host: Host):
 
 
 def test_a_clock_that_is_slower_than_the_monotonic_one_is_followed(host: Host):
-    time = LedgerTime(host)
+    time = NonDecreasingClock(host)
     for _ in range(100):
         host.passes(10_000)
         host.wall -= 1
@@ -74,7 +74,7 @@ def test_a_clock_that_is_slower_than_the_monotonic_one_is_followed(host: Host):
 
 def test_it_goes_on_from_what_was_stored(host: Host):
     stored = (T_MS + 60_000) * 1000
-    time = LedgerTime(host)
+    time = NonDecreasingClock(host)
     assert time.not_below(stored) == 60_000_000
     host.passes(10)
     assert time.now_us() == stored + 10_000
@@ -85,7 +85,7 @@ def test_it_goes_on_from_what_was_stored(host: Host):
 def test_threads_that_share_it_see_no_time_twice_backwards():
     """A wall clock that trembles, as many threads ask."""
     host = Host()
-    time = LedgerTime(host)
+    time = NonDecreasingClock(host)
     falls: list[int] = []
 
     def ask(step: int) -> None:

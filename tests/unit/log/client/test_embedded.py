@@ -9,6 +9,17 @@ import pytest
 import landed
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.client.log import for_decisions
+from landed.log.errors import (
+    AggregateMissingError,
+    LocalProtocolError,
+    MalformedWriteError,
+    PoolClosedError,
+    ReadTimeoutError,
+    SequenceInFlightError,
+    SequenceTakenError,
+    TrimmedError,
+    VersionConflictError,
+)
 from landed.log.rules import (
     AggregateMissing,
     Appended,
@@ -29,20 +40,7 @@ from landed.log.rules import (
     Write,
 )
 from landed.log.storage.interface import LogIdentity
-from landed.shared.errors import (
-    AggregateMissingError,
-    ConfigurationError,
-    LocalProtocolError,
-    MalformedWriteError,
-    Outcome,
-    OutcomeUnknownError,
-    PoolClosedError,
-    ReadTimeoutError,
-    SequenceInFlightError,
-    SequenceTakenError,
-    TrimmedError,
-    VersionConflictError,
-)
+from landed.shared.errors import ConfigurationError, Outcome, OutcomeUnknownError
 from tests.unit.log.client.node import CLIENT, batch, key, now, read, write
 
 

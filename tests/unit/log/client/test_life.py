@@ -7,15 +7,9 @@ import pytest
 from landed.log.client.options import parse_address
 from landed.log.client.pool.assign import BreakerState
 from landed.log.client.pool.connection import PoolConnection
+from landed.log.errors import PoolClosedError, PoolExhaustedError, VersionConflictError
 from landed.log.rules import Appended
-from landed.shared.errors import (
-    LandedError,
-    Outcome,
-    OutcomeUnknownError,
-    PoolClosedError,
-    PoolExhaustedError,
-    VersionConflictError,
-)
+from landed.shared.errors import LandedError, Outcome, OutcomeUnknownError
 from tests.unit.log.client.node import (
     HostileNode,
     after,

@@ -5,28 +5,25 @@ import tracemalloc
 
 import pytest
 
-from landed.log.protocol.codes import TABLE, CodeClass
-from landed.log.protocol.frames import CLIENT_VERSIONS
-from landed.log.rules import Appended, Delete, DeletePart, Trim, Write
-from landed.shared.errors import (
+from landed.log.errors import (
     BusyError,
     ConnectFailedError,
     ConnectionLostError,
     ConnectTimeoutError,
-    LandedError,
     LocalProtocolError,
+    LogRejectedError,
     MalformedWriteError,
     NodeFailedError,
-    Outcome,
-    OutcomeUnknownError,
     PoolExhaustedError,
     ReadTimeoutError,
-    RefusedError,
     RemoteProtocolError,
     RequestTooLargeError,
-    RetryAction,
     SequenceTakenError,
 )
+from landed.log.protocol.codes import TABLE, CodeClass
+from landed.log.protocol.frames import CLIENT_VERSIONS
+from landed.log.rules import Appended, Delete, DeletePart, Trim, Write
+from landed.shared.errors import LandedError, Outcome, OutcomeUnknownError, RetryAction
 from tests.unit.log.client.node import (
     CLIENT,
     HostileNode,
@@ -176,7 +173,7 @@ async def test_a_failed_flush_and_a_number_nobody_knows_are_unknown_and_keep_the
 async def test_a_node_that_could_not_read_a_change_did_not_apply_it():
     node = HostileNode(script=[[farewell()]])
     async with scene(node) as pool:
-        with pytest.raises(RefusedError) as raised:
+        with pytest.raises(LogRejectedError) as raised:
             await pool.write(write())
         assert raised.value.outcome is Outcome.REJECTED
         await until(lambda: not node.up)
@@ -332,7 +329,7 @@ async def test_every_code_has_one_outcome_for_a_change_and_none_is_unknown_for_a
         assert isinstance(change, OutcomeUnknownError) is is_unknown
         if change.outcome is not Outcome.NOT_SENT:  # not leader: nothing reached one
             assert (change.outcome is Outcome.UNKNOWN) is is_unknown
-        with pytest.raises(RefusedError) as refused:
+        with pytest.raises(LogRejectedError) as refused:
             await pool.read(read())
         assert refused.value.outcome is Outcome.REJECTED
         assert refused.value.code == code or isinstance(refused.value, NodeFailedError | BusyError)

@@ -5,13 +5,13 @@ import asyncio
 import pytest
 
 from landed.log.client.pages import RESUMES_MAX
-from landed.log.rules import Appended, BelowFirstVersion, Page, Read
-from landed.shared.errors import (
+from landed.log.errors import (
     AggregateMissingError,
     ConnectionLostError,
     RemoteProtocolError,
     TrimmedError,
 )
+from landed.log.rules import Appended, BelowFirstVersion, Page, Read
 from tests.unit.log.client.node import (
     HostileNode,
     batch,

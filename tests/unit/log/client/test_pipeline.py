@@ -4,16 +4,15 @@ import asyncio
 
 import pytest
 
-from landed.log.protocol.messages import Identified
-from landed.log.rules import Appended
-from landed.shared.errors import (
+from landed.log.errors import (
     ConnectionLostError,
-    Outcome,
-    OutcomeUnknownError,
+    LogRejectedError,
     ReadTimeoutError,
-    RefusedError,
     RemoteProtocolError,
 )
+from landed.log.protocol.messages import Identified
+from landed.log.rules import Appended
+from landed.shared.errors import Outcome, OutcomeUnknownError
 from tests.unit.log.client.node import (
     HostileNode,
     after,
@@ -145,7 +144,7 @@ async def test_a_request_that_could_not_be_read_is_refused_and_those_behind_it_a
         tasks = started(pool.write(write(n)) for n in range(1, 4))
         first, second, third = await asyncio.gather(*tasks, return_exceptions=True)
         assert first == Appended((1,))
-        assert isinstance(second, RefusedError)
+        assert isinstance(second, LogRejectedError)
         assert second.outcome is Outcome.REJECTED
         assert isinstance(third, OutcomeUnknownError)
 

@@ -11,26 +11,23 @@ from landed.log.client.options import Consistency, parse_address
 from landed.log.client.pool.assign import BreakerState
 from landed.log.client.pool.node_order import DISCOVERED_MAX, VISITS_MAX, AddressBook, LeaderSearch
 from landed.log.client.pool.pool import Pool
-from landed.log.limits import Limits
-from landed.log.protocol.connection import ServerConnection
-from landed.log.protocol.messages import Identified
-from landed.log.rules import Appended, FeedRead
-from landed.shared.errors import (
+from landed.log.errors import (
     BusyError,
     ConnectFailedError,
     ConnectionLostError,
     ConnectTimeoutError,
-    LandedError,
     LeaderNotFoundError,
     NoFeedError,
     NotLeaderError,
-    NotSentError,
-    Outcome,
-    OutcomeUnknownError,
     PoolUnavailableError,
     ReadTimeoutError,
     VersionConflictError,
 )
+from landed.log.limits import Limits
+from landed.log.protocol.connection import ServerConnection
+from landed.log.protocol.messages import Identified
+from landed.log.rules import Appended, FeedRead
+from landed.shared.errors import LandedError, NotSentError, Outcome, OutcomeUnknownError
 from tests.unit.log.client.node import (
     HostileNode,
     after,

@@ -9,20 +9,21 @@ import pytest
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.client.log import Log
 from landed.log.client.watching import SILENT_S
+from landed.log.errors import AggregateMissingError, TrimmedError
 from landed.log.limits import Limits
 from landed.log.rules import (
     AggregateMissing,
-    Answer,
     Busy,
     Delete,
     DeletePart,
+    LogResponse,
     NotLeader,
     Page,
     Read,
     Request,
     Trim,
 )
-from landed.shared.errors import AggregateMissingError, NotSentError, TrimmedError
+from landed.shared.errors import NotSentError
 from landed.shared.ids import ClientId
 from tests.unit.log.client.node import CLIENT, key, now, pool_of, write
 from tests.unit.log.server.harness import Scene, running
@@ -139,14 +140,14 @@ async def test_a_watch_of_what_was_created_anew_is_not_ended_by_the_delete_befor
 
 @pytest.mark.parametrize("refusal", [Busy(), NotLeader(None)])
 async def test_a_watch_goes_on_after_a_log_that_could_not_answer(
-    refusal: Answer, monkeypatch: pytest.MonkeyPatch
+    refusal: LogResponse, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against watchers that all end when a database starts again, or another node writes."""
     async with log_in("in process") as (log, scene):
         await log.write(write(1, 1))
         submit, left = scene.engine.submit, [refusal] * 3
 
-        def refuse(request: Request, done: Callable[[Answer], None]) -> None:
+        def refuse(request: Request, done: Callable[[LogResponse], None]) -> None:
             if isinstance(request, Read) and left:
                 done(left.pop())
             else:
@@ -170,7 +171,7 @@ async def test_a_watch_goes_on_after_a_node_that_lacks_what_was_told(
         assert await told(batches, 2) == [1, 2]
         submit, left = scene.engine.submit, [AggregateMissing(key(1)), Page((), None)]
 
-        def lag(request: Request, done: Callable[[Answer], None]) -> None:
+        def lag(request: Request, done: Callable[[LogResponse], None]) -> None:
             if isinstance(request, Read) and left:
                 done(left.pop())
             else:
@@ -213,7 +214,7 @@ async def test_a_slow_reader_is_not_taken_for_a_log_that_is_gone(
         await asyncio.sleep(2 * SILENT_S)
         submit, left = scene.engine.submit, [Busy()]
 
-        def refuse(request: Request, done: Callable[[Answer], None]) -> None:
+        def refuse(request: Request, done: Callable[[LogResponse], None]) -> None:
             if isinstance(request, Read) and left:
                 done(left.pop())
             else:

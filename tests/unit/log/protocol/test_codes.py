@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from landed.log import errors
 from landed.log.protocol.codes import TABLE, CodeClass, error_of
 from landed.log.protocol.messages import MUTATIONS, Failure, NotUnderstood, Operation
 from landed.log.protocol.refusals import (
@@ -39,8 +40,12 @@ from landed.log.rules import (
     Unknown,
     VersionConflict,
 )
-from landed.shared import errors
-from landed.shared.errors import LandedError, Outcome, RetryAction
+from landed.shared.errors import (
+    LandedError,
+    Outcome,
+    OutcomeUnknownError,
+    RetryAction,
+)
 from landed.shared.ids import AggregateKey
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
@@ -101,9 +106,9 @@ RAISED = {
     **dict.fromkeys([5000, 5001, 5002, 6000, 6001, 6002], (READ, E.NodeFailedError, Outcome.REJECTED)),
     **dict.fromkeys([7000, 7002], (DETAILS, E.NodeFailedError, Outcome.REJECTED)),
     **dict.fromkeys([8002, 8003, 8004, 8005], (READ, E.NodeFailedError, Outcome.REJECTED)),
-    **dict.fromkeys([2007, 2008, 2026, 2028, 2029], (WRITE, E.OutcomeUnknownError, Outcome.UNKNOWN)),
-    **dict.fromkeys([3002, 3003], (TRIM, E.OutcomeUnknownError, Outcome.UNKNOWN)),
-    **dict.fromkeys([4004, 4005], (DELETE, E.OutcomeUnknownError, Outcome.UNKNOWN)),
+    **dict.fromkeys([2007, 2008, 2026, 2028, 2029], (WRITE, OutcomeUnknownError, Outcome.UNKNOWN)),
+    **dict.fromkeys([3002, 3003], (TRIM, OutcomeUnknownError, Outcome.UNKNOWN)),
+    **dict.fromkeys([4004, 4005], (DELETE, OutcomeUnknownError, Outcome.UNKNOWN)),
     2901: (WRITE, E.RequestTooLargeError, Outcome.NOT_SENT),
     **dict.fromkeys([2000, 2001, 2004, 2900], (WRITE, E.InvalidWriteError, Outcome.REJECTED)),
     **dict.fromkeys([2020, 2021, 2022, 2023, 2024], (WRITE, E.InvalidWriteError, Outcome.REJECTED)),
@@ -215,10 +220,10 @@ def test_an_unlisted_code_is_unknown_for_a_change_and_a_plain_no_for_a_read(code
     for operation in Operation:
         error = error_of(operation, Failure(code))
         if operation in MUTATIONS:
-            assert type(error) is E.OutcomeUnknownError
+            assert type(error) is OutcomeUnknownError
             assert error.outcome is Outcome.UNKNOWN
         else:
-            assert type(error) is E.RefusedError
+            assert type(error) is E.LogRejectedError
             assert error.outcome is Outcome.REJECTED
         assert error.code == code
 
@@ -285,7 +290,7 @@ def test_text_that_is_no_json_never_hides_the_code():
         failure = failure_from(2007, text)
         assert failure == Failure(2007, {}, text)
         error = error_of(WRITE, failure)
-        assert type(error) is E.OutcomeUnknownError
+        assert type(error) is OutcomeUnknownError
         assert error.code == 2007
 
 

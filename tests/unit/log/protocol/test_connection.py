@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from landed.log.errors import LocalProtocolError, RemoteProtocolError, RequestTooLargeError
 from landed.log.limits import AGGREGATES_MAX, EVENTS_MAX, Limits
 from landed.log.protocol import fixed_width
 from landed.log.protocol.codec import encode_request
@@ -48,12 +49,7 @@ from landed.log.rules import (
     VersionConflict,
     Write,
 )
-from landed.shared.errors import (
-    LandedError,
-    LocalProtocolError,
-    RemoteProtocolError,
-    RequestTooLargeError,
-)
+from landed.shared.errors import LandedError
 from landed.shared.ids import AggregateKey, ClientId
 from tests.unit.log.protocol.vectors import requests, section, successes
 

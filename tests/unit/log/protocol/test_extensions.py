@@ -6,11 +6,11 @@ from uuid import UUID
 
 import pytest
 
+from landed.log.errors import RemoteProtocolError
 from landed.log.limits import Limits
 from landed.log.protocol.connection import ClientConnection, Received, ServerConnection
 from landed.log.protocol.messages import Operation, Probe, ProbedLog
 from landed.log.rules import Batch, Event, FeedEntry, FeedKind, FeedPage, FeedRead
-from landed.shared.errors import RemoteProtocolError
 from landed.shared.ids import AggregateKey
 
 LIMITS = Limits()

@@ -16,7 +16,7 @@ from landed.log.rules import (
     Mutation,
     NoEvents,
     Part,
-    Refusal,
+    Rejection,
     ReservedType,
     SequenceInFlight,
     SequenceJump,
@@ -62,7 +62,7 @@ class Model:
 
     # --- what happens to the list
 
-    def take(self, change: Mutation) -> tuple[int, ...] | Refusal:
+    def take(self, change: Mutation) -> tuple[int, ...] | Rejection:
         """The answer to a change: its versions (none for trims and deletes), or the refusal."""
         refusal = self.refusal(change)
         if refusal is not None:
@@ -151,7 +151,7 @@ class Model:
 
     # --- the checks, in their order
 
-    def refusal(self, change: Mutation) -> Refusal | None:
+    def refusal(self, change: Mutation) -> Rejection | None:
         """The first reason; a conflict with all others of its kind (M10)."""
         found = self._first_refusal(change)
         if not isinstance(found, VersionConflict) or isinstance(change, Trim):
@@ -159,7 +159,7 @@ class Model:
         every = [self._guarded(part) for part in change.parts]
         return found._replace(others=tuple(tuple(c[:3]) for c in every if c and c.key != found.key))
 
-    def _first_refusal(self, change: Mutation) -> Refusal | None:
+    def _first_refusal(self, change: Mutation) -> Rejection | None:
         if isinstance(change, Trim):
             return self._trim(change)
         if isinstance(change, Delete):
@@ -185,7 +185,7 @@ class Model:
                     return check
         return None
 
-    def _exists(self, part: Part) -> Refusal | None:
+    def _exists(self, part: Part) -> Rejection | None:
         """W4."""
         lives = self.lives(part.key)
         if not lives:
@@ -204,7 +204,7 @@ class Model:
             return None
         return VersionConflict(part.key, part.expected_version, current)
 
-    def _fresh(self, part: Part, write: Write) -> Refusal | None:
+    def _fresh(self, part: Part, write: Write) -> Rejection | None:
         """I3 to I9, and the bound on jumps."""
         if not part.enforce_sequence:
             return None
@@ -227,7 +227,7 @@ class Model:
         lives = self.lives(key)
         return bool(lives) and lives[-1].deleted is None
 
-    def _trim(self, trim: Trim) -> Refusal | None:
+    def _trim(self, trim: Trim) -> Rejection | None:
         """T1."""
         if not self._is_live(trim.key):
             return AggregateMissing(trim.key)
@@ -236,7 +236,7 @@ class Model:
             return TrimBeyondEnd(trim.keep_from, newest)
         return None
 
-    def _delete(self, delete: Delete) -> Refusal | None:
+    def _delete(self, delete: Delete) -> Rejection | None:
         """D2."""
         for part in delete.parts:
             if not self._is_live(part.key):

@@ -19,7 +19,7 @@ from landed.log.rules import (
     Lifecycle,
     NoEvents,
     Part,
-    Refusal,
+    Rejection,
     ReservedType,
     SequenceInFlight,
     SequenceJump,
@@ -32,9 +32,9 @@ from landed.log.rules import (
 from landed.log.rules.judge import (
     AdmittedChanges,
     AggregateChange,
-    judge_delete,
-    judge_trim,
-    judge_write,
+    validate_delete,
+    validate_trim,
+    validate_write,
 )
 from landed.shared.ids import AggregateKey, ClientId, UserId
 
@@ -70,11 +70,11 @@ def part(*seqs: int, at: int | None = ANY, create: bool = True, enforce: bool = 
     return Part(KEY, events, at, create, enforce)
 
 
-def judge(*parts: Part, uncommitted: Uncommitted, jump: int = 0) -> AdmittedChanges | Refusal:
-    return judge_write(Write(CLIENT, parts, USER), uncommitted, now_ms=500, seq_jump_max=jump)
+def judge(*parts: Part, uncommitted: Uncommitted, jump: int = 0) -> AdmittedChanges | Rejection:
+    return validate_write(Write(CLIENT, parts, USER), uncommitted, now_ms=500, seq_jump_max=jump)
 
 
-def head_of(result: AdmittedChanges | Refusal) -> Head:
+def head_of(result: AdmittedChanges | Rejection) -> Head:
     assert type(result) is tuple
     (step,) = result
     assert isinstance(step, AggregateChange)
@@ -247,8 +247,8 @@ def test_every_part_gets_its_own_step_in_request_order() -> None:
 # --- deleting: D
 
 
-def delete(*parts: DeletePart, uncommitted: Uncommitted) -> AdmittedChanges | Refusal:
-    return judge_delete(Delete(CLIENT, parts, USER), uncommitted, now_ms=500)
+def delete(*parts: DeletePart, uncommitted: Uncommitted) -> AdmittedChanges | Rejection:
+    return validate_delete(Delete(CLIENT, parts, USER), uncommitted, now_ms=500)
 
 
 @pytest.mark.parametrize("flags", [(a, b) for a in (True, False) for b in (True, False)])
@@ -276,8 +276,8 @@ def test_a_missing_aggregate_anywhere_beats_a_conflict_anywhere() -> None:
 # --- trimming: T
 
 
-def trim(keep_from: int, head: Head) -> AdmittedChanges | Refusal:
-    return judge_trim(Trim(KEY, keep_from, CLIENT, USER), Uncommitted(head), now_ms=500)
+def trim(keep_from: int, head: Head) -> AdmittedChanges | Rejection:
+    return validate_trim(Trim(KEY, keep_from, CLIENT, USER), Uncommitted(head), now_ms=500)
 
 
 def test_a_trim_raises_the_first_version_up_to_the_newest_version() -> None:

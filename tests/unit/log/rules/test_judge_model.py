@@ -24,7 +24,7 @@ from landed.log.rules import (
     Write,
 )
 from landed.log.rules import Lifecycle as HeadLife
-from landed.log.rules.judge import AdmittedChanges, judge_delete, judge_trim, judge_write
+from landed.log.rules.judge import AdmittedChanges, validate_delete, validate_trim, validate_write
 from landed.shared.ids import AggregateKey, ClientId
 from tests.unit.log.rules.changes import KEYS, histories, long_history
 from tests.unit.log.rules.model import Model
@@ -71,11 +71,11 @@ class SimpleState:
 
 def judge(change: Mutation, uncommitted: SimpleState) -> object:
     if isinstance(change, Write):
-        return judge_write(change, uncommitted, now_ms=1, seq_jump_max=JUMP_MAX)
+        return validate_write(change, uncommitted, now_ms=1, seq_jump_max=JUMP_MAX)
     if isinstance(change, Trim):
-        return judge_trim(change, uncommitted, now_ms=1)
+        return validate_trim(change, uncommitted, now_ms=1)
     assert isinstance(change, Delete)
-    return judge_delete(change, uncommitted, now_ms=1)
+    return validate_delete(change, uncommitted, now_ms=1)
 
 
 def assert_same_state(uncommitted: SimpleState, model: Model) -> None:

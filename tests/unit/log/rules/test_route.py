@@ -9,7 +9,7 @@ import pytest
 
 from landed.log.limits import Limits
 from landed.log.rules import ANY, Delete, DeletePart, Event, Misrouted, Part, Write
-from landed.log.rules.shards import misrouted, shard_of
+from landed.log.rules.shards import check_routing, shard_of
 from landed.shared.ids import AggregateKey, ClientId
 
 CLIENT = ClientId(UUID(int=7))
@@ -38,15 +38,15 @@ def test_the_shard_is_the_whole_part_modulo_the_count(rule: str, part: int) -> N
 
 def test_keys_of_one_shard_go_together_and_others_do_not() -> None:
     limits = replace(Limits(), num_shards=4)
-    assert misrouted(write(key(1, 1, 1), key(9, 9, 5)), limits) is None
-    answer = misrouted(write(key(1, 1, 1), key(1, 1, 2)), limits)
+    assert check_routing(write(key(1, 1, 1), key(9, 9, 5)), limits) is None
+    answer = check_routing(write(key(1, 1, 1), key(1, 1, 2)), limits)
     assert answer == Misrouted(False, 4, "the aggregates lie on different shards")
-    assert misrouted(write(key(1, 1, 1), key(1, 1, 2)), Limits()) is None
+    assert check_routing(write(key(1, 1, 1), key(1, 1, 2)), Limits()) is None
 
 
 def test_a_request_without_aggregates_has_nothing_to_route_by() -> None:
     for request in (Write(CLIENT, ()), Delete(CLIENT, ())):
-        answer = misrouted(request, Limits())
+        answer = check_routing(request, Limits())
         assert answer is not None
         assert (answer.is_nothing, answer.num_shards) == (True, 1)
 
@@ -54,7 +54,7 @@ def test_a_request_without_aggregates_has_nothing_to_route_by() -> None:
 def test_a_key_named_twice_is_refused() -> None:
     twice = DeletePart(key(1, 1, 1), None, False, False)
     for request in (write(key(1, 1, 1), key(1, 1, 1)), Delete(CLIENT, (twice, twice))):
-        answer = misrouted(request, Limits())
+        answer = check_routing(request, Limits())
         assert answer is not None
         assert answer.is_nothing is True
-    assert misrouted(write(key(1, 1, 1)), Limits()) is None
+    assert check_routing(write(key(1, 1, 1)), Limits()) is None

@@ -38,8 +38,10 @@ async def running(limits: Limits | None = None, **guard: Any) -> AsyncIterator[S
     limits = limits or Limits()
     scene = Scene()
     clock = SystemClock()
-    scene.engine = await open_memory(limits=limits, clock=clock, note=scene.note)
-    scene.server = await serve(scene.engine, limits=limits, clock=clock, note=scene.note, **guard)
+    scene.engine = await open_memory(limits=limits, clock=clock, on_event=scene.note)
+    scene.server = await serve(
+        scene.engine, limits=limits, clock=clock, on_event=scene.note, **guard
+    )
     try:
         yield scene
     finally:

@@ -18,18 +18,14 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 
 import landed
 from landed.cli import app as door
+from landed.log.errors import ConnectFailedError, IdentityRejectedError, NotAllowedError
 from landed.log.limits import Limits
 from landed.log.protocol.key_pair import KeyPair
 from landed.log.protocol.messages import Failure, Identified, Identify
 from landed.log.rules import Delete, DeletePart, FeedRead, GetDetails, Read, Trim
 from landed.log.server.access import KEY_UNKNOWN, Access, hashed
 from landed.log.server.handshakes import network_of
-from landed.shared.errors import (
-    ConfigurationError,
-    ConnectFailedError,
-    IdentityRefusedError,
-    NotAllowedError,
-)
+from landed.shared.errors import ConfigurationError
 from landed.shared.ids import ClientId
 from landed.shared.tls import client_context, load_certificate, server_context
 from tests.support.certificates import Authority
@@ -89,7 +85,7 @@ async def test_a_key_pair_is_known_by_its_public_half(tmp_path, capsys):
         public = base64.b64encode(pair.public).decode()
         for proof in ({"identity_key": str(other)}, {"api_key": public[:256]}):
             async with await landed.connect(url, **proof) as log:
-                with pytest.raises(IdentityRefusedError):
+                with pytest.raises(IdentityRejectedError):
                     await log.write(write(1, 2, client=pair.client_id))
         assert access.by_key(Identify(api_key=public)) == Failure(KEY_UNKNOWN)
 
@@ -173,7 +169,9 @@ async def test_a_caller_without_a_known_key_hears_so_and_is_cut_off(tmp_path, sh
     async with running(host=str(tmp_path / "log"), access=Access(callers(tmp_path))) as scene:
         url = f"landed+unix://{scene.server.host}"
         async with await landed.connect(url, api_key=shown) as log:
-            with pytest.raises((NotAllowedError, IdentityRefusedError), match="set LANDED_API_KEY"):
+            with pytest.raises(
+                (NotAllowedError, IdentityRejectedError), match="set LANDED_API_KEY"
+            ):
                 await log.write(write(1, 1))
         await until(lambda: not scene.server.connections)
         assert scene.server.log_position == 0
@@ -203,7 +201,7 @@ async def test_a_withdrawn_key_ends_its_connections(tmp_path):
             access.reload()
             scene.server.end_unknown()
             await until(lambda: not scene.server.connections)
-            with pytest.raises(IdentityRefusedError):
+            with pytest.raises(IdentityRejectedError):
                 await log.write(write(1, 2))
 
 

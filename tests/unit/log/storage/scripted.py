@@ -93,6 +93,8 @@ async def open_scripted(
 ) -> tuple[GroupCommitWriter, ScriptedStore]:
     limits = limits or Limits()
     store = store or ScriptedStore(limits)
-    writer = GroupCommitWriter(store, limits=limits, clock=SystemClock(), note=facts or Recorded())
+    writer = GroupCommitWriter(
+        store, limits=limits, clock=SystemClock(), on_event=facts or Recorded()
+    )
     await writer.open()
     return writer, store

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from landed.log.limits import Limits
 from landed.log.rules import ANY, NEVER, Appended, Event, Head, Lifecycle, Trim
-from landed.log.rules.judge import judge_trim, judge_write
+from landed.log.rules.judge import validate_trim, validate_write
 from landed.log.rules.writes import PlainWrite
 from landed.log.storage.ask import ask_all
 from landed.log.storage.group_commit.group import Group
@@ -60,11 +60,11 @@ def test_the_short_way_takes_no_write_that_the_rules_refuse_and_makes_the_same_h
         if in_flight is not None:
             uncommitted.accept_plain(write(in_flight), 200, 1, JUMP_MAX)
         if trims:
-            steps = judge_trim(Trim(key(1), 3, B), uncommitted, now_ms=201)
+            steps = validate_trim(Trim(key(1), 3, B), uncommitted, now_ms=201)
             if type(steps) is tuple:
                 uncommitted.accept(steps, None)
         asked = write(seq, expected, client=client, create=create, major=major)
-        judged = judge_write(asked.as_write(), uncommitted, now_ms=300, seq_jump_max=JUMP_MAX)
+        judged = validate_write(asked.as_write(), uncommitted, now_ms=300, seq_jump_max=JUMP_MAX)
         before = uncommitted.head(key(1))
         staged = uncommitted.accept_plain(asked, 300, 2, JUMP_MAX)
         if staged is None:
@@ -79,7 +79,9 @@ def test_the_short_way_takes_no_write_that_the_rules_refuse_and_makes_the_same_h
 
 
 async def test_it_keeps_the_short_way_to_a_new_or_evicted_aggregate_and_behind_one(monkeypatch):
-    monkeypatch.setattr("landed.log.storage.group_commit.writer.judge_write", lambda *_, **__: None)
+    monkeypatch.setattr(
+        "landed.log.storage.group_commit.writer.validate_write", lambda *_, **__: None
+    )
     writer, store = await open_scripted(Limits(cached_heads_max=0, cached_sequences_max=0))
     for seqs in ((1, 2), (3, 4)):
         answers = await ask_all(writer, [write(seq, seq - 1).as_write() for seq in seqs])

@@ -25,7 +25,7 @@ from landed.log.rules import (
 from landed.log.storage.ask import ask, ask_all
 from landed.log.storage.memory import _RECLAIM_SLICE, MemoryStore, open_memory
 from landed.shared.clock import SystemClock
-from landed.shared.errors import StorageDamagedError, StorageForeignError
+from landed.shared.errors import IncompatibleStorageError, StorageDamagedError
 from landed.testing.conformance.trial import A, B, delete, key, write
 from tests.unit.log.storage.scripted import ScriptedStore, open_scripted
 
@@ -126,7 +126,7 @@ async def test_what_is_not_stored_was_never_written() -> None:
 def test_other_placement_is_refused() -> None:
     store = MemoryStore(replace(Limits(), num_shards=2), log_id=UUID(int=1))
     store.check_settings(replace(Limits(), num_shards=2))
-    with pytest.raises(StorageForeignError):
+    with pytest.raises(IncompatibleStorageError):
         store.check_settings(Limits())
-    with pytest.raises(StorageForeignError):
+    with pytest.raises(IncompatibleStorageError):
         store.check_settings(replace(Limits(), num_shards=2, routing_rule="org_id"))

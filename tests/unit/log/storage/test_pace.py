@@ -12,7 +12,7 @@ from uuid import UUID
 import pytest
 
 from landed.log.limits import Limits
-from landed.log.rules import Answer, Appended, Event, Trim, Unknown, Write
+from landed.log.rules import Appended, Event, LogResponse, Trim, Unknown, Write
 from landed.log.storage.ask import ask, ask_all
 from landed.log.storage.group_commit.timing import UNKNOWN_MS, CommitDelay, CommitTiming
 from landed.log.storage.group_commit.writer import GroupCommitWriter
@@ -79,7 +79,7 @@ async def opened(disk: Disk, **limits: float) -> AsyncIterator[GroupCommitWriter
         await writer.close()
 
 
-async def write(writer: GroupCommitWriter, seq: int, *, number: int = 3) -> Answer:
+async def write(writer: GroupCommitWriter, seq: int, *, number: int = 3) -> LogResponse:
     key = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=number))
     event = Event.new(1, b"x", client_seq=seq, event_id=None)
     return await ask(writer, Write.to(key, [event], client_id=UUID(int=7), expected_version=None))

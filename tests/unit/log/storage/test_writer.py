@@ -13,7 +13,6 @@ from msgspec import structs
 from landed.log.limits import Limits, with_settings
 from landed.log.rules import (
     AggregateMissing,
-    Answer,
     Appended,
     BelowFirstVersion,
     Busy,
@@ -21,6 +20,7 @@ from landed.log.rules import (
     FeedRead,
     GetDetails,
     Head,
+    LogResponse,
     NotLoaded,
     Page,
     Read,
@@ -35,7 +35,7 @@ from landed.log.rules import (
 from landed.log.storage.ask import ask, ask_all
 from landed.log.storage.group_commit.recent import RecentEntries
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.shared.errors import ConfigurationError, StorageError, StorageForeignError
+from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from landed.testing.conformance.trial import A, B, count, delete, key, part, write
 from tests.unit.log.storage.scripted import Recorded, ScriptedStore, open_scripted
 
@@ -68,7 +68,7 @@ async def test_those_answered_together_flush_together_again() -> None:
     finished = [asyncio.get_running_loop().create_future() for _ in range(8)]
 
     def again(id: int, seq: int) -> None:
-        def done(answer: Answer) -> None:
+        def done(answer: LogResponse) -> None:
             if seq < 10:
                 again(id, seq + 1)
             else:
@@ -302,7 +302,7 @@ async def test_resubmitting_on_a_failed_lookup_does_not_spin() -> None:
     store.fail["load"] = StorageError("cannot read")
     answered = asyncio.get_running_loop().create_future()
 
-    def again(answer: Answer) -> None:
+    def again(answer: LogResponse) -> None:
         assert answer == Busy()
         writer.submit(write(key(1), 1), answered.set_result)
 
@@ -383,7 +383,7 @@ async def test_one_done_that_raises_keeps_nobody_from_his_answer() -> None:
         lambda _loop, context: raised.append(context["exception"])
     )
 
-    def bad(answer: Answer) -> None:
+    def bad(answer: LogResponse) -> None:
         raise ValueError(answer)
 
     writer.submit(write(key(1), 2), bad)
@@ -416,8 +416,8 @@ async def test_after_a_lookup_that_failed_nothing_is_remembered_for_it() -> None
 async def test_what_the_store_says_at_open_is_raised() -> None:
     limits = Limits()
     store = ScriptedStore(limits)
-    store.fail["open"] = StorageForeignError("not a log")
-    with pytest.raises(StorageForeignError):
+    store.fail["open"] = IncompatibleStorageError("not a log")
+    with pytest.raises(IncompatibleStorageError):
         await open_scripted(limits, store=store)
 
 

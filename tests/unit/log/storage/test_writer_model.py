@@ -12,12 +12,12 @@ from landed.log.limits import Limits
 from landed.log.rules import (
     AggregateClosed,
     AggregateMissing,
-    Answer,
     Appended,
     BelowFirstVersion,
     Deleted,
     Details,
     GetDetails,
+    LogResponse,
     Mutation,
     NoEvents,
     Page,
@@ -92,7 +92,7 @@ async def run(history: list[Mutation | int | None], limits: Limits) -> int:
     store = ScriptedStore(limits)
     writer, _ = await open_scripted(limits, store=store)
     model = Model(JUMP_MAX)
-    pending: list[tuple[asyncio.Future[Answer], object]] = []
+    pending: list[tuple[asyncio.Future[LogResponse], object]] = []
     checked = 0
     writer.gate.hold()
     for step in [*history, 1]:

@@ -10,7 +10,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from landed.shared.errors import StorageError, StorageForeignError
+from landed.shared.errors import IncompatibleStorageError, StorageError
 from landed.shared.postgres import migrate as room
 from landed.shared.postgres.checks import ServerSettings, check, look, open_connection
 from landed.shared.postgres.dsn import parse_dsn
@@ -67,7 +67,7 @@ def test_steps_are_applied_once_and_in_order_and_parts_do_not_meet(postgres_url:
         assert migrate(connection, "b", (Migration(1, "CREATE TABLE landed.three (i int)"),)) == (
             1,
         )
-        with pytest.raises(StorageForeignError, match="schema 2, written by a newer version"):
+        with pytest.raises(IncompatibleStorageError, match="schema 2, written by a newer version"):
             migrate(connection, "a", STEPS[:1])
 
 

@@ -22,7 +22,7 @@ from landed.log.rules import (
 from landed.log.storage.ask import ask
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import Stored
-from landed.shared.instrumentation import forget
+from landed.shared.instrumentation import ignore_event
 from landed.testing import simulation
 from landed.testing.conformance.trial import A, B, delete, key, write
 from landed.testing.simulation.disk.faulty_store import SimStore
@@ -59,7 +59,7 @@ def disk(request):
 
 
 async def born(disk: Disk) -> Lifecycle:
-    store = disk.insert(on_crash=lambda: None, note=forget)
+    store = disk.insert(on_crash=lambda: None, note=ignore_event)
     writer = GroupCommitWriter(store, limits=Limits(), clock=simulation.sim_loop().clock("server"))
     await writer.open()
     return Lifecycle(writer, store, disk)

@@ -21,9 +21,9 @@ from psycopg.types.numeric import Int8
 
 from landed.aggregates.projections.interface import Advance, Domain, RecordedAnswer, View
 from landed.aggregates.projections.postgres import statements
-from landed.shared.errors import ConfigurationError, StorageError, StorageForeignError
+from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from landed.shared.ids import AggregateKey, ClientId, EventId
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.shared.postgres import checks
 from landed.shared.postgres.connections import SIZE, Connections
 from landed.shared.postgres.dsn import parse_dsn
@@ -86,7 +86,7 @@ class PostgresProjection(Generic[S]):
         is_config_accepted: bool = False,
         size: int = SIZE,
         timeout_s: float = TIMEOUT_S,
-        note: Note = forget,
+        note: EventCallback = ignore_event,
         connections: Connections | None = None,
     ) -> None:
         self._connections = connections or connect(url, size=size)
@@ -279,7 +279,7 @@ class PostgresProjection(Generic[S]):
         try:
             return self._decode(data)
         except msgspec.DecodeError as e:
-            raise StorageForeignError(
+            raise IncompatibleStorageError(
                 f"projection {self._name!r} holds states of another shape than "
                 f"{self._state_type}: give it another name, or run landed projection rebuild ({e})"
             ) from None

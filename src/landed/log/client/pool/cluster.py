@@ -13,12 +13,13 @@ from landed.log.client.pool.call import PoolCall, RequestPolicy
 from landed.log.client.pool.exchange import PendingRequest, RequestEnd, Sharing
 from landed.log.client.pool.node import Node, NodeStats
 from landed.log.client.pool.node_order import AddressBook
+from landed.log.errors import PoolClosedError, PoolExhaustedError
 from landed.log.limits import Limits
 from landed.log.protocol.connection import ClientConnection
 from landed.log.protocol.frames import CLIENT_VERSIONS
 from landed.log.protocol.messages import WireRequest, operation_of
-from landed.shared.errors import ConfigurationError, PoolClosedError, PoolExhaustedError
-from landed.shared.instrumentation import Note
+from landed.shared.errors import ConfigurationError
+from landed.shared.instrumentation import EventCallback
 
 
 class Cluster:
@@ -29,9 +30,9 @@ class Cluster:
         jitter: draws waits, ages and the prefix of correlation ids.
     """
 
-    def __init__(self, options: PoolOptions, *, note: Note, jitter: Random) -> None:
+    def __init__(self, options: PoolOptions, *, on_event: EventCallback, jitter: Random) -> None:
         self.options = options
-        self.note = note
+        self.on_event = on_event
         self.jitter = jitter
         self.book = AddressBook([parse_address(text) for text in options.addresses])
         self.is_closed = False
@@ -131,7 +132,7 @@ class Cluster:
                 limits=self._limits,
                 loop=self._loop,
                 watch=self._watch,
-                note=self.note,
+                on_event=self.on_event,
                 jitter=self.jitter,
             )
         return node
@@ -166,7 +167,7 @@ class Cluster:
                 for node in nodes:
                     await node.gone()
         except TimeoutError:
-            self.note("pool.cut_off", {"grace_s": grace_s})
+            self.on_event("pool.cut_off", {"grace_s": grace_s})
         finally:
             for node in nodes:
                 node.cut()

@@ -16,11 +16,11 @@ from enum import Enum
 from typing import Final, cast
 
 from landed.log.client.pool.exchange import AnswerLost, PendingRequest, Sharing
+from landed.log.errors import RemoteProtocolError
 from landed.log.limits import Limits
 from landed.log.protocol.connection import NEED_DATA, ClientConnection
 from landed.log.protocol.frames import CLIENT_VERSIONS, in_version
 from landed.log.protocol.messages import NotUnderstood
-from landed.shared.errors import RemoteProtocolError
 
 READ_BUFFER_BYTES: Final = 64 * 1024
 """What one read takes at most; a larger answer takes several."""

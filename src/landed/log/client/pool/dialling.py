@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING
 from landed.log.client.options import Address, PoolOptions
 from landed.log.client.pool.connection import PoolConnection
 from landed.log.client.pool.exchange import AnswerLost, PendingRequest, RequestEnd, Sharing
+from landed.log.errors import IdentityRejectedError
 from landed.log.limits import Limits
 from landed.log.protocol.connection import AnswerReceived, ClientConnection
 from landed.log.protocol.frames import CLIENT_VERSIONS
 from landed.log.protocol.key_pair import KeyPair
 from landed.log.protocol.messages import Failure, Identified, Identify, Operation
 from landed.log.protocol.refusals import text_of
-from landed.shared.errors import IdentityRefusedError
 
 if TYPE_CHECKING:
     from ssl import SSLContext
@@ -110,12 +110,12 @@ class Dialler:
             raise self._refused(ended.answer, asking)
         return ended.detail if isinstance(ended, AnswerLost) else "it did not understand"
 
-    def _refused(self, failure: Failure, asked: Identify) -> IdentityRefusedError:
+    def _refused(self, failure: Failure, asked: Identify) -> IdentityRejectedError:
         is_silent = asked.api_key is None and asked.public_key is None
         said = "asks for a key" if is_silent else "does not know this key"
         detail = text_of(failure.fields, "detail")
         what = detail or "set LANDED_API_KEY to what landed key printed"
-        return IdentityRefusedError(f"{self._address} {said} ({failure.code}): {what}")
+        return IdentityRejectedError(f"{self._address} {said} ({failure.code}): {what}")
 
     async def _open(self, version: int) -> PoolConnection:
         """Try every address of the name, within the budget of the dial."""

@@ -16,17 +16,17 @@ from landed.log.client.pool.circuit_breaker import Breaker
 from landed.log.client.pool.connection import PoolConnection, flush_all
 from landed.log.client.pool.dialling import Dialler
 from landed.log.client.pool.exchange import PendingRequest, RequestNotSent
-from landed.log.limits import Limits
-from landed.shared.errors import (
+from landed.log.errors import (
     CircuitOpenError,
     ConnectFailedError,
     ConnectTimeoutError,
-    IdentityRefusedError,
-    NotSentError,
+    IdentityRejectedError,
     PoolClosedError,
     PoolExhaustedError,
 )
-from landed.shared.instrumentation import Note
+from landed.log.limits import Limits
+from landed.shared.errors import NotSentError
+from landed.shared.instrumentation import EventCallback
 
 AGE_JITTER: Final = 0.1
 """Connections of one age are not all closed at once."""
@@ -73,7 +73,7 @@ class Node:
         limits: Limits,
         loop: asyncio.AbstractEventLoop,
         watch: Callable[[float], None],
-        note: Note,
+        on_event: EventCallback,
         jitter: Random,
     ) -> None:
         self.address = address
@@ -84,7 +84,7 @@ class Node:
         self._limits = limits
         self._loop = loop
         self._watch = watch
-        self._note = note
+        self._on_event = on_event
         self._jitter = jitter
         self._terms = PoolLimits(
             cap=options.max_connections,
@@ -279,9 +279,9 @@ class Node:
         try:
             async with asyncio.timeout(self._options.connect_timeout_s):
                 connection = await self._dialler.connect()
-        except IdentityRefusedError as refused:
+        except IdentityRejectedError as refused:
             text = str(refused)
-            self._dial_failed(lambda: IdentityRefusedError(text))
+            self._dial_failed(lambda: IdentityRejectedError(text))
         except TimeoutError:
             text = f"{self.name} did not answer within {self._options.connect_timeout_s:g} s"
             self._dial_failed(lambda: ConnectTimeoutError(text))
@@ -298,12 +298,12 @@ class Node:
             spread = 1 + AGE_JITTER * (2 * self._jitter.random() - 1)
             connection.ends_at = self._loop.time() + age_s * spread
         self._connections[connection] = None
-        self._note("pool.dialled", {"node": self.name})
+        self._on_event("pool.dialled", {"node": self.name})
         self._settled(connection)
 
     def _dial_failed(self, error: Callable[[], NotSentError]) -> None:
         self._breaker.failed(self._loop.time())
-        self._note("pool.dial_failed", {"node": self.name, "error": str(error())})
+        self._on_event("pool.dial_failed", {"node": self.name, "error": str(error())})
         self._fail_waiters(error)
 
     def _fail_waiters(self, error: Callable[[], NotSentError]) -> None:
@@ -338,7 +338,7 @@ class Node:
             return  # it never joined: the dial was given up while it connected
         del self._connections[connection]
         self._discards[connection.reason] += 1
-        self._note("pool.discarded", {"node": self.name, "reason": connection.reason})
+        self._on_event("pool.discarded", {"node": self.name, "reason": connection.reason})
         if not connection.carried and connection.reason in _ENDED_THERE:
             # As good as refused. Without this, waiters would have it dialled on and on.
             text = f"{self.name} closed a new connection ({connection.reason})"

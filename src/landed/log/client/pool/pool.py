@@ -15,7 +15,7 @@ from landed.log.client.pool.node import NodeStats
 from landed.log.client.pool.routing import change, look
 from landed.log.protocol.messages import Probe, ProbedLog
 from landed.log.rules import Batch, FeedRead, Mutation, Page, Read
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 
 
 class Pool(Log):
@@ -35,8 +35,10 @@ class Pool(Log):
             ``pool.redirected``, ``pool.unknown``, ``pool.cut_off``.
     """
 
-    def __init__(self, options: PoolOptions, *, jitter: Random, note: Note = forget) -> None:
-        self._cluster = Cluster(options, note=note, jitter=jitter)
+    def __init__(
+        self, options: PoolOptions, *, jitter: Random, on_event: EventCallback = ignore_event
+    ) -> None:
+        self._cluster = Cluster(options, on_event=on_event, jitter=jitter)
         self._policy = RequestPolicy(options.consistency, options.busy_retries)
 
     @property

@@ -15,6 +15,17 @@ from landed.log.client.pool.call import PoolCall
 from landed.log.client.pool.cluster import Cluster
 from landed.log.client.pool.exchange import AnswerLost, RequestEnd, RequestNotSent, Sharing
 from landed.log.client.pool.node_order import LeaderSearch
+from landed.log.errors import (
+    BusyError,
+    ConnectionLostError,
+    LeaderNotFoundError,
+    NotLeaderError,
+    PoolClosedError,
+    PoolExhaustedError,
+    PoolUnavailableError,
+    ReadTimeoutError,
+    RemoteProtocolError,
+)
 from landed.log.protocol.codes import error_of
 from landed.log.protocol.connection import AnswerReceived
 from landed.log.protocol.messages import (
@@ -38,21 +49,7 @@ from landed.log.rules import (
     Trimmed,
 )
 from landed.log.rules.reads import FeedRead
-from landed.shared.errors import (
-    BusyError,
-    ConfigurationError,
-    ConnectionLostError,
-    LandedError,
-    LeaderNotFoundError,
-    NotLeaderError,
-    NotSentError,
-    OutcomeUnknownError,
-    PoolClosedError,
-    PoolExhaustedError,
-    PoolUnavailableError,
-    ReadTimeoutError,
-    RemoteProtocolError,
-)
+from landed.shared.errors import ConfigurationError, LandedError, NotSentError, OutcomeUnknownError
 
 BUSY_FIRST_S: Final = 0.025
 BUSY_LAST_S: Final = 0.5
@@ -137,7 +134,7 @@ def _redirected(
 ) -> bool:
     """Go where a node that is not the leader points to; False if it names none that can be reached."""
     leader = _reachable(cluster, told.leader_address)
-    cluster.note("pool.redirected", {"from": str(address), "to": str(leader)})
+    cluster.on_event("pool.redirected", {"from": str(address), "to": str(leader)})
     if leader is None:
         cluster.book.doubted(address)
         return False
@@ -160,7 +157,7 @@ async def _waited_out(
             return outcome
         call.blame(outcome)
         if isinstance(outcome, OutcomeUnknownError):
-            cluster.note("pool.unknown", {"node": str(address), "reason": outcome.reason})
+            cluster.on_event("pool.unknown", {"node": str(address), "reason": outcome.reason})
         if not isinstance(outcome, BusyError):
             return outcome
         delay_s = wait_s * cluster.jitter.random()

@@ -9,12 +9,12 @@ from typing import Final
 from landed.log.limits import EVENTS_MAX, Limits
 from landed.log.protocol.codec import encode_request
 from landed.log.rules import (
-    Answer,
     Appended,
     Delete,
     Event,
     FeedKind,
     Head,
+    LogResponse,
     Mutation,
     TooLarge,
     Trim,
@@ -57,7 +57,7 @@ class Group:
     def __init__(self) -> None:
         self.staged: list[Staged] = []
         """In the order in which they were admitted."""
-        self.answers: list[Answer] = []
+        self.answers: list[LogResponse] = []
         """What to answer once the group is durable."""
         self.dones: list[OnAnswer] = []
         """To whom, in the same order."""

@@ -11,25 +11,25 @@ from typing import NamedTuple
 from landed.log.limits import Limits
 from landed.log.rules import (
     AggregateMissing,
-    Answer,
     BelowFirstVersion,
     FeedPage,
     FeedRead,
     GetDetails,
     Head,
     Lifecycle,
+    LogResponse,
     Page,
     Read,
     Unknown,
 )
-from landed.log.rules.reads import details_of
+from landed.log.rules.reads import build_details
 from landed.log.storage.group_commit.group import Group
 from landed.log.storage.group_commit.loader import CacheLoader, Damaged
 from landed.log.storage.group_commit.recent import RecentEntries
 from landed.log.storage.group_commit.uncommitted import CacheMiss, UncommittedState
 from landed.log.storage.interface import LogStore, OnAnswer
 from landed.shared.errors import StorageError
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 
 
 class _PageRead(NamedTuple):
@@ -60,7 +60,7 @@ class LogReader:
         executor: Executor,
         *,
         limits: Limits,
-        note: Note,
+        on_event: EventCallback,
         settled: Callable[[], None],
         position: int,
     ) -> None:
@@ -70,7 +70,7 @@ class LogReader:
         self._loader = loader
         self._executor = executor
         self._limits = limits
-        self._note = note
+        self._on_event = on_event
         self._settled = settled
         self._loop = asyncio.get_running_loop()
         self._cold: list[tuple[Read | GetDetails, OnAnswer]] = []
@@ -102,11 +102,11 @@ class LogReader:
         if answer is not None:
             done(answer)
 
-    def _decide(self, request: Read | GetDetails, done: OnAnswer) -> Answer | None:
+    def _decide(self, request: Read | GetDetails, done: OnAnswer) -> LogResponse | None:
         """Answer from the visible head alone; None if events must be fetched. Raises CacheMiss."""
         head = self._uncommitted.visible(request.key)
         if isinstance(request, GetDetails):
-            return details_of(request.key, head)
+            return build_details(request.key, head)
         if head.lifecycle is not Lifecycle.LIVE:
             return AggregateMissing(request.key)
         filters = request.filters
@@ -146,9 +146,9 @@ class LogReader:
             future = self._loop.run_in_executor(self._executor, self._read_part, part)
             future.add_done_callback(partial(self._finish_part, part))
 
-    def _read_part(self, part: list[_PageRead]) -> list[Answer]:
+    def _read_part(self, part: list[_PageRead]) -> list[LogResponse]:
         budget = self._limits.max_response_size
-        answers: list[Answer] = []
+        answers: list[LogResponse] = []
         for read, head, _, _ in part:
             try:
                 answers.append(self._store.read(read, head, budget))
@@ -156,11 +156,13 @@ class LogReader:
                 answers.append(Unknown(f"the store could not be read: {error}"))
         return answers
 
-    def _finish_part(self, part: list[_PageRead], future: asyncio.Future[list[Answer]]) -> None:
+    def _finish_part(
+        self, part: list[_PageRead], future: asyncio.Future[list[LogResponse]]
+    ) -> None:
         self._running -= 1
         error = future.exception()
         if error is not None:
-            self._note("writer.read_failed", {"error": repr(error), "reads": len(part)})
+            self._on_event("writer.read_failed", {"error": repr(error), "reads": len(part)})
             for _, _, _, done in part:
                 done(Unknown(f"the store could not be read: {error!r}"))
             self._settled()
@@ -170,7 +172,7 @@ class LogReader:
                 self.submit(read, done)
                 continue
             if isinstance(answer, Unknown):
-                self._note("writer.read_failed", {"error": answer.detail, "reads": 1})
+                self._on_event("writer.read_failed", {"error": answer.detail, "reads": 1})
             done(answer)
         self._settled()
 
@@ -239,15 +241,15 @@ class LogReader:
         self, read: FeedRead, dones: list[OnAnswer], visible: int, future: asyncio.Future[FeedPage]
     ) -> None:
         error = future.exception()
-        answer: Answer
+        answer: LogResponse
         if error is None:
             answer = self._up_to(visible, read, future.result())
         else:
-            self._note("writer.read_failed", {"error": repr(error), "reads": len(dones)})
+            self._on_event("writer.read_failed", {"error": repr(error), "reads": len(dones)})
             answer = Unknown(f"the store could not be read: {error}")
         self._tell(dones, answer)
 
-    def _tell(self, dones: Iterable[OnAnswer], answer: Answer) -> None:
+    def _tell(self, dones: Iterable[OnAnswer], answer: LogResponse) -> None:
         self._running -= 1
         for done in dones:
             done(answer)

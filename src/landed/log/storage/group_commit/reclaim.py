@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable
 from concurrent.futures import Executor
 
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 
 
 class Reclaimer:
@@ -18,7 +18,7 @@ class Reclaimer:
         executor: Executor,
         *,
         interval_s: float,
-        note: Note,
+        on_event: EventCallback,
         began: Callable[[], None],
         settled: Callable[[], None],
     ) -> None:
@@ -26,7 +26,7 @@ class Reclaimer:
         self._reclaim = reclaim
         self._executor = executor
         self._interval_s = interval_s
-        self._note = note
+        self._on_event = on_event
         self._began = began
         self._settled = settled
         self._loop = asyncio.get_running_loop()
@@ -81,10 +81,10 @@ class Reclaimer:
         self._running = None
         error = future.exception()
         if error is not None:
-            self._note("writer.reclaim_failed", {"error": repr(error)})
+            self._on_event("writer.reclaim_failed", {"error": repr(error)})
             self.expect()
         elif future.result():
-            self._note("writer.reclaimed", {"batches": future.result()})
+            self._on_event("writer.reclaimed", {"batches": future.result()})
             if not self._is_closed:
                 self._begin()
         elif self._is_due:

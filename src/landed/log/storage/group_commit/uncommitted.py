@@ -20,11 +20,11 @@ from landed.log.rules import (
     Head,
     Lifecycle,
     Mutation,
-    Refusal,
+    Rejection,
     Trim,
     TrimBeyondEnd,
 )
-from landed.log.rules.judge import AdmittedChanges, judge_numbers
+from landed.log.rules.judge import AdmittedChanges, check_version_and_sequence
 from landed.log.rules.writes import PlainWrite, keys_of
 from landed.log.storage.aggregate_state import AggregateState
 from landed.log.storage.group_commit.group import Group, WriterOfAggregate
@@ -112,7 +112,7 @@ class UncommittedState:
         state = self._states.get(key.packed)
         return state is not None and state.accepted is not state.visible
 
-    def may_withdraw(self, refusal: Refusal, change: Mutation) -> bool:
+    def may_withdraw(self, refusal: Rejection, change: Mutation) -> bool:
         """Say whether a refusal could become untrue if what is in flight is rolled back.
 
         A version conflict stands all the same: the loser appended nothing either way (rule W19).
@@ -138,7 +138,7 @@ class UncommittedState:
         Args:
             now_ms: server time to stamp, milliseconds since 1970.
             position: in the feed, to be taken if the write is admitted.
-            seq_jump_max: as for ``judge_write``.
+            seq_jump_max: as for ``validate_write``.
         """
         state = self._states.get(write.packed_key)
         if state is None:
@@ -158,7 +158,7 @@ class UncommittedState:
         if type_major == 0:
             return None
         key, taken = state.key, state.highest_seq
-        refusal = judge_numbers(
+        refusal = check_version_and_sequence(
             key, write.expected_version, version, seq, seq, taken, in_flight, seq_jump_max
         )
         if refusal is not None:

@@ -16,15 +16,15 @@ from typing import cast
 
 from landed.log.limits import Limits
 from landed.log.rules import (
-    Answer,
     Appended,
     Busy,
     Delete,
     Deleted,
     Lifecycle,
+    LogResponse,
     Mutation,
     NotLoaded,
-    Refusal,
+    Rejection,
     Request,
     Trim,
     Trimmed,
@@ -33,8 +33,8 @@ from landed.log.rules import (
     Write,
 )
 from landed.log.rules.epochs import check_epoch_guard
-from landed.log.rules.judge import AdmittedChanges, judge_delete, judge_trim, judge_write
-from landed.log.rules.shards import misrouted
+from landed.log.rules.judge import AdmittedChanges, validate_delete, validate_trim, validate_write
+from landed.log.rules.shards import check_routing
 from landed.log.rules.writes import PlainWrite
 from landed.log.storage.group_commit.committer import Committer
 from landed.log.storage.group_commit.flush_gate import FlushGate
@@ -61,7 +61,7 @@ from landed.log.storage.group_commit.waiting import (
 from landed.log.storage.interface import LogIdentity, LogStore, OnAnswer
 from landed.shared.clock import Clock, ServerTime, WallMs
 from landed.shared.errors import StorageError
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 
 
 class GroupCommitWriter:
@@ -73,13 +73,18 @@ class GroupCommitWriter:
     not_leader = None
 
     def __init__(
-        self, store: LogStore, *, limits: Limits, clock: Clock, note: Note = forget
+        self,
+        store: LogStore,
+        *,
+        limits: Limits,
+        clock: Clock,
+        on_event: EventCallback = ignore_event,
     ) -> None:
         """Nothing is opened yet: ``await open()`` first. The writer owns the store from here on."""
         self._store = store
         self._limits = limits
         self._clock = clock
-        self._note = note
+        self._on_event = on_event
         self.gate = FlushGate(os.environ)
         """For tests: hold, slow or fail a flush."""
         self._uncommitted = UncommittedState(
@@ -137,7 +142,7 @@ class GroupCommitWriter:
             self._loader,
             self._readers,
             limits=self._limits,
-            note=self._note,
+            on_event=self._on_event,
             settled=self._check_drained,
             position=position,
         )
@@ -145,7 +150,7 @@ class GroupCommitWriter:
             self._store.reclaim,
             self._writer,
             interval_s=self._limits.reclaim_after_s,
-            note=self._note,
+            on_event=self._on_event,
             began=self._reads.reclaiming,
             settled=self._check_drained,
         )
@@ -240,9 +245,9 @@ class GroupCommitWriter:
 
     def _submit_change(self, change: Mutation, done: OnAnswer) -> None:
         arrivals = self._arrivals
-        refusal: Refusal | None = None
+        refusal: Rejection | None = None
         if not isinstance(change, Trim) and len(change.parts) != 1:
-            refusal = misrouted(change, self._limits)
+            refusal = check_routing(change, self._limits)
         if refusal is None:
             refusal = too_large(change, self._limits)
         if refusal is None and arrivals.is_full():
@@ -267,25 +272,25 @@ class GroupCommitWriter:
     def _judge(self, change: Mutation, done: OnAnswer, *, is_again: bool) -> None:
         """Judge one change and stage it, in one step (rule W16). Raises CacheMiss."""
         now_ms, self._now_ms = self._time.stamp(), 0  # no later write has an earlier stamp
-        result: AdmittedChanges | Refusal
+        result: AdmittedChanges | Rejection
         if isinstance(change, Write):
             change = self._writers.shared(change)
-            result = judge_write(
+            result = validate_write(
                 change, self._uncommitted, now_ms=now_ms, seq_jump_max=self._jump_max
             )
         elif isinstance(change, Trim):
-            result = judge_trim(change, self._uncommitted, now_ms=now_ms)
+            result = validate_trim(change, self._uncommitted, now_ms=now_ms)
         else:
-            result = judge_delete(change, self._uncommitted, now_ms=now_ms)
+            result = validate_delete(change, self._uncommitted, now_ms=now_ms)
         if type(result) is not tuple:
-            self._refuse(change, cast("Refusal", result), done, is_again=is_again)
+            self._refuse(change, cast("Rejection", result), done, is_again=is_again)
         elif result:
             self._stage(change, cast("AdmittedChanges", result), done)
         else:
             self._leave(cast("Trim", change), done)
 
     def _refuse(
-        self, change: Mutation, refusal: Refusal, done: OnAnswer, *, is_again: bool
+        self, change: Mutation, refusal: Rejection, done: OnAnswer, *, is_again: bool
     ) -> None:
         if not is_again and self._uncommitted.may_withdraw(refusal, change):
             self._arrivals.put_off(change, done, self._groups[-1])
@@ -315,7 +320,7 @@ class GroupCommitWriter:
             self._judge_waiting()
         else:
             failed = self._arrivals.take_all()
-            self._note("writer.load_failed", {"error": repr(error), "changes": len(failed)})
+            self._on_event("writer.load_failed", {"error": repr(error), "changes": len(failed)})
             self._answer([(arrival.done, Busy()) for arrival in failed])
         self._check_drained()
 
@@ -323,7 +328,7 @@ class GroupCommitWriter:
         """Tell the requests that need what is damaged; sending it again would not help (rule C12)."""
         refused = self._arrivals.take_naming(damaged)
         told = "; ".join(map(str, damaged.values()))
-        self._note("writer.load_failed", {"error": told, "changes": len(refused)})
+        self._on_event("writer.load_failed", {"error": told, "changes": len(refused)})
         self._answer([(done, NotLoaded(str(damaged[key]))) for done, key in refused])
 
     def _judge_waiting(self) -> None:
@@ -361,7 +366,7 @@ class GroupCommitWriter:
     def _stage(self, change: Mutation, steps: AdmittedChanges, done: OnAnswer) -> None:
         group = self._open_group()
         before = group.bytes
-        answer: Answer
+        answer: LogResponse
         if isinstance(change, Write):
             states = self._uncommitted.accept(steps, change.client_id)
             self._position = group.add_write(change, steps, states, self._position)
@@ -432,7 +437,7 @@ class GroupCommitWriter:
         if is_begun := is_due and not self._committer.timing.is_fast:
             self.gate.enter(self._loop, self._flush)
         try:
-            self._note("writer.committed", {"changes": count, "bytes": group.bytes})
+            self._on_event("writer.committed", {"changes": count, "bytes": group.bytes})
             self._reads.published(group)
             self._answer(zip(group.dones, group.answers, strict=True))
             self._judge_again([group])
@@ -448,7 +453,7 @@ class GroupCommitWriter:
         self._uncommitted.roll_back()
         self._is_flushing = False
         failed = sum(len(group.staged) for group in groups)
-        self._note("writer.flush_failed", {"error": str(error), "changes": failed})
+        self._on_event("writer.flush_failed", {"error": str(error), "changes": failed})
         unknown = Unknown(f"the flush failed: {error}")
         self._answer([(done, unknown) for group in groups for done in group.dones])
         self._judge_again(groups)
@@ -456,7 +461,7 @@ class GroupCommitWriter:
     def _stop(self, error: BaseException) -> None:
         """Nobody knows what the commit left behind: take nothing more, claim nothing more (C7)."""
         self._stopped = Unknown(f"the engine stopped, its last commit is in doubt: {error}")
-        self._note("writer.stopped", {"error": repr(error)})
+        self._on_event("writer.stopped", {"error": repr(error)})
         groups = self._take_groups()
         dones = [done for group in groups for done in group.dones]
         for group in groups:
@@ -476,7 +481,7 @@ class GroupCommitWriter:
         self._arrivals.count -= len(group.staged)
         self._arrivals.bytes -= group.bytes
 
-    def _answer(self, answers: Iterable[tuple[OnAnswer, Answer]]) -> None:
+    def _answer(self, answers: Iterable[tuple[OnAnswer, LogResponse]]) -> None:
         """Answer in order. A ``done`` that raises is told to the loop, and delays no other answer."""
         for done, answer in answers:
             try:

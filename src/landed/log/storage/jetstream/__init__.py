@@ -15,7 +15,7 @@ from landed.log.storage.jetstream.engine import JetStreamEngine
 from landed.log.storage.jetstream.flushing import check_flushing
 from landed.log.storage.jetstream.servers import Servers
 from landed.shared.clock import Clock
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 
 __all__ = ["JetStreamEngine", "open_jetstream"]
 
@@ -26,7 +26,7 @@ CHANGE_BYTES: Final = 2_000
 
 
 async def open_jetstream(
-    address: StreamAddress, *, limits: Limits, clock: Clock, note: Note = forget
+    address: StreamAddress, *, limits: Limits, clock: Clock, on_event: EventCallback = ignore_event
 ) -> JetStreamEngine:
     """Take part in the log of a stream, or create it; any number of nodes may.
 
@@ -39,7 +39,7 @@ async def open_jetstream(
     await asyncio.to_thread(check_flushing, address)
     servers = await asyncio.to_thread(Servers, address)
     engine = JetStreamEngine(
-        servers, address, limits=fitted(limits, servers.payload_max), clock=clock, note=note
+        servers, address, limits=fitted(limits, servers.payload_max), clock=clock, on_event=on_event
     )
     try:
         await engine.open()

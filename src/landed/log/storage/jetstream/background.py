@@ -11,16 +11,18 @@ import msgspec
 from landed.log.storage.jetstream.address import StreamAddress
 from landed.log.storage.jetstream.rules import is_snapshot_due
 from landed.log.storage.jetstream.store import JetStreamStore, awake_s
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 
 
 class SnapshotProcess:
     """At most one at a time, for as long as this node writes. Ending it does no harm."""
 
-    def __init__(self, store: JetStreamStore, address: StreamAddress, note: Note) -> None:
+    def __init__(
+        self, store: JetStreamStore, address: StreamAddress, on_event: EventCallback
+    ) -> None:
         self._store = store
         self._address = address
-        self._note = note
+        self._on_event = on_event
         self._since_s = awake_s()
         self._running: subprocess.Popen[bytes] | None = None
         self._thread: threading.Thread | None = None
@@ -49,9 +51,9 @@ class SnapshotProcess:
         told, _ = process.communicate(msgspec.json.encode(self._address, enc_hook=str))
         if process.returncode == 0:
             self._store.changed_bytes -= changed
-            self._note("jetstream.snapshot", {"position": int(told)})
+            self._on_event("jetstream.snapshot", {"position": int(told)})
         else:
-            self._note("jetstream.snapshot_failed", {"error": told.decode(errors="replace")})
+            self._on_event("jetstream.snapshot_failed", {"error": told.decode(errors="replace")})
 
     def _is_running(self) -> bool:
         return self._thread is not None and self._thread.is_alive()

@@ -14,7 +14,7 @@ from functools import partial
 from typing import Final, TypeVar
 
 from landed.log.limits import Limits
-from landed.log.rules import Answer, Appended, NotLeader, Request, Unknown
+from landed.log.rules import Appended, LogResponse, NotLeader, Request, Unknown
 from landed.log.rules.writes import PlainWrite
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import LogIdentity, OnAnswer
@@ -26,8 +26,8 @@ from landed.log.storage.jetstream.rules import LOOK_SHARE, RENEW_SHARE, may_answ
 from landed.log.storage.jetstream.servers import Servers
 from landed.log.storage.jetstream.store import DeposedError, JetStreamStore, awake_s
 from landed.shared.clock import Clock
-from landed.shared.errors import LandedError, StorageError, StorageForeignError
-from landed.shared.instrumentation import Note
+from landed.shared.errors import IncompatibleStorageError, LandedError, StorageError
+from landed.shared.instrumentation import EventCallback
 
 START_S: Final = 15.0
 """How long a start waits for the stream to have a leader."""
@@ -38,14 +38,20 @@ class JetStreamEngine:
     """See ``Engine``. Changes and reads are answered by the node that writes; others name it."""
 
     def __init__(
-        self, servers: Servers, address: StreamAddress, *, limits: Limits, clock: Clock, note: Note
+        self,
+        servers: Servers,
+        address: StreamAddress,
+        *,
+        limits: Limits,
+        clock: Clock,
+        on_event: EventCallback,
     ) -> None:
         """``await open()`` first. The engine owns the connection from here on."""
         self._servers = servers
         self._address = address
         self._limits = limits
         self._clock = clock
-        self._note = note
+        self._on_event = on_event
         self._store = JetStreamStore(servers, address, limits=limits)
         self._writer: GroupCommitWriter | None = None
         self._thread = ThreadPoolExecutor(1, "landed-follow")
@@ -67,7 +73,7 @@ class JetStreamEngine:
                 await self._run(self._store.follow)
             except StorageError as error:
                 # A leader that was just elected may not have applied the newest messages yet.
-                is_final = isinstance(error, StorageForeignError) and not isinstance(
+                is_final = isinstance(error, IncompatibleStorageError) and not isinstance(
                     error, AheadOfStreamError
                 )
                 if is_final or awake_s() >= until:
@@ -111,7 +117,7 @@ class JetStreamEngine:
             assert self._writer is not None, "this node writes"
             self._writer.submit(request, partial(self._answer, done))
 
-    def _answer(self, done: OnAnswer, answer: Answer) -> None:
+    def _answer(self, done: OnAnswer, answer: LogResponse) -> None:
         """Pass on what is true now (rule J4).
 
         What waited for a commit when another node took over did not land, and is told so (rule J2).
@@ -194,11 +200,13 @@ class JetStreamEngine:
     async def _write(self) -> None:
         """Write until another node does, or the outcome of a commit is unknown."""
         lease_s, store = self._address.lease_s, self._store
-        writer = GroupCommitWriter(store, limits=self._limits, clock=self._clock, note=self._note)
+        writer = GroupCommitWriter(
+            store, limits=self._limits, clock=self._clock, on_event=self._on_event
+        )
         await writer.open()
         self._writer = writer
-        self._note("jetstream.writes", {"sequence": store.sequence, "position": store.position})
-        snapshots = SnapshotProcess(store, self._address, self._note)
+        self._on_event("jetstream.writes", {"sequence": store.sequence, "position": store.position})
+        snapshots = SnapshotProcess(store, self._address, self._on_event)
         try:
             while store.ended is None and not self._closing.is_set():
                 snapshots.start_if_due()
@@ -206,7 +214,7 @@ class JetStreamEngine:
                 with suppress(StorageError):  # `ended` says it
                     await self._run(partial(store.renew, lease_s * RENEW_SHARE))
         finally:
-            self._note("jetstream.steps_down", {"reason": str(store.ended or "closed")})
+            self._on_event("jetstream.steps_down", {"reason": str(store.ended or "closed")})
             await self._run(snapshots.close)
             await writer.close()
             self._writer = None
@@ -216,7 +224,7 @@ class JetStreamEngine:
         told = str(error) if isinstance(error, LandedError) else repr(error)
         if told != self._told:
             self._told = told
-            self._note("jetstream.cannot_follow", {"error": told})
+            self._on_event("jetstream.cannot_follow", {"error": told})
 
     async def _rest(self, seconds: float) -> None:
         with suppress(TimeoutError):

@@ -13,13 +13,13 @@ from typing import Final
 
 from landed.log.storage.jetstream.messages import GroupMessage, decode
 from landed.log.storage.jetstream.stream import Stream, StreamState
-from landed.shared.errors import StorageError, StorageForeignError
+from landed.shared.errors import IncompatibleStorageError, StorageError
 
 TRIES: Final = 20
 TRY_AGAIN_S: Final = 0.1
 
 
-class AheadOfStreamError(StorageForeignError):
+class AheadOfStreamError(IncompatibleStorageError):
     """The file holds what the stream lacks: the servers lost changes that were acknowledged."""
 
 

@@ -7,7 +7,7 @@ from enum import Enum, auto
 from typing import Any, Final
 
 from landed.log.limits import MIB
-from landed.log.rules import Answer, Appended, Deleted, Trimmed, Unknown
+from landed.log.rules import Appended, Deleted, LogResponse, Trimmed, Unknown
 
 
 class Published(Enum):
@@ -92,7 +92,7 @@ def may_claim(newest_since_s: float, now_s: float, lease_s: float) -> bool:
     return now_s - newest_since_s >= lease_s
 
 
-def may_answer(answer: Answer, committed_s: float, now_s: float, lease_s: float) -> bool:
+def may_answer(answer: LogResponse, committed_s: float, now_s: float, lease_s: float) -> bool:
     """Whether an answer may leave, although another node may have become the writer (rule J4).
 
     A commit proves itself. A read or a refusal is true only while no other node can have written, and none

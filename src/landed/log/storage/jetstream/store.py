@@ -34,7 +34,7 @@ from landed.log.storage.jetstream.servers import Servers
 from landed.log.storage.jetstream.snapshots import Snapshots
 from landed.log.storage.jetstream.stream import StoredMessage, Stream, StreamState
 from landed.log.storage.sqlite import SqliteStore
-from landed.shared.errors import StorageError, StorageForeignError
+from landed.shared.errors import IncompatibleStorageError, StorageError
 from landed.shared.ids import AggregateKey, ClientId
 
 PATIENCE_S: Final = 15.0
@@ -186,7 +186,7 @@ class JetStreamStore:
 
     def _check_log(self, identity: LogIdentity, log_id: UUID) -> None:
         if identity.log_id != log_id:
-            raise StorageForeignError(
+            raise IncompatibleStorageError(
                 f"{self._address.file} belongs to another log than the stream {self._stream.name}: name "
                 "another file, or remove this one if its log is not needed any more"
             )
@@ -198,7 +198,7 @@ class JetStreamStore:
         for name in ("num_shards", "routing_rule"):
             value = wanted[name]
             if (found := state.metadata.get(name)) != value:
-                raise StorageForeignError(
+                raise IncompatibleStorageError(
                     f"the stream {self._stream.name} was made with {name}={found}, not {value}; that is "
                     f"frozen: start with --set {name}={found}"
                 )

@@ -9,7 +9,7 @@ from landed.log.limits import Limits
 from landed.log.storage.postgres.engine import PostgresEngine
 from landed.log.storage.postgres.sessions import OPTIONS, Sessions
 from landed.shared.clock import Clock
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.shared.postgres.dsn import Dsn
 
 __all__ = ["OPTIONS", "PostgresEngine", "open_postgres"]
@@ -20,7 +20,7 @@ async def open_postgres(
     *,
     limits: Limits,
     clock: Clock,
-    note: Note = forget,
+    on_event: EventCallback = ignore_event,
     accept_data_loss: bool = False,
 ) -> PostgresEngine:
     """Open the log in a database, or make its tables there. Any number of processes may have it open.
@@ -36,7 +36,7 @@ async def open_postgres(
         StorageForeignError: the tables are a newer version's, or placed by other shards.
         StorageError: no connection, a right is missing, or the database failed.
     """
-    sessions = Sessions(dsn, limits=limits, note=note, accept_data_loss=accept_data_loss)
-    engine = PostgresEngine(sessions, limits=limits, clock=clock, note=note)
+    sessions = Sessions(dsn, limits=limits, on_event=on_event, accept_data_loss=accept_data_loss)
+    engine = PostgresEngine(sessions, limits=limits, clock=clock, on_event=on_event)
     await engine.open()
     return engine

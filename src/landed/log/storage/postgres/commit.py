@@ -53,7 +53,7 @@ from landed.log.storage.postgres.sessions import Sessions
 from landed.shared.clock import Clock, ServerTime, WallMs
 from landed.shared.errors import StorageDamagedError, StorageError
 from landed.shared.ids import AggregateKey, ClientId
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 from landed.shared.postgres.failures import FailureKind, TransactionPhase, explain, storage_error
 from landed.shared.postgres.settings import SET_LOCALLY, transaction
 
@@ -159,13 +159,19 @@ class Committer:
     """The committing side: one connection, used by one thread."""
 
     def __init__(
-        self, sessions: Sessions, *, limits: Limits, clock: Clock, gate: FlushGate, note: Note
+        self,
+        sessions: Sessions,
+        *,
+        limits: Limits,
+        clock: Clock,
+        gate: FlushGate,
+        on_event: EventCallback,
     ) -> None:
         self._sessions = sessions
         self._limits = limits
         self._clock = clock
         self._gate = gate
-        self._note = note
+        self._on_event = on_event
         self._connection: psycopg.Connection[Any] | None = None
         self._exchange: StatementPipeline | None = None
         self._commits = "on"
@@ -321,7 +327,7 @@ class Committer:
             left, keys, pairs, stored, time=self._time, limits=self._limits, position=position
         )
         if len(left) != len(arrivals):
-            self._note("engine.locks_missed", {"changes": len(arrivals) - len(left)})
+            self._on_event("engine.locks_missed", {"changes": len(arrivals) - len(left)})
             judged = judged._replace(verdicts=_with_busy(arrivals, judged.verdicts))
         if not judged.group.staged:
             self._roll_back()
@@ -463,7 +469,7 @@ class Committer:
         except StorageError:
             self.close()
             raise
-        self._note("engine.moved", {"database": self._sessions.dsn.label})
+        self._on_event("engine.moved", {"database": self._sessions.dsn.label})
 
 
 def _ms(seconds: float) -> bytes:

@@ -19,7 +19,7 @@ from landed.log.rules import (
     Delete,
     Mutation,
     NotLoaded,
-    Refusal,
+    Rejection,
     Request,
     SequenceInFlight,
     Trim,
@@ -28,8 +28,8 @@ from landed.log.rules import (
     Write,
 )
 from landed.log.rules.epochs import check_epoch_guard
-from landed.log.rules.judge import judge_write
-from landed.log.rules.shards import misrouted
+from landed.log.rules.judge import validate_write
+from landed.log.rules.shards import check_routing
 from landed.log.rules.writes import PlainWrite
 from landed.log.storage.group_commit.flush_gate import FlushGate
 from landed.log.storage.group_commit.group import size_of_change, too_large
@@ -46,12 +46,12 @@ from landed.log.storage.postgres.sessions import Sessions
 from landed.shared.clock import Clock
 from landed.shared.errors import (
     ConfigurationError,
+    IncompatibleStorageError,
     StorageDamagedError,
     StorageError,
-    StorageForeignError,
-    StorageRefusedError,
+    StorageRejectedError,
 )
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 
 _SLOW_S: Final = 0.05
 """A commit that takes longer may take for ever: then what can be answered does not wait."""
@@ -59,8 +59,8 @@ _SLOW_S: Final = 0.05
 
 _LASTING: Final = (
     ConfigurationError,
-    StorageRefusedError,
-    StorageForeignError,
+    StorageRejectedError,
+    IncompatibleStorageError,
     StorageDamagedError,
 )
 
@@ -79,12 +79,14 @@ class PostgresEngine:
 
     not_leader = None
 
-    def __init__(self, sessions: Sessions, *, limits: Limits, clock: Clock, note: Note) -> None:
+    def __init__(
+        self, sessions: Sessions, *, limits: Limits, clock: Clock, on_event: EventCallback
+    ) -> None:
         """Nothing is opened yet: ``await open()`` first."""
         self._sessions = sessions
         self._limits = limits
         self._clock = clock
-        self._note = note
+        self._on_event = on_event
         self.gate = FlushGate(os.environ)
         """For tests: hold, slow or fail a commit."""
         self._writer = ThreadPoolExecutor(1, "landed-commit")
@@ -111,7 +113,7 @@ class PostgresEngine:
         self._readers = Readers(
             self._sessions,
             limits=self._limits,
-            note=self._note,
+            on_event=self._on_event,
             settled=self._check_drained,
             told=self._show,
         )
@@ -120,7 +122,7 @@ class PostgresEngine:
             limits=self._limits,
             clock=self._clock,
             gate=self.gate,
-            note=self._note,
+            on_event=self._on_event,
         )
         try:
             self._position = await self._loop.run_in_executor(self._writer, self._committer.open)
@@ -132,7 +134,7 @@ class PostgresEngine:
             lambda: reclaim(self._committer.connect()),
             self._writer,
             interval_s=self._limits.reclaim_after_s,
-            note=self._note,
+            on_event=self._on_event,
             began=lambda: None,
             settled=self._check_drained,
         )
@@ -208,10 +210,10 @@ class PostgresEngine:
 
     # --- taking changes
 
-    def _refusal(self, change: Mutation) -> Refusal | None:
+    def _refusal(self, change: Mutation) -> Rejection | None:
         """Say why a change is not taken; None if it is."""
         if not isinstance(change, Trim) and len(change.parts) != 1:
-            refusal = misrouted(change, self._limits)
+            refusal = check_routing(change, self._limits)
             if refusal is not None:
                 return refusal
         if too := too_large(change, self._limits):
@@ -225,7 +227,7 @@ class PostgresEngine:
         if self._uncommitted is None or not isinstance(change, Write):
             return None
         try:
-            result = judge_write(change, self._uncommitted, now_ms=0, seq_jump_max=0)
+            result = validate_write(change, self._uncommitted, now_ms=0, seq_jump_max=0)
         except CacheMiss:
             return None
         return result if isinstance(result, SequenceInFlight) else None
@@ -320,7 +322,7 @@ class PostgresEngine:
             self._answer(iter(verdicts))
             self._readers.published()
             return
-        self._note(
+        self._on_event(
             "writer.flush_failed", {"error": str(error), "changes": len(judged.group.staged)}
         )
         answer = (
@@ -338,7 +340,7 @@ class PostgresEngine:
     def _fail(self, error: BaseException) -> None:
         """Answer a group that was not even judged: nothing was sent that could be committed."""
         group = self._running
-        self._note(
+        self._on_event(
             "writer.load_failed", {"error": str(error) or repr(error), "changes": len(group)}
         )
         answer = _refusal_for(error)
@@ -383,7 +385,9 @@ class PostgresEngine:
         """The commit is not through in time: nothing waits behind it without a bound."""
         self._is_stuck = True
         waiting = self._arrivals.take_all()
-        self._note("engine.commit_stuck", {"changes": len(self._running), "behind": len(waiting)})
+        self._on_event(
+            "engine.commit_stuck", {"changes": len(self._running), "behind": len(waiting)}
+        )
         self._answer(
             iter([ChangeVerdict(arrival, Busy(), AnswerWhen.REFUSED) for arrival in waiting])
         )
@@ -400,7 +404,7 @@ class PostgresEngine:
 
     def _note_committed(self, judged: Judged) -> None:
         group = judged.group
-        self._note("writer.committed", {"changes": len(group.staged), "bytes": group.bytes})
+        self._on_event("writer.committed", {"changes": len(group.staged), "bytes": group.bytes})
         if any(staged.batch is None for staged in group.staged):
             self._reclaimer.expect()
 
@@ -419,7 +423,7 @@ class PostgresEngine:
 
     def _leave(self) -> None:
         """Stop waiting for the server: hang up, which takes nothing back."""
-        self._note("engine.left", {"changes": len(self._running)})
+        self._on_event("engine.left", {"changes": len(self._running)})
         self._get_stuck()
         self._committer.hang_up()
         self._readers.hang_up()

@@ -20,7 +20,7 @@ import psycopg
 from landed.log.limits import Limits
 from landed.log.storage.interface import LogIdentity
 from landed.log.storage.postgres.schema import MARGIN, ORDINAL_BITS, TURNS_MAX
-from landed.shared.errors import StorageError, StorageForeignError
+from landed.shared.errors import IncompatibleStorageError, StorageError
 from landed.shared.postgres.failures import TransactionPhase, storage_error
 from landed.shared.postgres.settings import transaction
 
@@ -88,7 +88,7 @@ def settle_place(connection: psycopg.Connection[Any], limits: Limits) -> LogIden
             if is_copy or found.timeline != timeline:
                 shift = max(highest >> ORDINAL_BITS, xid + found.shift) + MARGIN - xid
                 if xid + shift + MARGIN > TURNS_MAX:
-                    raise StorageForeignError("this log has used up the positions of its feed")
+                    raise IncompatibleStorageError("this log has used up the positions of its feed")
                 connection.execute(
                     "UPDATE landed.landed_log SET restore_epoch = %s, cluster = %s, made_as = %s, "
                     "timeline = %s, shift = %s",
@@ -127,7 +127,7 @@ def _cluster(connection: psycopg.Connection[Any]) -> str:
 
 def _check_finished(found: _Found) -> None:
     if found.cluster == UNFINISHED:
-        raise StorageForeignError(
+        raise IncompatibleStorageError(
             f"here lies an unfinished copy of log {found.log_id}: run `landed copy` again to its "
             "end, or drop its tables"
         )
@@ -137,7 +137,7 @@ def _check_frozen(found: _Found, limits: Limits) -> None:
     for name in ("num_shards", "routing_rule"):
         had, wanted = getattr(found, name), getattr(limits, name)
         if had != wanted:
-            raise StorageForeignError(
+            raise IncompatibleStorageError(
                 f"this log was made with {name}={had}, not {wanted}; that is frozen: start with "
                 f"--set {name}={had}"
             )

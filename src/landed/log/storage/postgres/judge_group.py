@@ -8,16 +8,16 @@ from typing import NamedTuple, cast
 
 from landed.log.limits import Limits
 from landed.log.rules import (
-    Answer,
     Appended,
     Deleted,
+    LogResponse,
     Mutation,
-    Refusal,
+    Rejection,
     Trim,
     Trimmed,
     Write,
 )
-from landed.log.rules.judge import AdmittedChanges, judge_delete, judge_trim, judge_write
+from landed.log.rules.judge import AdmittedChanges, validate_delete, validate_trim, validate_write
 from landed.log.rules.writes import keys_of
 from landed.log.storage.group_commit.group import Group
 from landed.log.storage.group_commit.uncommitted import UncommittedState
@@ -41,7 +41,7 @@ class ChangeVerdict(NamedTuple):
     """What the rules say of one change."""
 
     arrival: WaitingChange
-    answer: Answer
+    answer: LogResponse
     fate: AnswerWhen
 
 
@@ -98,17 +98,17 @@ def judge(
     for arrival in arrivals:
         change = arrival.change
         now_ms = max([stamp, *[uncommitted.head(key).last_ms for key in keys_of(change)]])
-        result: AdmittedChanges | Refusal
+        result: AdmittedChanges | Rejection
         if isinstance(change, Write):
-            result = judge_write(
+            result = validate_write(
                 change, uncommitted, now_ms=now_ms, seq_jump_max=limits.client_seq_jump_max
             )
         elif isinstance(change, Trim):
-            result = judge_trim(change, uncommitted, now_ms=now_ms)
+            result = validate_trim(change, uncommitted, now_ms=now_ms)
         else:
-            result = judge_delete(change, uncommitted, now_ms=now_ms)
+            result = validate_delete(change, uncommitted, now_ms=now_ms)
         if type(result) is not tuple:
-            refusal = cast("Refusal", result)
+            refusal = cast("Rejection", result)
             leans = uncommitted.may_withdraw(refusal, change)
             fate = AnswerWhen.LEANING if leans else AnswerWhen.REFUSED
             verdicts.append(ChangeVerdict(arrival, refusal, fate))
@@ -121,7 +121,7 @@ def judge(
             fate = AnswerWhen.LEANING if leans else AnswerWhen.REFUSED
             verdicts.append(ChangeVerdict(arrival, Trimmed(), fate))
             continue
-        answer: Answer
+        answer: LogResponse
         if isinstance(change, Write):
             states = uncommitted.accept(steps, change.client_id)
             position = group.add_write(change, steps, states, position)

@@ -21,7 +21,7 @@ from landed.log.rules import (
     Page,
     Read,
 )
-from landed.log.rules.reads import details_of, select
+from landed.log.rules.reads import build_details, select
 from landed.log.storage.postgres.pipeline import BoundStatement, Statement
 from landed.log.storage.postgres.rows import (
     ENTRY_COLUMNS,
@@ -172,7 +172,7 @@ def details_from(key: AggregateKey, rows: Sequence[Sequence[Any]]) -> Details | 
     Raises:
         StorageDamagedError: the head is not what was written.
     """
-    return details_of(key, _head(key, rows[0]) if rows else NEVER)
+    return build_details(key, _head(key, rows[0]) if rows else NEVER)
 
 
 def feed_call(read: FeedRead, budget: int) -> BoundStatement:

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 import psycopg
 
 from landed.log.limits import Limits
-from landed.log.rules import Answer, FeedPage, FeedRead, GetDetails, Read, Unknown
+from landed.log.rules import FeedPage, FeedRead, GetDetails, LogResponse, Read, Unknown
 from landed.log.storage.interface import OnAnswer
 from landed.log.storage.postgres.pages import (
     details_call,
@@ -30,7 +30,7 @@ from landed.log.storage.postgres.pipeline import (
 )
 from landed.log.storage.postgres.sessions import Sessions
 from landed.shared.errors import StorageError
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 from landed.shared.postgres.failures import FailureKind, TransactionPhase, explain, storage_error
 from landed.shared.postgres.settings import SET_LOCALLY
 
@@ -56,14 +56,14 @@ class Readers:
         sessions: Sessions,
         *,
         limits: Limits,
-        note: Note,
+        on_event: EventCallback,
         settled: Callable[[], None],
         told: Callable[[int], None],
     ) -> None:
         """``settled`` is called when reads were answered, ``told`` with each position shown."""
         self._sessions = sessions
         self._limits = limits
-        self._note = note
+        self._on_event = on_event
         self._settled = settled
         self._told = told
         self._loop = asyncio.get_running_loop()
@@ -135,16 +135,16 @@ class Readers:
             future.add_done_callback(partial(self._finish, part))
 
     def _finish(
-        self, part: list[tuple[ReadRequest, OnAnswer]], future: asyncio.Future[list[Answer]]
+        self, part: list[tuple[ReadRequest, OnAnswer]], future: asyncio.Future[list[LogResponse]]
     ) -> None:
         self._running -= 1
         error = future.exception()
-        answers: Sequence[Answer]
+        answers: Sequence[LogResponse]
         if error is None:
             answers = future.result()
         else:
             answers = [Unknown(f"the log could not be read: {error}")] * len(part)
-            self._note("writer.read_failed", {"error": repr(error), "reads": len(part)})
+            self._on_event("writer.read_failed", {"error": repr(error), "reads": len(part)})
         for (_, done), answer in zip(part, answers, strict=True):
             if isinstance(answer, FeedPage) and answer.entries:
                 self._told(answer.entries[-1].position)
@@ -153,7 +153,7 @@ class Readers:
 
     # --- on a thread
 
-    def _read(self, asked: Sequence[ReadRequest]) -> list[Answer]:
+    def _read(self, asked: Sequence[ReadRequest]) -> list[LogResponse]:
         """Ask for all of them in one round trip. A connection found dead is replaced once."""
         budget = self._limits.max_response_size
         calls = [_call(each, budget) for each in asked]
@@ -191,7 +191,7 @@ class Readers:
 
     # --- waiting for the feed
 
-    def _fed(self, read: FeedRead, done: OnAnswer, until: float, answer: Answer) -> None:
+    def _fed(self, read: FeedRead, done: OnAnswer, until: float, answer: LogResponse) -> None:
         """Pass an answer on, or wait on where it holds nothing new and there is time."""
         left = until - self._loop.time()
         if self._is_ending or not _is_nothing(read, answer) or left <= 0:
@@ -216,7 +216,7 @@ class Readers:
         for read, waiters in together.items():
             self._ask(read, partial(self._looked, waiters))
 
-    def _looked(self, waiters: Sequence[_Waiter], answer: Answer) -> None:
+    def _looked(self, waiters: Sequence[_Waiter], answer: LogResponse) -> None:
         for read, done, timer in waiters:
             self._fed(read, done, timer.when(), answer)
 
@@ -234,7 +234,7 @@ def _call(asked: ReadRequest, budget: int) -> BoundStatement:
     return feed_call(asked, budget)
 
 
-def _answer(asked: ReadRequest, rows: Sequence[Sequence[Any]]) -> Answer:
+def _answer(asked: ReadRequest, rows: Sequence[Sequence[Any]]) -> LogResponse:
     try:
         if isinstance(asked, Read):
             return page_of(asked, rows)
@@ -245,5 +245,5 @@ def _answer(asked: ReadRequest, rows: Sequence[Sequence[Any]]) -> Answer:
         return Unknown(f"the log could not be read: {error}")
 
 
-def _is_nothing(read: FeedRead, answer: Answer) -> bool:
+def _is_nothing(read: FeedRead, answer: LogResponse) -> bool:
     return isinstance(answer, FeedPage) and not answer.entries and answer.next_after == read.after

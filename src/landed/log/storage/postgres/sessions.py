@@ -11,7 +11,7 @@ from landed.log.storage.interface import LogIdentity
 from landed.log.storage.postgres.feed_positions import settle_place
 from landed.log.storage.postgres.schema import PART, RIGHTS, STEPS
 from landed.shared.errors import ConfigurationError
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 from landed.shared.postgres.checks import (
     ServerSettings,
     check,
@@ -34,12 +34,12 @@ class Sessions:
     """Opens connections to one log."""
 
     def __init__(
-        self, dsn: Dsn, *, limits: Limits, note: Note, accept_data_loss: bool = False
+        self, dsn: Dsn, *, limits: Limits, on_event: EventCallback, accept_data_loss: bool = False
     ) -> None:
         """Nothing is opened yet."""
         self.dsn = dsn
         self._limits = limits
-        self._note = note
+        self._on_event = on_event
         self._accepts_loss = accept_data_loss or _switch(dsn, "accept_data_loss", default=False)
         self.prepares = _switch(dsn, "prepare", default=True)
         """Whether statements are prepared."""
@@ -72,7 +72,7 @@ class Sessions:
             raise
         if self._is_first:
             self._is_first = False
-            self._note(
+            self._on_event(
                 "engine.opened", {"database": self.dsn.label, "acknowledged": meaning_of(server)}
             )
         return connection, identity, commits
@@ -92,7 +92,9 @@ class Sessions:
         """A pooler hands sessions on without what was prepared in them: from now on, do without."""
         if self.prepares:
             self.prepares = False
-            self._note("engine.unprepared", {"why": "a pooler does not keep prepared statements"})
+            self._on_event(
+                "engine.unprepared", {"why": "a pooler does not keep prepared statements"}
+            )
 
     def _commits_of(self, server: ServerSettings) -> str:
         """Choose how to commit: as the server does, but never weaker than its own disk."""

@@ -21,9 +21,9 @@ from landed.log.storage.sqlite.format.schema import (
 )
 from landed.shared.errors import (
     ConfigurationError,
+    IncompatibleStorageError,
     StorageDamagedError,
     StorageError,
-    StorageForeignError,
 )
 from landed.shared.sqlite_files import create_private
 
@@ -93,12 +93,12 @@ def check_header(path: Path) -> bool:
     if not header:
         return False
     if len(header) < _HEADER_BYTES or not header.startswith(_MAGIC):
-        raise StorageForeignError(
+        raise IncompatibleStorageError(
             f"{path} is not a SQLite database, so it is no log: name another file"
         )
     application = int.from_bytes(header[68:72])
     if application != APPLICATION_ID:
-        raise StorageForeignError(
+        raise IncompatibleStorageError(
             f"{path} is a SQLite database of another application "
             f"(application id {application:#010x}): name another file"
         )
@@ -232,7 +232,7 @@ def read_meta(connection: sqlite3.Connection, path: Path) -> dict[str, str]:
         (mode,) = connection.execute("PRAGMA journal_mode").fetchone()
         (version,) = connection.execute("PRAGMA user_version").fetchone()
         if version != SCHEMA_VERSION:
-            raise StorageForeignError(
+            raise IncompatibleStorageError(
                 f"{path} has schema version {version}, this Landed knows {SCHEMA_VERSION}: "
                 "open it with the version of Landed that made it"
             )
@@ -247,7 +247,7 @@ def read_meta(connection: sqlite3.Connection, path: Path) -> dict[str, str]:
         raise translated(error, f"cannot read {path}") from error
     if extra:
         names = ", ".join(str(name) for (name,) in extra)
-        raise StorageForeignError(
+        raise IncompatibleStorageError(
             f"{path} has triggers or views that no log has, and they may change what is written: "
             f"{names}; drop them, then run `landed log verify PATH`"
         )
@@ -300,7 +300,7 @@ def check_frozen(settings: dict[str, str], limits: Limits, path: Path) -> None:
         ("routing_rule", limits.routing_rule),
     ):
         if settings[name] != wanted:
-            raise StorageForeignError(
+            raise IncompatibleStorageError(
                 f"{path} was made with {name}={settings[name]}, not {wanted}; that is frozen: "
                 f"start with --set {name}={settings[name]}"
             )

@@ -14,8 +14,8 @@ from uuid import UUID
 import msgspec
 
 from landed.aggregates import fingerprint
+from landed.log.errors import UndecodableEventError
 from landed.log.rules import Event
-from landed.shared.errors import UndecodableEventError
 from landed.shared.ids import AggregateKey
 
 ORG: Final = UUID("6c616e64-6564-4000-8000-6163636f756e")

@@ -12,7 +12,6 @@ from typing import Final, NamedTuple
 
 from landed.log.rules import (
     AggregateMissing,
-    Answer,
     Appended,
     Batch,
     BelowFirstVersion,
@@ -26,6 +25,7 @@ from landed.log.rules import (
     GetDetails,
     Head,
     Lifecycle,
+    LogResponse,
     NotLoaded,
     Page,
     Part,
@@ -204,7 +204,7 @@ class Durable:
             taken = {pair: self.sequences[pair] for pair in pairs if pair in self.sequences}
         return VisibleState(self._visible, taken)
 
-    def untrue(self, request: Request, answer: Answer, seen: VisibleState) -> Iterator[str]:
+    def untrue(self, request: Request, answer: LogResponse, seen: VisibleState) -> Iterator[str]:
         """What an answer tells that was not so at any moment since its request (C1, C2, C5)."""
         match request, answer:
             case Write(), Appended():

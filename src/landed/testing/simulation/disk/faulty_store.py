@@ -8,11 +8,11 @@ from typing import Protocol
 
 from landed.log.rules import (
     AggregateMissing,
-    Answer,
     BelowFirstVersion,
     FeedPage,
     FeedRead,
     Head,
+    LogResponse,
     Page,
     Read,
     Request,
@@ -20,7 +20,7 @@ from landed.log.rules import (
 from landed.log.storage.interface import LogIdentity, LogStore, Staged, Stored
 from landed.shared.errors import StorageError
 from landed.shared.ids import AggregateKey, ClientId
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 from landed.testing.simulation.disk.expected_log import Durable, VisibleState
 from landed.testing.simulation.disk.torn_writes import DiskImage
 
@@ -64,7 +64,12 @@ class SimStore:
     """A store that a seed can fail, doubt or cut off in a commit. Implements ``LogStore``."""
 
     def __init__(
-        self, store: LogStore, disk: SimulatedDisk, *, on_crash: Callable[[], None], note: Note
+        self,
+        store: LogStore,
+        disk: SimulatedDisk,
+        *,
+        on_crash: Callable[[], None],
+        note: EventCallback,
     ) -> None:
         """``note`` takes ``disk.full``, ``disk.crash_torn`` and so on, when they happen."""
         self._store = store
@@ -171,6 +176,6 @@ class SimStore:
         """The oldest group that was flushed and not visible is visible now."""
         self._disk.durable.published()
 
-    def untrue(self, request: Request, answer: Answer, seen: VisibleState) -> Iterator[str]:
+    def untrue(self, request: Request, answer: LogResponse, seen: VisibleState) -> Iterator[str]:
         """What an answer tells that is not flushed: durable, then visible."""
         return self._disk.durable.untrue(request, answer, seen)

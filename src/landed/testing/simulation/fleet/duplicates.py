@@ -13,14 +13,9 @@ from contextlib import suppress
 from random import Random
 from typing import TYPE_CHECKING, Final
 
+from landed.log.errors import SequenceInFlightError, SequenceTakenError, VersionConflictError
 from landed.log.rules import Appended, Write
-from landed.shared.errors import (
-    LandedError,
-    OutcomeUnknownError,
-    SequenceInFlightError,
-    SequenceTakenError,
-    VersionConflictError,
-)
+from landed.shared.errors import LandedError, OutcomeUnknownError
 
 if TYPE_CHECKING:
     from landed.log.client.log import Log

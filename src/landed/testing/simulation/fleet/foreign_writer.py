@@ -13,8 +13,9 @@ from uuid import UUID
 
 from landed.log.client.options import PoolOptions
 from landed.log.client.pool.pool import Pool
+from landed.log.errors import SequenceTakenError
 from landed.log.rules import ANY, Event, Read, ReadFilters, Write
-from landed.shared.errors import LandedError, SequenceTakenError
+from landed.shared.errors import LandedError
 from landed.shared.ids import AggregateKey, EventId
 from landed.testing.simulation.bank.domain import BankEventType, Movement, account_key, encode
 from landed.testing.simulation.fleet.recording import WatchedLog
@@ -36,7 +37,7 @@ async def run_foreign_writer(plan: RunPlan, history: History, address: str) -> N
     rng = sim_loop().stream("stranger")  # recorded seeds depend on this name
     key = account_key(rng.choice(plan.accounts))
     options = PoolOptions(addresses=(address,), busy_retries=plan.busy_retries)
-    pool = Pool(options, jitter=rng, note=history.noter(HOST))
+    pool = Pool(options, jitter=rng, on_event=history.noter(HOST))
     log = WatchedLog(pool, history, HOST)
     try:
         for number in range(1, rng.randint(2, 5)):

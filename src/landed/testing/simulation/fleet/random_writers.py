@@ -17,6 +17,7 @@ from uuid import UUID
 from landed.log.client.options import PoolOptions
 from landed.log.client.pool.assign import BreakerState
 from landed.log.client.pool.pool import Pool
+from landed.log.errors import AggregateMissingError, TrimmedError
 from landed.log.rules import (
     ANY,
     Delete,
@@ -30,7 +31,7 @@ from landed.log.rules import (
     Write,
 )
 from landed.log.rules.writes import keys_of
-from landed.shared.errors import AggregateMissingError, LandedError, TrimmedError
+from landed.shared.errors import LandedError
 from landed.shared.ids import AggregateKey, ClientId, EventId
 from landed.testing.simulation.fleet.recording import WatchedLog
 from landed.testing.simulation.history import History, WriterAct
@@ -81,7 +82,7 @@ async def _run_writer(
 ) -> None:
     rng = sim_loop().stream(f"{HOST}/{number}")
     options = PoolOptions(addresses=(address,), busy_retries=plan.busy_retries)
-    pool = Pool(options, jitter=rng, note=history.noter(HOST))
+    pool = Pool(options, jitter=rng, on_event=history.noter(HOST))
     log = WatchedLog(pool, history, HOST)
     kept = _Kept({}, {}, [])
     try:
@@ -187,7 +188,7 @@ async def _keep_reading(
 ) -> None:
     """Read the writers' aggregates and accounts all the time, so that caches miss."""
     rng = sim_loop().stream("visitor")
-    pool = Pool(PoolOptions(addresses=(address,)), jitter=rng, note=history.noter("reader"))
+    pool = Pool(PoolOptions(addresses=(address,)), jitter=rng, on_event=history.noter("reader"))
     keys = (*plan.writer_keys, *plan.writer_keys, *plan.keys)
     after = 0
     try:

@@ -14,11 +14,11 @@ from typing import Final
 
 from landed.log.client.log import Log, LogInfo, LogRequest, T, for_decisions
 from landed.log.rules import (
-    Answer,
     Appended,
     Batch,
     Busy,
     Details,
+    LogResponse,
     NotLeader,
     Page,
     Read,
@@ -203,7 +203,7 @@ class WatchedEngine:
 
         seen = self._store.see(request)
 
-        def checked(answer: Answer) -> None:
+        def checked(answer: LogResponse) -> None:
             if not self._store.is_dead:
                 self._history.broken += self._store.untrue(request, answer, seen)
             if isinstance(answer, Busy) and isinstance(request, Write):
@@ -213,7 +213,7 @@ class WatchedEngine:
 
         return checked
 
-    def _as_told(self, answer: Answer) -> Answer:
+    def _as_told(self, answer: LogResponse) -> LogResponse:
         """Now and then what landed is told as unknown, as by a server that gave a flush up."""
         if (
             isinstance(answer, Appended)

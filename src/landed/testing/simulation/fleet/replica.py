@@ -63,7 +63,7 @@ class SimulatedReplica:
                 max_connections=plan.connections_max,
                 busy_retries=plan.busy_retries,
             )
-            self._pool: Log = Pool(options, jitter=rng, note=note)
+            self._pool: Log = Pool(options, jitter=rng, on_event=note)
         self._behind = DuplicatedWrites(plan, rng)
         self._loop = SafeLoop(
             WatchedLog(self._pool, self._history, self.name, behind=self._behind),

@@ -21,7 +21,7 @@ from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import LogStore
 from landed.log.storage.memory import MemoryStore
 from landed.shared.clock import Clock
-from landed.shared.instrumentation import Note
+from landed.shared.instrumentation import EventCallback
 from landed.testing.simulation.disk.expected_log import Durable
 from landed.testing.simulation.disk.faulty_store import SimStore
 from landed.testing.simulation.disk.torn_writes import (
@@ -67,7 +67,7 @@ class Disk:
         """The log file of the latest server process; None if the log is in memory."""
         return None if self._root is None else self._root / str(self._starts) / _FILE
 
-    def insert(self, *, on_crash: Callable[[], None], note: Note) -> SimStore:
+    def insert(self, *, on_crash: Callable[[], None], note: EventCallback) -> SimStore:
         """Make the store of a new server process. ``on_crash`` is called when the machine crashes."""
         return SimStore(self._store(), self, on_crash=on_crash, note=note)
 
@@ -124,9 +124,9 @@ class Disk:
         """The next server process finds a commit half written."""
         self._image = tear_commit(before, after, self._rng)
 
-    async def open(self, *, clock: Clock, note: Note) -> GroupCommitWriter:
+    async def open(self, *, clock: Clock, note: EventCallback) -> GroupCommitWriter:
         """Open the log to read it: this engine changes nothing and never crashes."""
-        writer = GroupCommitWriter(self._store(), limits=self.limits, clock=clock, note=note)
+        writer = GroupCommitWriter(self._store(), limits=self.limits, clock=clock, on_event=note)
         await writer.open()
         return writer
 

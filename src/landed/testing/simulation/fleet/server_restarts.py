@@ -41,7 +41,7 @@ class _ServerProcess:
         """Open what is on the disk and serve it."""
         clock = sim_loop().clock(HOST)
         self.writer = GroupCommitWriter(
-            self.store, limits=self._owner.disk.limits, clock=clock, note=self._note
+            self.store, limits=self._owner.disk.limits, clock=clock, on_event=self._note
         )
         await self.writer.open()
         watched = WatchedEngine(self.writer, self._owner.history, HOST, self.store)
@@ -51,7 +51,7 @@ class _ServerProcess:
             port=PORT,
             limits=self._owner.disk.limits,
             clock=clock,
-            note=self._note,
+            on_event=self._note,
         )
 
     def _note(self, name: str, fields: Mapping[str, object]) -> None:

@@ -27,7 +27,7 @@ from heapq import heapify, heappop, heappush
 from random import Random
 from typing import Any, Final, TypeVar
 
-from landed.shared.instrumentation import Note, forget
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.testing.simulation.loop.clock import HostClock
 from landed.testing.simulation.loop.faults import CALM, FaultSettings
 from landed.testing.simulation.loop.handles import SimHandle, SimTask
@@ -83,7 +83,7 @@ class SimLoop(base_events.BaseEventLoop):
         seed: int | str = 0,
         *,
         faults: FaultSettings = CALM,
-        note: Note = forget,
+        note: EventCallback = ignore_event,
         horizon_s: float = HORIZON_S,
     ) -> None:
         super().__init__()
@@ -364,7 +364,7 @@ def run(
     *,
     seed: int | str = 0,
     faults: FaultSettings = CALM,
-    note: Note = forget,
+    note: EventCallback = ignore_event,
     horizon_s: float = HORIZON_S,
 ) -> T:
     """Run a coroutine on a fresh loop: ``asyncio.run``, as a function of a seed.

@@ -14,7 +14,7 @@ from landed.testing.simulation.loop.address import HostAndPort, SimSocket, conne
 from landed.testing.simulation.loop.transport import SimTransport
 
 if TYPE_CHECKING:
-    from landed.shared.instrumentation import Note
+    from landed.shared.instrumentation import EventCallback
     from landed.testing.simulation.loop.faults import FaultSettings
 
 LOCALHOST: Final = "127.0.0.1"
@@ -137,7 +137,11 @@ class Network:
     """Everything between the hosts of one run."""
 
     def __init__(
-        self, loop: asyncio.AbstractEventLoop, rng: Random, faults: FaultSettings, note: Note
+        self,
+        loop: asyncio.AbstractEventLoop,
+        rng: Random,
+        faults: FaultSettings,
+        note: EventCallback,
     ) -> None:
         self.loop = loop
         self.faults = faults

@@ -28,7 +28,7 @@ from landed.log.rules import (
     Trim,
     Write,
 )
-from landed.log.rules.judge import judge_delete, judge_trim, judge_write
+from landed.log.rules.judge import validate_delete, validate_trim, validate_write
 from landed.log.storage.aggregate_state import AggregateState
 from landed.log.storage.group_commit.group import Group
 from landed.log.storage.sqlite import SqliteStore
@@ -83,7 +83,7 @@ class LogFile:
         self.now_ms += 1
         now_ms = self.now_ms
         if isinstance(change, Write):
-            steps = judge_write(change, self, now_ms=now_ms, seq_jump_max=0)
+            steps = validate_write(change, self, now_ms=now_ms, seq_jump_max=0)
             assert isinstance(steps, tuple)
             states = [
                 self._states.setdefault(step.key, AggregateState(step.key, NEVER)) for step in steps
@@ -91,9 +91,9 @@ class LogFile:
             self.position = group.add_write(change, steps, states, self.position)
         else:
             steps = (
-                judge_trim(change, self, now_ms=now_ms)
+                validate_trim(change, self, now_ms=now_ms)
                 if isinstance(change, Trim)
-                else judge_delete(change, self, now_ms=now_ms)
+                else validate_delete(change, self, now_ms=now_ms)
             )
             assert isinstance(steps, tuple)
             states = [

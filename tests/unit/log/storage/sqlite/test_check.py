@@ -9,7 +9,7 @@ import pytest
 from landed.log.storage.sqlite.format.packs import drop
 from landed.log.storage.sqlite.lookup import find_head_by_number
 from landed.log.storage.sqlite.tools.verify import verify
-from landed.shared.errors import ConfigurationError, StorageForeignError, StorageInUseError
+from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageInUseError
 from tests.unit.log.storage.sqlite.logfile import A, B, key, opened, raw
 
 
@@ -101,5 +101,5 @@ def test_what_is_no_log_is_told_so(tmp_path: Path) -> None:
     with pytest.raises(ConfigurationError, match="is empty"):
         verify(tmp_path / "log.db")
     (tmp_path / "log.db").write_bytes(b"x" * 200)
-    with pytest.raises(StorageForeignError):
+    with pytest.raises(IncompatibleStorageError):
         verify(tmp_path / "log.db")

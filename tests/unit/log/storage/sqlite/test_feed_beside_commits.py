@@ -39,7 +39,7 @@ async def test_a_generation_that_begins_while_the_feed_is_read_is_in_the_feed(
             published.set()
 
     writer = await open_sqlite(
-        tmp_path / "log.db", limits=Limits(inline_commit_ms=0), clock=SystemClock(), note=note
+        tmp_path / "log.db", limits=Limits(inline_commit_ms=0), clock=SystemClock(), on_event=note
     )
     assert isinstance(await ask(writer, write(1)), Appended)
     await ask(writer, Delete(CLIENT, (DeletePart(KEY, ANY, True, False),)))

@@ -15,9 +15,9 @@ from landed.log.storage.sqlite import SqliteStore
 from landed.log.storage.sqlite.format.schema import SCHEMA_VERSION
 from landed.shared.errors import (
     ConfigurationError,
+    IncompatibleStorageError,
     LandedError,
     StorageDamagedError,
-    StorageForeignError,
     StorageInUseError,
 )
 from tests.support import forked
@@ -48,7 +48,7 @@ def test_a_missing_directory_is_named(tmp_path: Path) -> None:
 @pytest.mark.parametrize("content", [b"hello", b"hello" * 1000, b"SQLite format 3\x00"])
 def test_a_file_that_is_no_database_is_left_alone(path: Path, content: bytes) -> None:
     path.write_bytes(content)
-    assert "is not a SQLite database" in refusal(path, StorageForeignError)
+    assert "is not a SQLite database" in refusal(path, IncompatibleStorageError)
     assert content == path.read_bytes()
 
 
@@ -57,7 +57,7 @@ def test_another_application_s_database_is_left_alone(path: Path) -> None:
         connection.execute("CREATE TABLE mine (x)")
         connection.commit()
     before = path.read_bytes()
-    assert "of another application" in refusal(path, StorageForeignError)
+    assert "of another application" in refusal(path, IncompatibleStorageError)
     assert before == path.read_bytes()
     assert {"log.db", "log.db.lock"} == {file.name for file in path.parent.iterdir()}
 
@@ -69,16 +69,16 @@ def test_a_file_of_another_schema_is_refused_in_one_sentence(path: Path, version
         pass
     with raw(path) as connection:
         connection.execute(f"PRAGMA user_version = {version}")
-    message = refusal(path, StorageForeignError)
+    message = refusal(path, IncompatibleStorageError)
     assert f"has schema version {version}, this Landed knows {SCHEMA_VERSION}" in message
 
 
 def test_shards_and_routing_are_frozen_by_the_first_start(path: Path) -> None:
     with opened(path, num_shards=4, routing_rule="org_id") as log:
         log.write(key(1), 1)
-    message = refusal(path, StorageForeignError, num_shards=8, routing_rule="org_id")
+    message = refusal(path, IncompatibleStorageError, num_shards=8, routing_rule="org_id")
     assert "start with --set num_shards=4" in message
-    message = refusal(path, StorageForeignError, num_shards=4)
+    message = refusal(path, IncompatibleStorageError, num_shards=4)
     assert "start with --set routing_rule=org_id" in message
     with opened(path, num_shards=4, routing_rule="org_id") as log:
         assert [1] == log.versions(key(1))
