@@ -177,7 +177,7 @@ def answer_of(operation: Operation, failure: Failure) -> Rejection | Unknown | F
     if kind is Misrouted:
         return Misrouted(failure.code == _NOTHING_TO_ROUTE_BY, *told)
     has_key = len(kind._fields) > len(told)
-    return cast("Refusal | Unknown", kind(None, *told) if has_key else kind(*told))
+    return cast("Rejection | Unknown", kind(None, *told) if has_key else kind(*told))
 
 
 def _field(fields: Fields, name: str) -> Any:

@@ -41,10 +41,12 @@ from landed.log.rules import (
     VersionConflict,
 )
 from landed.shared.errors import (
+    ConfigurationError,
     LandedError,
     Outcome,
     OutcomeUnknownError,
     RetryAction,
+    StorageError,
 )
 from landed.shared.ids import AggregateKey
 
@@ -406,8 +408,8 @@ def every_error() -> list[LandedError]:
         E.LeaderNotFoundError([("a:1", E.ConnectFailedError("refused"))]),
         E.ConnectTimeoutError("late"),
         E.ReadTimeoutError(),
-        E.StorageError("lost", is_outcome_known=False),
-        E.ConfigurationError("no such limit"),
+        StorageError("lost", is_outcome_known=False),
+        ConfigurationError("no such limit"),
         E.NoFeedError(),
         E.VersionConflictError(expected=1, actual=2, key=KEY),
     ]
