@@ -106,13 +106,13 @@ def _typed_aggregates(plan: Plan, report: Report, runner: asyncio.Runner, second
     """A function that decides on a typed aggregate, for good, against the loop, for minutes."""
     report.doing("loop: typed aggregates")
     place = f"sqlite:///{plan.folder}/typed"
-    program = Landed("bench", f"{place}.sqlite", caller="everybody")
+    program = Landed("bench", f"{place}.sqlite", caller="anonymous")
     log, stack = runner.run(connect(f"{place}-loop.sqlite")), AsyncExitStack()
     runner.run(stack.enter_async_context(program.lifespan()))
     safe = SafeLoop(log, identity=IDENTITY, projection=MemoryProjection(), domain=Accounts())
 
     async def once() -> None:
-        await program.do(add, key=str(uuid4()), card="x", cents=CENTS)
+        await program.run(add, key=str(uuid4()), card="x", cents=CENTS)
 
     deposits = {"typed": once, "loop": OneAccount(log, safe).deposit}
     cpu_us: dict[str, list[float]] = {name: [] for name in deposits}

@@ -15,7 +15,7 @@ from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session
 
 from landed import Landed
-from landed.idempotency import Promises, contract_from
+from landed.idempotency import Capabilities, contract_from
 
 engine = create_engine("sqlite:///payments.sqlite")
 ACCOUNTS = {"Bearer 5ecret": "shop"}
@@ -30,7 +30,7 @@ def account(authorization: Annotated[str, Header()]) -> str:
 landed = Landed("payments", engine, caller=account)
 app = FastAPI()
 landed.install(app)
-app.include_router(landed.key_router(Promises(key_retention_s=30 * 24 * 3600, refusals=(402,))))
+app.include_router(landed.key_router(Capabilities(key_retention_s=30 * 24 * 3600, refusals=(402,))))
 
 
 @app.post("/charges", status_code=201, dependencies=[Depends(account)])
@@ -58,7 +58,7 @@ async def main() -> None:
 
         await asyncio.gather(*[send("invoice-481", 1200) for _ in range(3)])
         await send("invoice-481", 9900)
-        await http.post("/idempotency-keys/invoice-482/seal")
+        await http.post("/idempotency-keys/invoice-482/tombstone")
         await send("invoice-482", 500)
         document = (await http.get("/.well-known/landed-recipient")).json()
         contract = contract_from(document, source="http://bank, just read")

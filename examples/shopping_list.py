@@ -7,9 +7,9 @@ from fastapi.responses import FileResponse
 
 from landed import Landed
 
-landed = Landed("groceries", "sqlite:///groceries.sqlite", caller="everybody")
+landed = Landed("groceries", "sqlite:///groceries.sqlite", caller="anonymous")
 landed.browser_sync(key=lambda user, name: name)  # a name means the same list for everybody
 
 app = FastAPI()
-app.mount("/landed", landed.app())
+app.mount("/landed", landed.asgi())
 app.add_api_route("/", lambda: FileResponse(Path(__file__).with_suffix(".html")))

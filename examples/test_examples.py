@@ -63,8 +63,8 @@ def test_a_hot_card_serves_everybody():
     async def main():
         from gift_cards import Card, issue, landed, redeem
 
-        await landed.do(issue, key="hot", card="hot", cents=1000)
-        tills = [landed.do(redeem, key=f"till-{n}", card="hot", cents=1) for n in range(800)]
+        await landed.run(issue, key="hot", card="hot", cents=1000)
+        tills = [landed.run(redeem, key=f"till-{n}", card="hot", cents=1) for n in range(800)]
         await asyncio.gather(*tills)
         assert (await landed.get(Card, "hot")).cents == 200
         await landed.close()

@@ -116,7 +116,7 @@ async def test_a_checkout_is_made_once_however_often_the_buyer_asks(shop):
     async with rolled_back(shop) as (buyers, world):
         order = (await buyers.post(f"{await buyers.concert(3)}/orders", seats=[1, 3])).json()
         answer = httpx.Response(200, json={"url": "https://stripe.example/pay"})
-        world.answer(shop.checkout, answer)
+        world.respond(shop.checkout, answer)
         for _ in range(3):
             paying = await buyers.post(f"/orders/{order['id']}/checkout")
             assert paying.json() == {"url": "https://stripe.example/pay"}
@@ -135,7 +135,7 @@ async def test_a_lost_answer_about_tickets_is_asked_for_again_under_the_same_key
 
     async with rolled_back(shop) as (buyers, world):
         order = (await buyers.post(f"{await buyers.concert(1)}/orders", seats=[1])).json()["id"]
-        world.answer(shop.issue, tickets)
+        world.respond(shop.issue, tickets)
         await pay(shop, world, order)
         await world.settle()
         assert await buyers.state(order) == "paid"  # nobody knows about the tickets

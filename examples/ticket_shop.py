@@ -14,7 +14,7 @@ from sqlalchemy import ForeignKey, func, select, update
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
-from landed import Landed, Refused
+from landed import Landed, Rejected
 from landed.webhooks import Api, ReceivedEvent, Stripe
 
 HOLD = timedelta(minutes=10)
@@ -117,7 +117,7 @@ async def refund(api, order_id: int, payment: str):
 @refund.done
 async def refunded(result, db: AsyncSession) -> None:
     order = await locked(db, int(result.key))
-    order.state = "refunded" if result.happened else "refund refused"
+    order.state = "refunded" if result.succeeded else "refund refused"
 
 
 @stripe.on("checkout.session.completed")
@@ -148,7 +148,7 @@ async def issue(api, order_id: int, concert: int, seats: list[int]):
 async def issued(result, db: AsyncSession) -> None:
     order = await locked(db, int(result.key))
     if order.state == "paid":
-        order.state = "ticketed" if result.happened else "ticket refused"
+        order.state = "ticketed" if result.succeeded else "ticket refused"
 
 
 # What buyers and staff ask for
@@ -192,7 +192,7 @@ class Reservation(BaseModel):
 async def reserve(concert_id: int, wanted: Reservation, user: User, db: AsyncSession) -> dict:
     concert = await db.get(Concert, concert_id, with_for_update={"read": True})
     if concert is None or concert.cancelled:
-        raise Refused("no_concert", "there is no such concert, or it is cancelled", status=404)
+        raise Rejected("no_concert", "there is no such concert, or it is cancelled", status=404)
     order = Order(concert_id=concert_id, user=user)
     db.add(order)
     await db.flush()
@@ -203,7 +203,7 @@ async def reserve(concert_id: int, wanted: Reservation, user: User, db: AsyncSes
         .values(order_id=order.id)
     )
     if taken.rowcount < len(wanted.seats):
-        raise Refused("taken", "not all of these seats are free")
+        raise Rejected("taken", "not all of these seats are free")
     order.cents = await db.scalar(select(func.sum(Seat.cents)).where(Seat.order_id == order.id))
     await expire.later(db, order.id, after=HOLD)
     return {"id": order.id, "cents": order.cents}
@@ -218,9 +218,9 @@ async def pay(order_id: int, user: User) -> dict:
     if order.state != "reserved":
         raise HTTPException(409, f"this order is {order.state}")
     result = await checkout.now(order.id, cents=order.cents)
-    if not result.happened:
-        raise HTTPException(503 if result.happened is None else 502, "no answer from Stripe yet")
-    return {"url": result.answer["url"]}
+    if not result.succeeded:
+        raise HTTPException(503 if result.succeeded is None else 502, "no answer from Stripe yet")
+    return {"url": result.value["url"]}
 
 
 @app.get("/orders/{order_id}")

@@ -19,7 +19,7 @@ from landed.shared.errors import (
     RetryAction,
 )
 from landed.shared.extras import missing_extra_error
-from landed.shared.refused import Refused
+from landed.shared.refused import Rejected
 
 if TYPE_CHECKING:
     from landed.aggregate_events import AggregateEvent
@@ -61,7 +61,7 @@ __all__ = [
     "Outcome",
     "OutcomeUnknownError",
     "ReceivedEvent",
-    "Refused",
+    "Rejected",
     "Result",
     "RetryAction",
     "SyncApiClient",

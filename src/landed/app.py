@@ -69,10 +69,10 @@ if TYPE_CHECKING:
     from landed.effects.publishing.sink import Sink
     from landed.effects.sending.api import Api
     from landed.gateway import Gateway
-    from landed.idempotency.contract import Promises
+    from landed.idempotency.contract import Capabilities
     from landed.idempotency.key_store import Database
     from landed.webhooks.ledger import Ledger
-    from landed.webhooks.vendors import Vendor
+    from landed.webhooks.vendors import Provider
 
 F = TypeVar("F", bound=Callable[..., Any])
 R = TypeVar("R")
@@ -103,15 +103,15 @@ class Landed:
         database: your ``sessionmaker``, ``async_sessionmaker`` or engine. A program that has only
             aggregates names their log here: ``memory:``, ``sqlite:///file``, ``postgresql://…`` or
             ``landed://host``.
-        caller: whose requests they are: your dependency that gives the current user, or ``"everybody"``
+        caller: whose requests they are: your dependency that gives the current user, or ``"anonymous"``
             where callers are not told apart. It gives a text, a number or an object with an ``id``.
         log: where aggregates live. Without it, they are in your database on PostgreSQL, in the schema
             ``landed``, and in a file of their own beside a database that is a file of SQLite.
-        migrate: make missing tables at the first use. False where the program must not: then run
+        auto_migrate: make missing tables at the first use. False where the program must not: then run
             ``landed migrate --database URL`` before it.
-        keep_answers: how long, in a program with ``lifespan``; None: for good. Keys always stay.
-        payload_keys: what payloads and kept answers are encrypted with in your database; the first one
-            protects, all of them read. Without it ``LANDED_PAYLOAD_KEYS`` says so, or nothing is encrypted.
+        response_ttl: how long, in a program with ``lifespan``; None: for good. Keys always stay.
+        encryption_keys: what payloads and kept answers are encrypted with in your database; the first one
+            protects, all of them read. Without it ``LANDED_ENCRYPTION_KEYS`` says so, or nothing is encrypted.
         retention: How long webhook bodies, job arguments, and the arguments and results of effects are
             stored after their work has finished; 14 days by default. A worker erases them. Duplicates
             are still detected afterwards.
@@ -127,13 +127,13 @@ class Landed:
         *,
         caller: Callable[..., object] | str | None = None,
         log: str | None = None,
-        migrate: bool = True,
-        keep_answers: timedelta | None = None,
-        payload_keys: Sequence[str] | None = None,
+        auto_migrate: bool = True,
+        response_ttl: timedelta | None = None,
+        encryption_keys: Sequence[str] | None = None,
         retention: timedelta | None = None,
         worker_engine: Engine | AsyncEngine | None = None,
     ) -> None:
-        hold(payload_keys)
+        hold(encryption_keys)
         if retention is not None and not _is_positive_duration(retention):
             raise ConfigurationError(
                 f"retention must be a positive timedelta, such as timedelta(days=30), not {retention!r}."
@@ -150,8 +150,8 @@ class Landed:
         self._retention = retention
         self._worker_engine = worker_engine
         self.name = name
-        self._is_migrating = migrate
-        self._keep_answers = keep_answers
+        self._auto_migrate = auto_migrate
+        self._response_ttl = response_ttl
         self._caller = caller
         self._database = database
         self._log_url = log or (database if isinstance(database, str) else None)
@@ -177,7 +177,7 @@ class Landed:
         *,
         caller: Callable[..., object] | str | None = None,
         key: KeyPolicy = "required",
-        wait_s: float = WAIT_S,
+        wait: float = WAIT_S,
         name: str | None = None,
         fence: FencePolicy = None,
     ) -> Any:
@@ -189,12 +189,12 @@ class Landed:
 
         Args:
             function: A function with a SQLAlchemy session, or with aggregates as parameters.
-            caller: Overrides the application's ``caller``. Use ``"everybody"`` on a public route.
+            caller: Overrides the application's ``caller``. Use ``"anonymous"`` on a public route.
             key: ``"required"`` or ``"optional"`` for the ``Idempotency-Key`` header. A function such as
                 ``lambda cart: cart.id`` derives the key from the arguments that it names instead. It
                 returns a str, int, UUID or tuple of them, and also applies to direct calls.
-            wait_s: Seconds that a duplicate waits for the original request before it gets a 409.
-            name: Defaults to ``module.function``. Derived keys, derived fences and the keys of ``do`` are
+            wait: Seconds that a duplicate waits for the original request before it gets a 409.
+            name: Defaults to ``module.function``. Derived keys, derived fences and the keys of ``run`` are
                 bound to it, so it must not change after deployment.
             fence: Rejects a request with 412 unless its version is the highest so far for its ordering
                 key. ``"header"`` reads both from ``Landed-Fence``. A function returns ``(key, version)``
@@ -214,9 +214,7 @@ class Landed:
                     f"Two functions are named {name}, so they would share responses. Give "
                     f"{found.__name__} another name=."
                 )
-            once = self._declare(
-                found, {"key": key, "wait_s": wait_s, "name": name, "fence": fence}
-            )
+            once = self._declare(found, {"key": key, "wait": wait, "name": name, "fence": fence})
             wrapped = view(once, _checked_caller(who))
             self._once[wrapped] = once
             return wrapped
@@ -244,34 +242,34 @@ class Landed:
         install(
             app,
             self.lifespan,
-            lambda: self.app(login=auth) if self._has_background or self._gateway else None,
+            lambda: self.asgi(auth=auth) if self._has_background or self._gateway else None,
         )
 
     def key_router(
         self,
-        promises: Promises,
+        capabilities: Capabilities,
         *,
         prefix: str = "/idempotency-keys",
         caller: Callable[..., object] | str | None = None,
     ) -> APIRouter:
         """Create FastAPI routes that let clients resolve the unknown outcome of an idempotent request.
 
-        ``GET PREFIX/KEY`` returns the key's state, and ``POST PREFIX/KEY/seal`` makes sure that an unused
-        key never runs. ``/.well-known/landed-recipient`` publishes ``promises``. The routes cover
+        ``GET PREFIX/KEY`` returns the key's state, and ``POST PREFIX/KEY/tombstone`` makes sure that an unused
+        key never runs. ``/.well-known/landed-recipient`` publishes ``capabilities``. The routes cover
         functions that store their keys in the application's own database.
 
         Args:
-            promises: What the service guarantees to its clients.
+            capabilities: What the service guarantees to its clients.
             prefix: The path of the key routes.
             caller: Overrides the application's ``caller``. It must match that of the idempotent routes.
         """
         from landed.fastapi.keys import key_router  # noqa: PLC0415  # needs a web framework
 
         who = _checked_caller(self._caller if caller is None else caller)
-        return key_router(self._key_store, self._once.values(), promises, prefix, who)
+        return key_router(self._key_store, self._once.values(), capabilities, prefix, who)
 
     @overload
-    async def do(
+    async def run(
         self,
         function: Callable[..., Awaitable[R]],
         /,
@@ -281,7 +279,7 @@ class Landed:
         **arguments: Any,
     ) -> R: ...
     @overload
-    async def do(
+    async def run(
         self,
         function: Callable[..., R],
         /,
@@ -290,7 +288,7 @@ class Landed:
         caller: object = None,
         **arguments: Any,
     ) -> R: ...
-    async def do(
+    async def run(
         self,
         function: Callable[..., Any],
         /,
@@ -314,7 +312,7 @@ class Landed:
             The result of the first call, converted to the function's return annotation.
 
         Raises:
-            Refused: The function rejected this call or the first one. The code ``key-reused`` means that
+            Rejected: The function rejected this call or the first one. The code ``key-reused`` means that
                 the key was used with other arguments or another function.
         """
         once = self._once_of(function)
@@ -322,7 +320,7 @@ class Landed:
             return await asyncio.to_thread(once.call, key, arguments, caller)
         return await once.call_async(key, arguments, caller)
 
-    def do_sync(
+    def run_sync(
         self,
         function: Callable[..., R],
         /,
@@ -331,17 +329,19 @@ class Landed:
         caller: object = None,
         **arguments: Any,
     ) -> R:
-        """Call a function like ``do``, from code without an event loop."""
+        """Call a function like ``run``, from code without an event loop."""
         once = self._once_of(function)
         if once.is_async and not once.writes_events:
-            raise ConfigurationError(f"{function.__name__} is async. Write `await landed.do(...)`.")
+            raise ConfigurationError(
+                f"{function.__name__} is async. Write `await landed.run(...)`."
+            )
         returned: R = once.call(key, arguments, caller)
         return returned
 
     @cached_property
     def _key_store(self) -> KeyStore:
         database = None if isinstance(self._database, str) else self._database
-        return KeyStore(self.name, database, is_migrating=self._is_migrating)
+        return KeyStore(self.name, database, auto_migrate=self._auto_migrate)
 
     async def get(self, kind: type[A], id: object) -> A:
         """One aggregate as it is now, to look at.
@@ -360,7 +360,7 @@ class Landed:
         named = [str(id) for id in ids]
         return await self._aggregates().run(lambda store: store.get_many(kind, named))
 
-    async def erase_answers(self, older_than: timedelta) -> int:
+    async def purge_responses(self, older_than: timedelta) -> int:
         """Empty the answers that were given longer ago, in your database and in the log; returns how many.
 
         Their keys stay: a late copy of such a request does not act, and is not told how it was answered.
@@ -368,16 +368,16 @@ class Landed:
         Raises:
             LandedError: the log failed; call it again.
         """
-        erased = await self._key_store.erase_answers(older_than)
+        erased = await self._key_store.purge_responses(older_than)
         if self._log is not None or isinstance(self._database, str):
             before_ms = SystemClock().wall_ms() - older_than // timedelta(milliseconds=1)
-            erased += await self._aggregates().run(lambda store: store.erase_answers(before_ms))
+            erased += await self._aggregates().run(lambda store: store.purge_responses(before_ms))
         return erased
 
     async def _erase_every_hour(self, older_than: timedelta) -> None:
         while True:
             try:
-                await self.erase_answers(older_than)
+                await self.purge_responses(older_than)
             except Exception:
                 _LOGGER.exception("old answers could not be erased; it is tried again in an hour")
             await asyncio.sleep(_HOUR_S)
@@ -405,7 +405,7 @@ class Landed:
 
     def webhooks(
         self,
-        provider: Vendor,
+        provider: Provider,
         *,
         name: str | None = None,
         ignore: Iterable[str] = (),
@@ -601,13 +601,13 @@ class Landed:
         key: Callable[[Any, str], Aggregate | str | None],
         check: Callable[[Any, str, str, Any], Any] | None = None,
     ) -> None:
-        """Let pages save events without a network: ``app`` then serves their queue at ``/offline/queue.js``.
+        """Let pages save events without a network: ``asgi`` then serves their queue at ``/offline/queue.js``.
 
         Args:
             key: which thing a user means by a name: ``(user, name)`` to an aggregate, whose events are then
                 the ones that a page may save, or to a text, if there is no class. None: not for this user.
                 What is written there is also read by everybody for whom it gives the same thing.
-            check: ``(user, name, event, data)``; raises ``Refused`` for an event that may not land. It is asked
+            check: ``(user, name, event, data)``; raises ``Rejected`` for an event that may not land. It is asked
                 again when an event is sent again, so it changes nothing.
 
         Raises:
@@ -618,10 +618,10 @@ class Landed:
         if self._caller is None:
             raise ConfigurationError(
                 "say who saves, so that nobody's events land as another's: "
-                'Landed(..., caller=current_user), or caller="everybody"'
+                'Landed(..., caller=current_user), or caller="anonymous"'
             )
         if self._is_mounted:
-            raise ConfigurationError("write landed.browser_sync(…) above landed.app()")
+            raise ConfigurationError("write landed.browser_sync(…) above landed.asgi()")
         log = self._aggregates()
         self._gateway = Gateway(self.name, log, caller=self._caller, key=key, check=check)
 
@@ -654,13 +654,13 @@ class Landed:
         self.background.feed = handlers
         return handlers
 
-    def on_todo(self, function: F) -> F:
+    def on_incident(self, function: F) -> F:
         """Register a function to call with each incident, in the form that ``landed incidents list --json`` prints.
 
         It may send a message or call a pager. It is called by a worker, at the first, tenth, hundredth …
         of one cause; if it raises it is called again.
         """
-        self.background.todo_hooks.append(function)
+        self.background.incident_hooks.append(function)
         return function
 
     async def start(self) -> Ledger:
@@ -696,23 +696,23 @@ class Landed:
             elif self._has_background:
                 await self.background.start()
                 stack.push_async_callback(self.background.close)
-            if self._keep_answers is not None:
-                erasing = asyncio.create_task(self._erase_every_hour(self._keep_answers))
+            if self._response_ttl is not None:
+                erasing = asyncio.create_task(self._erase_every_hour(self._response_ttl))
                 stack.push_async_callback(asyncio.wait, [erasing])
                 stack.callback(erasing.cancel)
             yield
 
-    def app(
+    def asgi(
         self,
         *,
-        login: Callable[[Request], object] | None = None,
+        auth: Callable[[Request], object] | None = None,
         only: Literal["webhooks", "page"] | None = None,
         queues: Sequence[str | Path] = (),
     ) -> ASGIApp:
-        """What vendors and browsers call, and the page of what needs a person: ``app.mount("/landed", landed.app())``.
+        """What vendors and browsers call, and the page of what needs a person: ``app.mount("/landed", landed.asgi())``.
 
         Args:
-            login: Returns the operator's name, or a user object with an ``email``, ``username`` or ``id``
+            auth: Returns the operator's name, or a user object with an ``email``, ``username`` or ``id``
                 whose ``is_authenticated``, if it has one, is ``True``. Any other result gets a 403.
                 Without it the dashboard is closed.
             only: one of the two, where the page must not be public; browsers' queues are beside the webhooks.
@@ -723,7 +723,7 @@ class Landed:
         self._is_mounted = True
         if self._gateway is not None and isinstance(self._database, str):
             return self._gateway  # a log only: there are no webhooks and no effects
-        console = Console(self.name, self.background, login=login, only=only, queues=queues)
+        console = Console(self.name, self.background, auth=auth, only=only, queues=queues)
         if self._gateway is None or only == "page":
             return console
         return self._gateway.beside(console)
@@ -738,7 +738,7 @@ class Landed:
         self._key_store.background = found = Background(
             self.name,
             sessions,
-            is_migrating=self._is_migrating,
+            auto_migrate=self._auto_migrate,
             worker_engine=self._worker_engine,
             retention=self._retention,
         )
@@ -772,7 +772,7 @@ class Landed:
                 url = log_beside_django
             if url is None:
                 raise ConfigurationError(NO_LOG)
-            self._log = ProgramLog(self.name, url, is_migrating=self._is_migrating)
+            self._log = ProgramLog(self.name, url, auto_migrate=self._auto_migrate)
         return self._log
 
 
@@ -781,5 +781,5 @@ def _checked_caller(caller: object) -> Callable[..., object] | str:
         return caller
     raise ConfigurationError(
         "Landed must know the caller, so that one user never receives another's response. Write "
-        'Landed(..., caller=current_user), or caller="everybody" if callers are not told apart.'
+        'Landed(..., caller=current_user), or caller="anonymous" if callers are not told apart.'
     )

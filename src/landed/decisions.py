@@ -25,16 +25,16 @@ from landed.aggregates.deciding import AggregateStore, Decision, Request
 from landed.aggregates.program_log import ProgramLog
 from landed.effects.database.engines import connect_arguments, sync_engine_of
 from landed.idempotency.checks import hints_of
-from landed.idempotency.guard import StoredAnswer
+from landed.idempotency.guard import StoredResponse
 from landed.idempotency.key_store import KeyStore
 from landed.idempotency.once import OnceFunction, Options, Render, RenderError
-from landed.idempotency.refusals import RefusalReason, RequestRefusedError
+from landed.idempotency.refusals import IdempotencyError, RejectionReason
 from landed.idempotency.transaction import IdempotentRequest, Result
 from landed.shared.errors import ConfigurationError
-from landed.shared.refused import Refused, is_final
+from landed.shared.refused import Rejected, is_final
 
 _ENCODE: Final = msgspec.msgpack.Encoder().encode
-_DECODE: Final = msgspec.msgpack.Decoder(StoredAnswer).decode
+_DECODE: Final = msgspec.msgpack.Decoder(StoredResponse).decode
 
 _DIALECT: Final[Any] = PGDialect_psycopg
 NO_LOG: Final = 'say where aggregates live: Landed(..., log="postgresql://user@host/database")'
@@ -58,7 +58,7 @@ _CLIENT_SIDE: Final = frozenset(
 """Arguments of psycopg and asyncpg that do not affect where or how securely a connection is made."""
 _SPECIAL: Final = re.compile(r"[\\\s]")
 
-AsyncRenderError = Callable[[Exception], Awaitable[StoredAnswer | None] | StoredAnswer | None]
+AsyncRenderError = Callable[[Exception], Awaitable[StoredResponse | None] | StoredResponse | None]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -120,7 +120,7 @@ class DecidingFunction(OnceFunction):
             lambda store: self.act(store, request, arguments, render, render_error, before_run)
         )
 
-    async def find_response(self, request: IdempotentRequest) -> StoredAnswer | None:
+    async def find_response(self, request: IdempotentRequest) -> StoredResponse | None:
         """Return the stored response of a request without running the function."""
 
         async def decide_nothing(_aggregates: Mapping[str, Any]) -> Decision:
@@ -130,7 +130,7 @@ class DecidingFunction(OnceFunction):
         stored, is_found = await self.log.run(lambda s: s.decide_once(lookup, decide_nothing))
         return _DECODE(stored) if is_found else None
 
-    def value_of(self, response: StoredAnswer) -> Any:
+    def value_of(self, response: StoredResponse) -> Any:
         """See ``OnceFunction.value_of``. An aggregate is returned as a read-only instance."""
         if isinstance(self.told, type) and issubclass(self.told, Aggregate):
             return from_dict(self.told, super().value_of(response))
@@ -147,8 +147,8 @@ class DecidingFunction(OnceFunction):
     ) -> Result:
         """Run the function until its events and its response are written."""
         if request.expires_us is not None:
-            raise RequestRefusedError(
-                RefusalReason.MALFORMED, "This route does not support the Landed-Expires header."
+            raise IdempotencyError(
+                RejectionReason.MALFORMED, "This route does not support the Landed-Expires header."
             )
         expected = arguments.get(EXPECT_VERSION)
         if expected is not None and all(one.name != EXPECT_VERSION for one in self.parameters):
@@ -168,7 +168,7 @@ class DecidingFunction(OnceFunction):
                 rejection = await rendered if inspect.isawaitable(rendered) else rendered
                 if rejection is None:
                     raise
-                is_stored = is_final(rejection.status) and not getattr(e, "try_again", False)
+                is_stored = is_final(rejection.status) and not getattr(e, "retryable", False)
                 return Decision(_ENCODE(rejection), is_refusal=True, is_final=is_stored)
             if returned is None:
                 returned = next(iter(aggregates.values()))
@@ -205,7 +205,7 @@ def _copy_data(value: Any) -> Any:
 
 def _refuse_changed(aggregate: Aggregate, expected: int) -> None:
     if aggregate.version != expected:
-        raise Refused(
+        raise Rejected(
             "changed",
             f"it was changed meanwhile: it has version {aggregate.version}, and you saw {expected}",
             version=aggregate.version,

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from landed.effects.errors import ActionRefusedError
+from landed.effects.errors import ActionRejectedError
 from landed.offline.beside import BlockedEvent, blocked_in, opened_beside
 from landed.webhooks.todo.other_entries import OtherEntry
 from landed.webhooks.todo.subjects import Told, plain_values
@@ -33,7 +33,7 @@ class DeviceQueues:
         """Do what a person says; the device's program meets it when it syncs next.
 
         Raises:
-            ActionRefusedError: the event is no longer in the way.
+            ActionRejectedError: the event is no longer in the way.
         """
         for path, one in self._blocked():
             if _id(path, one) == id:
@@ -43,7 +43,7 @@ class DeviceQueues:
                     else:
                         queue.abandon(one.event.client_seq, why)
                 return
-        raise ActionRefusedError("It has ended by itself since you looked. Yours was not taken.")
+        raise ActionRejectedError("It has ended by itself since you looked. Yours was not taken.")
 
     def _blocked(self) -> list[tuple[Path, BlockedEvent]]:
         there = [path for path in self._paths if path.is_file()]

@@ -16,20 +16,20 @@ from sqlalchemy.orm import Session
 from sqlalchemy.pool import NullPool
 
 from landed.idempotency.checks import no_stream
-from landed.idempotency.guard import StoredAnswer
+from landed.idempotency.guard import StoredResponse
 from landed.idempotency.once import OnceFunction
 from landed.idempotency.request import request_fingerprint
 from landed.idempotency.tables import create_tables
 from landed.idempotency.transaction import remember_tables
 from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import join_parts
-from landed.shared.refused import PROBLEM_TYPE, Refused
+from landed.shared.refused import PROBLEM_TYPE, Rejected
 
 
 class _RolledBackError(Exception):
     """The view returned an error response from a transaction that Django marked for rollback."""
 
-    def __init__(self, response: StoredAnswer) -> None:
+    def __init__(self, response: StoredResponse) -> None:
         super().__init__(response.status)
         self.response = response
 
@@ -46,7 +46,7 @@ def answer(
     given = {**dict(zip(names, args, strict=False)), **given}
     made: list[Any] = []
 
-    def answer_of(returned: Any) -> StoredAnswer:
+    def answer_of(returned: Any) -> StoredResponse:
         is_response = isinstance(returned, HttpResponseBase)
         response = returned if is_response else JsonResponse(returned, safe=False)
         if response.streaming:
@@ -54,9 +54,9 @@ def answer(
         if hasattr(response, "render"):  # a template's, which is rendered late
             response.render()
         made.append(response)
-        return StoredAnswer.of_headers(response.status_code, response.content, response.items())
+        return StoredResponse.of_headers(response.status_code, response.content, response.items())
 
-    def answer_of_returned(returned: Any) -> StoredAnswer:
+    def answer_of_returned(returned: Any) -> StoredResponse:
         stored = answer_of(returned)
         if once.is_djangos and transaction.get_rollback():
             # Django would undo rows and key without a word, and send this answer all the same.
@@ -69,12 +69,12 @@ def answer(
             )
         return stored
 
-    def refusal_of(error: Exception) -> StoredAnswer | None:
+    def refusal_of(error: Exception) -> StoredResponse | None:
         if isinstance(error, _RolledBackError):
             return error.response
         if isinstance(error, Http404):
             return answer_of(response_for_exception(request, error))
-        return answer_of(_problem(error)) if isinstance(error, Refused) else None
+        return answer_of(_problem(error)) if isinstance(error, Rejected) else None
 
     try:
         fingerprint = request_fingerprint(
@@ -89,7 +89,7 @@ def answer(
         asked = once.http_request(who, request.headers.items(), fingerprint, given)
         with _session() if once.is_djangos else nullcontext() as session:
             result = once.run(asked, given, answer_of_returned, refusal_of, session=session)
-    except Refused as refused:
+    except Rejected as refused:
         return _problem(refused)
     kept = result.answer
     if result.is_replayed:
@@ -129,7 +129,7 @@ def _body(request: HttpRequest) -> bytes:
         return join_parts(parts)
 
 
-def _problem(refused: Refused) -> HttpResponse:
+def _problem(refused: Rejected) -> HttpResponse:
     return HttpResponse(refused.document(), PROBLEM_TYPE, refused.status, headers=refused.headers)
 
 

@@ -9,11 +9,11 @@ import flask
 from werkzeug.exceptions import HTTPException
 
 from landed.idempotency.checks import no_stream
-from landed.idempotency.guard import StoredAnswer
+from landed.idempotency.guard import StoredResponse
 from landed.idempotency.once import OnceFunction
 from landed.idempotency.request import request_fingerprint
 from landed.shared.fingerprint import join_parts
-from landed.shared.refused import PROBLEM_TYPE, Refused, is_final
+from landed.shared.refused import PROBLEM_TYPE, Rejected, is_final
 
 
 def answer(once: OnceFunction, caller: Callable[..., Any] | str, given: dict[str, Any]) -> Any:
@@ -21,21 +21,23 @@ def answer(once: OnceFunction, caller: Callable[..., Any] | str, given: dict[str
     request, app = flask.request, flask.current_app
     made: list[Any] = []
 
-    def answer_of(returned: Any) -> StoredAnswer:
+    def answer_of(returned: Any) -> StoredResponse:
         response = app.make_response(returned)
         if response.is_streamed:
             raise no_stream(once.function)
         made.append(response)
-        return StoredAnswer.of_headers(response.status_code, response.get_data(), response.headers)
+        return StoredResponse.of_headers(
+            response.status_code, response.get_data(), response.headers
+        )
 
-    def refusal_of(error: Exception) -> StoredAnswer | None:
+    def refusal_of(error: Exception) -> StoredResponse | None:
         is_no = isinstance(error, HTTPException) and is_final(error.code or 500)
-        if not is_no and not isinstance(error, Refused):
+        if not is_no and not isinstance(error, Rejected):
             return None
         try:
             told = app.handle_user_exception(error)
             return answer_of(told.get_response() if isinstance(told, HTTPException) else told)
-        except Refused as refused:  # the application has no handler of its own
+        except Rejected as refused:  # the application has no handler of its own
             return answer_of(_problem(refused))
 
     try:
@@ -50,7 +52,7 @@ def answer(once: OnceFunction, caller: Callable[..., Any] | str, given: dict[str
         who = caller() if callable(caller) else caller
         asked = once.http_request(who, request.headers, fingerprint, given)
         result = once.run(asked, given, answer_of, refusal_of)
-    except Refused as refused:
+    except Rejected as refused:
         return _problem(refused)
     kept = result.answer
     if result.is_replayed:
@@ -91,6 +93,6 @@ def _body() -> bytes:
     return join_parts(parts) if parts else b""
 
 
-def _problem(refused: Refused) -> Any:
+def _problem(refused: Rejected) -> Any:
     headers = {**refused.headers, "Content-Type": PROBLEM_TYPE}
     return flask.Response(refused.document(), refused.status, headers)

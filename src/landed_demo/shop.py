@@ -36,7 +36,7 @@ DATABASE: Final = os.environ.get("LANDED_DEMO_DATABASE", "sqlite:///shop.sqlite"
 engine = create_engine(DATABASE)
 configure_sqlite(engine)
 sessions = sessionmaker(engine)
-landed = Landed("demo shop", sessions, caller="everybody")
+landed = Landed("demo shop", sessions, caller="anonymous")
 
 
 class Base(DeclarativeBase):
@@ -162,7 +162,7 @@ async def charge(api: Any, order: int, cents: int) -> None:
 @charge.done
 def charged(result: Result, db: Session) -> None:
     """It is known how the charge ended."""
-    db.get_one(Order, int(result.key)).state = "charged" if result.happened else "not charged"
+    db.get_one(Order, int(result.key)).state = "charged" if result.succeeded else "not charged"
 
 
 class NewOrder(BaseModel):
@@ -203,7 +203,7 @@ def phone(x_phone: Annotated[str, Header()]) -> str:
 
 phones = Landed("demo phones", f"{DATABASE}-lists", caller=phone)
 phones.browser_sync(key=lambda _user, name: name)
-app.mount("/lists", phones.app())
+app.mount("/lists", phones.asgi())
 
 
 def main() -> None:

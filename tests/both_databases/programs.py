@@ -36,7 +36,7 @@ class Program:
                 )
             )
         self.sessions = sessions
-        self.landed = Landed("tests", sessions, caller="everybody")
+        self.landed = Landed("tests", sessions, caller="anonymous")
         self.stripe = self.landed.webhooks(Stripe(SECRET))
         self.asked: list[httpx.Request] = []
         self.answers: Any = lambda _request: httpx.Response(200, json={"ok": True})
@@ -62,7 +62,7 @@ class Program:
     async def deliver(self, type: str, data: Any, id: str = "evt_1") -> int:
         """One delivery, as Stripe makes it; returns the status it is answered with."""
         headers, body = self.stripe.vendor.sign(type, data, id)
-        transport = httpx.ASGITransport(self.landed.app())  # type: ignore[arg-type]
+        transport = httpx.ASGITransport(self.landed.asgi())  # type: ignore[arg-type]
         async with httpx.AsyncClient(transport=transport, base_url="http://tests") as client:
             return (await client.post("/stripe", content=body, headers=headers)).status_code
 

@@ -63,7 +63,7 @@ class Shop:
 
         self.app = FastAPI(lifespan=self._lifespan)
         self.till = Till(folder)
-        page = self.landed.app(login=_staff, queues=[self.till.path])
+        page = self.landed.asgi(auth=_staff, queues=[self.till.path])
         self.app.mount("/landed", page)
 
     def _bank(self, request: httpx.Request) -> httpx.Response:

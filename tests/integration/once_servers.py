@@ -31,7 +31,7 @@ def die():
 
 
 def shop(url):
-    landed = Landed("shop", async_sessionmaker(create_async_engine(url)), caller="everybody")
+    landed = Landed("shop", async_sessionmaker(create_async_engine(url)), caller="anonymous")
     app = FastAPI()
     landed.install(app)
 

@@ -29,7 +29,7 @@ async def capture(api, order: int):
 
 @capture.done
 async def captured(result: Result, db: AsyncSession) -> None:
-    assert result.happened
+    assert result.succeeded
     await thank.later(db, int(result.key))
 
 
@@ -40,4 +40,4 @@ def thank(api, order: int):
 
 
 app = FastAPI(lifespan=landed.lifespan)
-app.mount("/landed", landed.app(login=lambda _request: "ann"))
+app.mount("/landed", landed.asgi(auth=lambda _request: "ann"))

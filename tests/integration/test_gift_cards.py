@@ -74,7 +74,7 @@ def test_rows_and_aggregates_share_one_database(postgres_place: LogDatabase) -> 
     sockets = postgres_place.cluster.sockets
     url = f"postgresql+psycopg://postgres:s3cret@/{postgres_place.new_database()}?host={sockets}"
     engine = create_engine(url)
-    shop = Landed("shop", sessionmaker(engine), caller="everybody")
+    shop = Landed("shop", sessionmaker(engine), caller="anonymous")
 
     def add(card: Card, cents: int) -> None:
         card.added(cents)
@@ -82,8 +82,8 @@ def test_rows_and_aggregates_share_one_database(postgres_place: LogDatabase) -> 
     def count(db: Session) -> int:
         return db.execute(text("SELECT count(*) FROM landed.landed_log_entries")).scalar_one()
 
-    assert shop.do_sync(add, key="1", card="x", cents=5).cents == 5
-    assert shop.do_sync(count, key="2") > 0
+    assert shop.run_sync(add, key="1", card="x", cents=5).cents == 5
+    assert shop.run_sync(count, key="2") > 0
     asyncio.run(shop.close())
     engine.dispose()
 
@@ -93,7 +93,7 @@ import asyncio, sys
 from gift_cards import landed, redeem
 
 async def main(first, end):
-    tills = [landed.do(redeem, key=f"till-{n}", card="hot", cents=1) for n in range(first, end)]
+    tills = [landed.run(redeem, key=f"till-{n}", card="hot", cents=1) for n in range(first, end)]
     await asyncio.gather(*tills)
     await landed.close()
 
@@ -105,7 +105,7 @@ asyncio.run(main(*map(int, sys.argv[1:])))
 @pytest.mark.parametrize("count", [60, pytest.param(800, marks=pytest.mark.long)])
 def test_a_hot_card_serves_two_programs(gift_cards: Any, count: int, tmp_path: Path) -> None:
     """Guards against programs that refuse each other's requests, or do twice what both were asked for."""
-    gift_cards.landed.do_sync(gift_cards.issue, key="hot", card="hot", cents=1_000)
+    gift_cards.landed.run_sync(gift_cards.issue, key="hot", card="hot", cents=1_000)
     environment = {**os.environ, "PYTHONPATH": str(Path(test_examples.__file__).parent)}
     a_third = count // 3
     programs = [

@@ -98,7 +98,7 @@ async def test_of_parallel_writes_from_several_processes_as_many_are_stored_as_w
     each = 20 // PROCESSES + 1
     with writers(url) as processes:
         for _ in range(repeats):
-            for kind in ("everybody", "one of them", "one sequence"):
+            for kind in ("anonymous", "one of them", "one sequence"):
                 number += 1
                 expected = 0 if kind == "one of them" else None
                 jobs = [
@@ -117,7 +117,7 @@ async def test_of_parallel_writes_from_several_processes_as_many_are_stored_as_w
                 stored = await versions_of(engine, number)
                 assert stored == landed, kind
                 total = PROCESSES * each
-                if kind == "everybody":
+                if kind == "anonymous":
                     assert landed == list(range(1, total + 1))
                 elif kind == "one of them":
                     assert names == {"Appended": 1, "VersionConflict": total - 1}

@@ -156,7 +156,7 @@ async def test_no_seat_is_sold_twice_and_no_ticket_or_refund_is_made_twice_throu
 ) -> None:
     """Guards against a life that does again, or forgets, what the one before had begun."""
     world, dice = Outside(), random.Random(3)
-    with outside(world.answer) as address:
+    with outside(world.respond) as address:
         environ = {
             "DATABASE_URL": f"sqlite+aiosqlite:///{tmp_path}/tickets.sqlite",
             "STRIPE_API_URL": address,

@@ -12,11 +12,11 @@ import pytest
 
 import landed
 import landed.log
-from landed.webhooks import Requested
+from landed.webhooks import Enqueued
 
 EXPORTED = """
     Api BlockedWriteError SyncApiClient
-    Aggregate ApiClient Landed ReceivedEvent Refused Result connect event __version__
+    Aggregate ApiClient Landed ReceivedEvent Rejected Result connect event __version__
     AggregateClosedError AggregateMissingError BusyError ConfigurationError InvalidWriteError LandedError
     NotSentError OutcomeUnknownError ReadFailedError RefusedError SequenceInFlightError SequenceTakenError
     TrimmedError VersionConflictError Move Outcome
@@ -55,7 +55,7 @@ def test_help_says_what_a_public_name_is_for(module: ModuleType, name: str) -> N
     assert not told.startswith(f"{name}(")
 
 
-@pytest.mark.parametrize("kind", [landed.ReceivedEvent, landed.Result, Requested])
+@pytest.mark.parametrize("kind", [landed.ReceivedEvent, landed.Result, Enqueued])
 def test_help_tells_every_attribute_of_what_a_function_gets(kind: type) -> None:
     """Guards against a result whose ``happened`` has to be guessed."""
     told = (inspect.getdoc(kind) or "").partition("Attributes:")[2]

@@ -7,10 +7,10 @@ from datetime import timedelta
 
 from sqlalchemy.ext.asyncio import AsyncSession
 
-from landed import Aggregate, ApiClient, Landed, ReceivedEvent, Refused, Result, event
-from landed.webhooks import Requested, Stripe
+from landed import Aggregate, ApiClient, Landed, ReceivedEvent, Rejected, Result, event
+from landed.webhooks import Enqueued, Stripe
 
-landed = Landed("shop", caller="everybody")
+landed = Landed("shop", caller="anonymous")
 stripe = landed.webhooks(Stripe())
 
 
@@ -29,18 +29,18 @@ async def refund(api: ApiClient, order: int, cents: int) -> object:
 
 @landed.job
 async def expire(db: AsyncSession, order: int) -> None:
-    found: Requested = await refund.later(db, order, cents=5)
+    found: Enqueued = await refund.later(db, order, cents=5)
     await refund.later(db, order, cents=5, after=timedelta(days=1))
     await refund.later(db, order, cents="5")  # type: ignore[call-overload]
     await refund.later(db, order)  # type: ignore[call-overload]
     await expire.later(db, "1")  # type: ignore[call-overload]
-    if not found.is_new:
-        raise Refused("expired", order=order)
+    if not found.created:
+        raise Rejected("expired", order=order)
 
 
 @refund.done
 async def refunded(result: Result, db: AsyncSession) -> None:
-    happened: bool | None = result.happened
+    happened: bool | None = result.succeeded
     print(happened, result.arguments["cents"])
 
 
@@ -59,6 +59,6 @@ async def issue(card: Card, cents: int) -> Card:
 async def ask() -> None:
     page: Result = await refund.now(1, cents=5)
     await refund.now(1, cents="5")  # type: ignore[call-overload]
-    issued: Card = await landed.do(issue, key="1", card="gift-1", cents=5)
+    issued: Card = await landed.run(issue, key="1", card="gift-1", cents=5)
     cards: list[Card] = await landed.get_many(Card, ["gift-1"])
     print(page, issued.cents, cards[0].version)

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from landed import Aggregate, Refused, event
+from landed import Aggregate, Rejected, event
 from landed.aggregates import deciding
 from landed.aggregates.aggregate import at_version, copy_of, news_of
 from landed.aggregates.deciding import AggregateStore, Decide, Decision, Outcome
@@ -34,7 +34,7 @@ class Card(Aggregate):
 
 def add(card: Card, by: int) -> None:
     if card.cents + by < 0:
-        raise Refused("too_little", left=card.cents)
+        raise Rejected("too_little", left=card.cents)
     card.added(by)
 
 

@@ -19,7 +19,7 @@ from landed.log.errors import UndecodableEventError
 from landed.shared.errors import ConfigurationError
 from landed.shared.ids import dashed_uuid
 from landed.shared.json_values import from_plain, to_plain
-from landed.shared.refused import Refused
+from landed.shared.refused import Rejected
 
 F = TypeVar("F", bound=Callable[..., None])
 
@@ -376,14 +376,14 @@ def check_arguments(kind: type[Aggregate], name: str, data: bytes) -> None:
     """Validate an event that a client created.
 
     Raises:
-        Refused: The class has no such event, or the event takes other arguments.
+        Rejected: The class has no such event, or the event takes other arguments.
     """
     if name not in kind._methods:
-        raise Refused("unknown-event", f"{kind.__name__} has no event {name!r}")
+        raise Rejected("unknown-event", f"{kind.__name__} has no event {name!r}")
     try:
         decode_arguments(kind, name, data)
     except UndecodableEventError as e:
-        raise Refused("bad-event", f"{kind.__name__}.{name}: {e.__context__}") from None
+        raise Rejected("bad-event", f"{kind.__name__}.{name}: {e.__context__}") from None
 
 
 def attributes_of(state: Aggregate) -> dict[str, Any]:

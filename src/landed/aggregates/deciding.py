@@ -51,7 +51,7 @@ from landed.log.rules.epochs import WRONG_EPOCH, build_epoch_guard
 from landed.shared.clock import SystemClock
 from landed.shared.errors import LandedError
 from landed.shared.ids import AggregateKey
-from landed.shared.refused import Refused
+from landed.shared.refused import Rejected
 
 A = TypeVar("A", bound=Aggregate)
 
@@ -203,7 +203,7 @@ class AggregateStore:
         """Yield a copy of the current state while this process's other writers of it wait.
 
         Raises:
-            Refused: The wait timed out.
+            Rejected: The wait timed out.
             LandedError: The log cannot be read.
         """
         turn = await self._turns.take([self._names.aggregate(kind._name, id)], timeout_s=TURN_S)
@@ -218,7 +218,7 @@ class AggregateStore:
         """Record that the log contains aggregates of this class."""
         await self._kinds.remember(kind)
 
-    async def erase_answers(self, before_ms: int) -> int:
+    async def purge_responses(self, before_ms: int) -> int:
         """See ``OldAnswers.erase``."""
         return await OldAnswers(self._names, self._log).erase(before_ms)
 
@@ -226,7 +226,7 @@ class AggregateStore:
         """Let a function decide until its decision has landed; or give the answer that landed before.
 
         Raises:
-            Refused: the key belongs to another request, one aggregate is named twice, or time is over
+            Rejected: the key belongs to another request, one aggregate is named twice, or time is over
                 (``try-again``: nobody knows yet, and the next copy finds out).
             Exception: what ``decide`` raises on a fresh state; nothing is kept.
         """
@@ -236,7 +236,7 @@ class AggregateStore:
         }
         wanted = [*places.values()]
         if len(wanted) > 1 and len(set(wanted)) < len(wanted):
-            raise Refused("same-twice", "one thing is named twice", status=422)
+            raise Rejected("same-twice", "one thing is named twice", status=422)
         record = self._names.key_record(request.scope, request.key)
         now = asyncio.get_running_loop().time
         turn: Turn | None = wanted
@@ -297,9 +297,9 @@ class AggregateStore:
                 page = await self._log.read(erased, timeout_s=ATTEMPT_S)
         kept = read_record(page.batches[0].events[0])
         if kept.fingerprint != command.request.fingerprint:
-            raise Refused("key-reused", "this key belongs to another request", status=422)
+            raise Rejected("key-reused", "this key belongs to another request", status=422)
         if kept.answer is None:
-            raise Refused(
+            raise Rejected(
                 "answer-erased", "it was answered, and how is not known any more", status=410
             )
         return Outcome(kept.answer, is_replayed=True)
@@ -354,7 +354,7 @@ class AggregateStore:
             await self._log.write(write, timeout_s=ATTEMPT_S)
         except AggregateClosedError as error:
             why = "it was deleted for good, and its id is not used again"
-            raise Refused("deleted", why, status=410) from error
+            raise Rejected("deleted", why, status=410) from error
         except LandedError as error:
             if after_write(error) in _FOR_GOOD:
                 raise
@@ -485,7 +485,7 @@ def _has_news(states: Mapping[str, Aggregate]) -> bool:
     return any(news_of(state) for state in states.values())
 
 
-def _try_again(why: str) -> Refused:
-    return Refused(
-        "try-again", f"{why}; send it again with the same key", status=503, try_again=True
+def _try_again(why: str) -> Rejected:
+    return Rejected(
+        "try-again", f"{why}; send it again with the same key", status=503, retryable=True
     )

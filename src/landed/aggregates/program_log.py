@@ -40,20 +40,20 @@ class ProgramLog:
     Args:
         program: its name, for ever.
         url: of the log, as ``landed.connect`` takes it; or what finds it when the log is opened.
-        is_migrating: make missing tables on PostgreSQL.
+        auto_migrate: make missing tables on PostgreSQL.
 
     Raises:
         ConfigurationError: the log is on PostgreSQL, and its driver is not installed.
     """
 
     def __init__(
-        self, program: str, url: str | Callable[[], str], *, is_migrating: bool = True
+        self, program: str, url: str | Callable[[], str], *, auto_migrate: bool = True
     ) -> None:
         if isinstance(url, str) and url.startswith("postgres"):
             require_driver()  # now, and not at the first request
         self._program = program
         self._url = url
-        self._is_migrating = is_migrating
+        self._auto_migrate = auto_migrate
         self._starting = threading.Lock()
         self._loop: asyncio.AbstractEventLoop | None = None
         self._thread: threading.Thread | None = None
@@ -126,7 +126,7 @@ class ProgramLog:
         _refuse_within()
         if self._is_guest and threading.current_thread() is self._thread:
             raise ConfigurationError(
-                "this thread runs the event loop that has to answer: write `await landed.do(...)` or "
+                "this thread runs the event loop that has to answer: write `await landed.run(...)` or "
                 "`await landed.get(...)` here"
             )
         with self._starting:
@@ -165,7 +165,7 @@ class ProgramLog:
 
     async def _opened(self) -> Log:
         url = self._found()
-        if url.startswith("postgres") and not self._is_migrating:
+        if url.startswith("postgres") and not self._auto_migrate:
             return await connect(url, migrate="off")
         return await connect(url)
 

@@ -285,7 +285,7 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> Answer:
     """Have a worker ask the provider for an effect's outcome now instead of at its next turn."""
     from dataclasses import replace
 
-    from landed.effects.errors import ActionRefusedError
+    from landed.effects.errors import ActionRejectedError
     from landed.effects.records import contracts
     from landed.effects.records.effect_view import views
     from landed.effects.records.settle import Delays
@@ -295,11 +295,13 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> Answer:
     def work(conn: Connection) -> Answer:
         found = views(conn, list(subjects_named(conn, subject)))
         if len(found) != 1:
-            raise ActionRefusedError(f"{subject} names {len(found)} effects. Pass one effect's id.")
+            raise ActionRejectedError(
+                f"{subject} names {len(found)} effects. Pass one effect's id."
+            )
         (effect,) = found
         contract = contracts.load(conn, effect.contract_digest)
         if contract is None:
-            raise ActionRefusedError("This version of Landed cannot read the effect's contract.")
+            raise ActionRejectedError("This version of Landed cannot read the effect's contract.")
         result = effect_actions.reconcile(
             db.ledger_context.on(conn),
             replace(action, reason=action.reason or "requested a lookup"),

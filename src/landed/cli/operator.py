@@ -240,7 +240,7 @@ def opened(database: str | None, app: str | None = None) -> Iterator[OpenedDatab
         if loaded is None:
             context = LedgerContext(name, load_digest_key(None) or digest_key(engine))
         else:
-            loaded.ledger.prepare(is_migrating=False)
+            loaded.ledger.prepare(auto_migrate=False)
             context = loaded.ledger.ledger_context
         yield OpenedDatabase(engine, context, loaded)
 

@@ -21,7 +21,7 @@ from landed.console.events import Events
 from landed.console.live import Live
 from landed.devices import DeviceQueues
 from landed.effects.database.session import read, transact
-from landed.effects.errors import ActionRefusedError
+from landed.effects.errors import ActionRejectedError
 from landed.shared.payload_keys import held
 from landed.shared.static_files import PAGE_HEADERS, shared_files, static_file
 from landed.webhooks.background import Background
@@ -38,7 +38,7 @@ Json = dict[str, Any]
 Scope = MutableMapping[str, Any]
 
 _LOG: Final = logging.getLogger("landed")
-_CLOSED: Final = "For staff only: landed.app(login=…) says who that is."
+_CLOSED: Final = "For staff only: landed.asgi(auth=…) says who that is."
 _PAGES: Final = {"": "index.html"}
 _DEVELOPERS_PAGES: Final = {**_PAGES, "dev": "dev.html"}
 
@@ -49,7 +49,7 @@ class Console:
     Args:
         name: the program's.
         background: what it does without a request.
-        login: who may see the page.
+        auth: who may see the page.
         only: serve one of the two.
         queues: files of devices' queues on this machine, whose refused events are listed as well.
     """
@@ -59,14 +59,14 @@ class Console:
         name: str,
         background: Background,
         *,
-        login: Callable[[Request], object] | None,
+        auth: Callable[[Request], object] | None,
         only: Literal["webhooks", "page"] | None,
         queues: Sequence[str | Path] = (),
     ) -> None:
         self._devices = DeviceQueues(queues)
         self._name = name
         self._background = background
-        self._login = login
+        self._auth = auth
         self._only = only
         self._pages = _DEVELOPERS_PAGES if background.is_dev else _PAGES
 
@@ -172,7 +172,7 @@ class Console:
             entry = await asyncio.to_thread(transact, ledger.engine, work)
         except ReasonMissingError as e:
             return 422, {"title": str(e)}
-        except ActionRefusedError as e:
+        except ActionRejectedError as e:
             return 409, {"title": str(e), "matter": await self._read(lambda t: t.after_all(id))}
         ledger.notify()
         return 200, {"matter": entry}
@@ -189,7 +189,7 @@ class Console:
             if not why:
                 return 200, (await foresee(context, id))._asdict()
             await again(context, action, id)
-        except ActionRefusedError as e:
+        except ActionRejectedError as e:
             return 409, {"title": str(e)}
         ledger.notify()
         return 200, {"by": who, "why": why}
@@ -221,12 +221,12 @@ class Console:
     async def _who(self, request: Request) -> str | None:
         if self._background.is_dev and is_local(request):
             return "you"
-        found = None if self._login is None else self._login(request)
+        found = None if self._auth is None else self._auth(request)
         return _operator_name(await found if inspect.isawaitable(found) else found)
 
 
 def _operator_name(user: object) -> str | None:
-    """Return the name of an authenticated user, or ``None`` for any other result of ``login``.
+    """Return the name of an authenticated user, or ``None`` for any other result of ``auth``.
 
     Applications deny access in many ways: with an anonymous user, a redirect or an exception object.
     So only a non-empty string or an identifiable user that is not marked as unauthenticated is accepted.
@@ -246,7 +246,7 @@ def _operator_name(user: object) -> str | None:
         if isinstance(name, str | int | UUID) and not isinstance(name, bool) and name != "":
             return str(name)
     _LOG.warning(
-        "The dashboard stays closed: login returned a %s without an email, username or id. Return the "
+        "The dashboard stays closed: auth returned a %s without an email, username or id. Return the "
         "user's name as a string.",
         type(user).__name__,
     )

@@ -44,7 +44,7 @@ from landed.effects.transactions.tx import Tx
 from landed.effects.transactions.under_session import is_open
 from landed.shared.errors import ConfigurationError, NotSentError
 from landed.shared.payload_keys import readable
-from landed.shared.refused import Refused
+from landed.shared.refused import Rejected
 from landed.shared.threads import on_thread
 
 _LOG: Final = logging.getLogger("landed")
@@ -73,7 +73,7 @@ class Program(Protocol):
         key: str,
         arguments: Any,
         *,
-        wait_s: float,
+        wait: float,
         order: Order | None,
     ) -> Settlement:
         """Ask for an effect in a transaction of its own; how it stands once it is settled, or in time."""
@@ -86,18 +86,18 @@ class Program(Protocol):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Requested:
+class Enqueued:
     """What ``later`` gives: how the thing stands that was asked for.
 
     Attributes:
         key: what it is known by.
-        is_new: False if it had been asked for before; then it is not done again.
+        created: False if it had been asked for before; then it is not done again.
         state: ``pending``, ``sending``, ``retry``, ``unknown`` or ``parked``; and at its end ``confirmed``,
             ``refused`` or ``cancelled``.
     """
 
     key: str
-    is_new: bool
+    created: bool
     state: str
 
 
@@ -107,18 +107,18 @@ class Result:
 
     Attributes:
         key: The effect's key as a string: ``"7"`` for ``capture.later(db, 7, ...)``.
-        happened: ``True`` if the effect succeeded. ``False`` if it was not executed and never will be.
+        succeeded: ``True`` if the effect succeeded. ``False`` if it was not executed and never will be.
             ``None`` if the outcome is not known, so do not enqueue it under a new key. ``done``
             receives ``None`` only if an operator gave up on an unknown outcome.
-        answer: The function's return value. If that was ``None`` or a response, the response's JSON.
+        value: The function's return value. If that was ``None`` or a response, the response's JSON.
         arguments: The arguments by name, as their annotated types. Empty after they are erased.
         state: ``confirmed``, ``refused``, ``cancelled`` or ``fenced`` (a newer version won) when it has
-            ended. Before that, as in ``Requested``.
+            ended. Before that, as in ``Enqueued``.
     """
 
     key: str
-    happened: bool | None
-    answer: Any
+    succeeded: bool | None
+    value: Any
     arguments: Mapping[str, Any]
     state: str
 
@@ -213,27 +213,27 @@ class Effect(Generic[P]):
     @overload
     def later(
         self, db: AsyncSession, /, *args: P.args, **kwargs: P.kwargs
-    ) -> Awaitable[Requested]: ...
+    ) -> Awaitable[Enqueued]: ...
     @overload
-    def later(self, db: Session, /, *args: P.args, **kwargs: P.kwargs) -> Requested: ...
+    def later(self, db: Session, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
     @overload
     def later(
         self, db: AsyncSession, /, *args: Any, after: timedelta, **kwargs: Any
-    ) -> Awaitable[Requested]: ...
+    ) -> Awaitable[Enqueued]: ...
     @overload
-    def later(self, db: Session, /, *args: Any, after: timedelta, **kwargs: Any) -> Requested: ...
+    def later(self, db: Session, /, *args: Any, after: timedelta, **kwargs: Any) -> Enqueued: ...
     @overload
     def later(
         self, db: AsyncSession, /, *args: Any, deadline: datetime, **kwargs: Any
-    ) -> Awaitable[Requested]: ...
+    ) -> Awaitable[Enqueued]: ...
     @overload
-    def later(self, db: Session, /, *args: Any, deadline: datetime, **kwargs: Any) -> Requested: ...
+    def later(self, db: Session, /, *args: Any, deadline: datetime, **kwargs: Any) -> Enqueued: ...
     @overload
     def later(
         self, db: AsyncSession, /, *args: Any, replaces: object, **kwargs: Any
-    ) -> Awaitable[Requested]: ...
+    ) -> Awaitable[Enqueued]: ...
     @overload
-    def later(self, db: Session, /, *args: Any, replaces: object, **kwargs: Any) -> Requested: ...
+    def later(self, db: Session, /, *args: Any, replaces: object, **kwargs: Any) -> Enqueued: ...
     def later(self, db: Any, /, *args: Any, **kwargs: Any) -> Any:
         """Enqueue the effect in the session's transaction. A worker runs it after the commit.
 
@@ -249,7 +249,7 @@ class Effect(Generic[P]):
 
         Raises:
             PayloadMismatchError: The key was enqueued with other arguments.
-            PreviousStillOpenError: The effect to replace is being sent, or its outcome is unknown.
+            EffectInProgressError: The effect to replace is being sent, or its outcome is unknown.
             NotReplaceableError: The effect to replace is missing, executed or already replaced.
             TypeError: The function does not accept the arguments, or one would not arrive unchanged.
         """
@@ -263,7 +263,7 @@ class Effect(Generic[P]):
         key, document = self._arguments.kept(args, kwargs)
         order = self._order_of(document)
 
-        def enqueue(session: Session) -> Requested:
+        def enqueue(session: Session) -> Enqueued:
             found = self._program.tx(session).request(
                 self._declared(),
                 key,
@@ -273,7 +273,7 @@ class Effect(Generic[P]):
                 not_after=deadline,
                 replaces=None if replaces is None else str(replaces),
             )
-            return Requested(key=key, is_new=found.is_created, state=found.state.value)
+            return Enqueued(key=key, created=found.is_created, state=found.state.value)
 
         return within(db, enqueue)
 
@@ -292,7 +292,7 @@ class Effect(Generic[P]):
     @overload
     async def now(self, /, *args: P.args, **kwargs: P.kwargs) -> Result: ...
     @overload
-    async def now(self, /, *args: Any, wait_s: float, **kwargs: Any) -> Result: ...
+    async def now(self, /, *args: Any, wait: float, **kwargs: Any) -> Result: ...
     async def now(self, /, *args: Any, **kwargs: Any) -> Result:
         """Have it done at once, once for each key, and wait for its answer: outside of a transaction.
 
@@ -300,7 +300,7 @@ class Effect(Generic[P]):
 
         Args:
             args: of the function, without ``api``. The first one is the key.
-            kwargs: likewise; and ``wait_s``, how long to wait for the answer, 10 seconds by default.
+            kwargs: likewise; and ``wait``, how long to wait for the answer, 10 seconds by default.
 
         Returns:
             The result; ``happened`` is None if nobody knows in time. Then it goes on all the same.
@@ -309,7 +309,7 @@ class Effect(Generic[P]):
             ConfigurationError: a transaction of this request is open. It would be held as long as the other
                 system takes; use ``later``.
         """
-        wait_s = kwargs.pop("wait_s", 10.0)
+        wait = kwargs.pop("wait", 10.0)
         if is_open():
             raise ConfigurationError(
                 f"{self.name}.now waits for another system, and a transaction is open here: use "
@@ -318,14 +318,14 @@ class Effect(Generic[P]):
         key, document = self._arguments.kept(args, kwargs)
         return self.result(
             await self._program.settled(
-                self._declared(), key, document, wait_s=wait_s, order=self._order_of(document)
+                self._declared(), key, document, wait=wait, order=self._order_of(document)
             )
         )
 
     @overload
     def now_sync(self, /, *args: P.args, **kwargs: P.kwargs) -> Result: ...
     @overload
-    def now_sync(self, /, *args: Any, wait_s: float, **kwargs: Any) -> Result: ...
+    def now_sync(self, /, *args: Any, wait: float, **kwargs: Any) -> Result: ...
     def now_sync(self, /, *args: Any, **kwargs: Any) -> Result:
         """Call ``now`` from synchronous code. A worker must run in another thread or process."""
         with suppress(RuntimeError):
@@ -553,8 +553,8 @@ class Effect(Generic[P]):
         is_over = ended.state in TERMINAL and ended.reason != EffectReason.GIVEN_UP.value
         return Result(
             key=ended.effect_key or "",
-            happened=ended.state is EffectState.CONFIRMED if is_over else None,
-            answer=_read(readable(ended.result)),
+            succeeded=ended.state is EffectState.CONFIRMED if is_over else None,
+            value=_read(readable(ended.result)),
             arguments=self.arguments(readable(ended.payload) or b"{}"),
             state=ended.state.value,
         )
@@ -653,7 +653,7 @@ class Effect(Generic[P]):
 
     def _log(self, call: Call, error: BaseException) -> None:
         """Log an exception, with a traceback unless it is a network or provider error."""
-        if isinstance(error, Refused):
+        if isinstance(error, Rejected):
             return
         if isinstance(error, NotSentError | ConnectionError) or classify_error(
             None, call.contract, error

@@ -32,7 +32,7 @@ class OrderConflictError(HandlingError):
     """Two effects claim one version of one order key."""
 
 
-class PreviousStillOpenError(HandlingError):
+class EffectInProgressError(HandlingError):
     """The effect to be revised may still act."""
 
 
@@ -62,5 +62,5 @@ class ApprovalMissingError(HandlingError):
     """It needs a person's approval first, or the approved plan has changed."""
 
 
-class ActionRefusedError(HandlingError):
+class ActionRejectedError(HandlingError):
     """The state found does not allow it; the message says which would."""

@@ -27,7 +27,7 @@ from landed.effects.database.session import LedgerConnection
 from landed.effects.declaring.cron import CronSchedule
 from landed.effects.declaring.functions import Arguments, Taken, delay, taken
 from landed.effects.declaring.limits import LimitOptions
-from landed.effects.effect import Program, Requested
+from landed.effects.effect import Enqueued, Program
 from landed.effects.queue import outbox
 from landed.effects.transactions.soon import within
 from landed.effects.transactions.tx import Tx
@@ -111,15 +111,15 @@ class Job(Generic[P]):
     @overload
     def later(
         self, db: AsyncSession, /, *args: P.args, **kwargs: P.kwargs
-    ) -> Awaitable[Requested]: ...
+    ) -> Awaitable[Enqueued]: ...
     @overload
-    def later(self, db: Session, /, *args: P.args, **kwargs: P.kwargs) -> Requested: ...
+    def later(self, db: Session, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
     @overload
     def later(
         self, db: AsyncSession, /, *args: Any, after: timedelta, **kwargs: Any
-    ) -> Awaitable[Requested]: ...
+    ) -> Awaitable[Enqueued]: ...
     @overload
-    def later(self, db: Session, /, *args: Any, after: timedelta, **kwargs: Any) -> Requested: ...
+    def later(self, db: Session, /, *args: Any, after: timedelta, **kwargs: Any) -> Enqueued: ...
     def later(self, db: Any, /, *args: Any, **kwargs: Any) -> Any:
         """Enqueue the job in the session's transaction. With an ``AsyncSession``, await the call.
 
@@ -141,10 +141,10 @@ class Job(Generic[P]):
             args, kwargs = _tick_in_utc(self.name, [*args, *kwargs.values()]), {}
         key, document = self._arguments.kept(args, kwargs)
 
-        def enqueue(session: Session) -> Requested:
+        def enqueue(session: Session) -> Enqueued:
             tx = self._program.tx(session)
-            found, is_new = tx.do_once(self.name, key, canonical_json(document), after=after)
-            return Requested(key=key, is_new=is_new, state=_STATES[found.state])
+            found, created = tx.do_once(self.name, key, canonical_json(document), after=after)
+            return Enqueued(key=key, created=created, state=_STATES[found.state])
 
         return within(db, enqueue)
 

@@ -26,15 +26,15 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from landed.fastapi.body import RecordedBody
 from landed.idempotency.checks import no_stream
-from landed.idempotency.guard import StoredAnswer
+from landed.idempotency.guard import StoredResponse
 from landed.idempotency.held import is_held
 from landed.idempotency.once import OnceFunction
-from landed.idempotency.refusals import RequestRefusedError, database_busy, key_in_use
+from landed.idempotency.refusals import IdempotencyError, database_busy, key_in_use
 from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
 from landed.idempotency.turns import Turns
 from landed.shared.errors import ConfigurationError, LandedError
 from landed.shared.fingerprint import digest_parts
-from landed.shared.refused import PROBLEM_TYPE, Refused, is_final
+from landed.shared.refused import PROBLEM_TYPE, Rejected, is_final
 
 T = TypeVar("T")
 
@@ -243,7 +243,7 @@ class Exchange:
         """Deal with an exception for which the application has no handler."""
         if self._replacement is not None:
             return
-        if isinstance(error, Refused) and not self._is_finished:
+        if isinstance(error, Rejected) and not self._is_finished:
             self.error, self._messages = error, []
             await problem(error)(self.scope, self._receive, self._buffer)
         else:
@@ -253,7 +253,7 @@ class Exchange:
         self._is_finished = True
         if self._transaction is not None and self._transaction.stored is not None:
             self.replay(self._transaction.stored)
-        elif isinstance(error, Refused):
+        elif isinstance(error, Rejected):
             self._replacement = problem(error)
         elif is_transient(error, has_key=self._has_key):
             _LOGGER.warning("The transaction failed, and the client is asked to retry: %s", error)
@@ -274,7 +274,7 @@ class Exchange:
         name = digest_parts(self.scope["path"].encode(), self._headers_digest().encode())
         try:
             await self._queue(once.store.turns, name)
-        except RequestRefusedError:
+        except IdempotencyError:
             self._has_timed_out = True
 
     async def lock(self, *names: str) -> None:
@@ -283,9 +283,9 @@ class Exchange:
         await self._queue(_BLOCKING_LOCKS, name)
 
     async def _queue(self, turns: Turns, name: bytes) -> None:
-        began, wait_s = time.monotonic(), self._route.once.wait_s - self._queued_s
+        began, wait = time.monotonic(), self._route.once.wait - self._queued_s
         try:
-            await self._cleanup.enter_async_context(turns.taken_async(name, wait_s=wait_s))
+            await self._cleanup.enter_async_context(turns.taken_async(name, wait_s=wait))
         finally:
             self._queued_s += time.monotonic() - began
 
@@ -293,7 +293,7 @@ class Exchange:
         """Return the request's identity. A lookup has no arguments.
 
         Raises:
-            Refused: there is no caller, or no valid key.
+            Rejected: there is no caller, or no valid key.
         """
         headers = Headers(scope=self.scope).items()
         request = self._route.once.http_request(self.caller, headers, self.fingerprint, arguments)
@@ -320,16 +320,16 @@ class Exchange:
         """Hold the session's transaction, lock the key, and return whether the function must run."""
         once = self._route.once
         self._transaction = IdempotentTransaction(
-            session, auto_migrate=once.store.is_migrating, is_fresh=session in self.begun
+            session, auto_migrate=once.store.auto_migrate, is_fresh=session in self.begun
         )
         try:
             request = self.identify(arguments)
             identity = request.scope, request.key
             if self._has_timed_out and identity in _in_progress:
                 raise key_in_use()
-            wait_s = max(0, once.wait_s - self._queued_s)
-            self.has_started = self._transaction.begin(request, wait_s=wait_s)
-        except Refused as refused:
+            wait = max(0, once.wait - self._queued_s)
+            self.has_started = self._transaction.begin(request, wait=wait)
+        except Rejected as refused:
             self._transaction.held.mark_start()
             self.reject(refused)
             return False
@@ -340,11 +340,11 @@ class Exchange:
             self._cleanup.callback(_in_progress.discard, identity)
         return self.has_started
 
-    def reject(self, refused: Refused) -> None:
+    def reject(self, refused: Rejected) -> None:
         """Respond with one of Landed's own rejections."""
         self._replacement = problem(refused)
 
-    def replay(self, stored: StoredAnswer) -> None:
+    def replay(self, stored: StoredResponse) -> None:
         """Respond with a stored response."""
         self._replacement = response = Response(stored.body, stored.status)
         if stored.content_type:
@@ -356,11 +356,11 @@ class Exchange:
 
     # --- After the function ---------------------------------------------------------------------
 
-    def to_stored(self, status: int, body: bytes, headers: list[tuple[str, str]]) -> StoredAnswer:
+    def to_stored(self, status: int, body: bytes, headers: list[tuple[str, str]]) -> StoredResponse:
         """Convert a response to the form that is stored."""
         if not self._route.has_callers and not callable(self._route.once.key):
             headers = [*headers, (_HEADERS_DIGEST, self._headers_digest())]
-        return StoredAnswer.of_headers(status, body, headers)
+        return StoredResponse.of_headers(status, body, headers)
 
     async def call(self, db: Any, work: Callable[[Session], T]) -> T:
         """Run ``work`` with a session to its end, even if the request is cancelled meanwhile."""
@@ -411,7 +411,7 @@ class Exchange:
             return False
         if transaction.stored is not None:
             self.replay(transaction.stored)
-        elif is_stored or isinstance(self.error, Refused):
+        elif is_stored or isinstance(self.error, Rejected):
             start["headers"] = [*start.get("headers", ()), (b"idempotent-replayed", b"false")]
         return is_stored
 
@@ -426,7 +426,7 @@ class Exchange:
         self._has_key = True
         await route.find_response(self)
 
-    def may_replay(self, stored: StoredAnswer) -> bool:
+    def may_replay(self, stored: StoredResponse) -> bool:
         """Return whether a rejected request has shown that it comes from the original request's sender."""
         if self._route.has_callers:
             return True
@@ -468,7 +468,7 @@ def exchange_of(request: Request) -> Exchange:
     return exchange
 
 
-def problem(refused: Refused) -> Response:
+def problem(refused: Rejected) -> Response:
     """Convert a rejection to an RFC 9457 response."""
     return Response(refused.document(), refused.status, refused.headers, PROBLEM_TYPE)
 

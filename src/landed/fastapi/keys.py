@@ -11,15 +11,15 @@ from fastapi.responses import JSONResponse
 from sqlalchemy.orm import Session
 
 from landed.fastapi.exchange import problem
-from landed.idempotency.contract import WELL_KNOWN, Promises, describe
+from landed.idempotency.contract import WELL_KNOWN, Capabilities, describe
 from landed.idempotency.key_store import KeyStore, is_anonymous
 from landed.idempotency.once import OnceFunction
 from landed.idempotency.refusals import database_busy
 from landed.idempotency.request import asked_key
-from landed.idempotency.status import KeyState, KeyStatus, seal, status
+from landed.idempotency.status import KeyState, KeyStatus, key_status, tombstone
 from landed.idempotency.transaction import ensure_tables, is_transient
 from landed.shared.errors import ConfigurationError
-from landed.shared.refused import Refused
+from landed.shared.refused import Rejected
 
 _REJECTED: Final = "refused"
 """The state of a key whose stored response says that nothing was done. It is as final as a tombstone."""
@@ -28,7 +28,7 @@ _REJECTED: Final = "refused"
 def key_router(
     store: KeyStore,
     functions: Iterable[OnceFunction],
-    promises: Promises,
+    capabilities: Capabilities,
     prefix: str,
     caller: Callable[..., Any] | str,
 ) -> APIRouter:
@@ -52,7 +52,7 @@ def key_router(
                 is_postgres = session.get_bind().dialect.name == "postgresql"
                 options = {"isolation_level": "READ COMMITTED"} if is_postgres else {}
                 conn = session.connection(execution_options=options)
-                ensure_tables(conn, auto_migrate=store.is_migrating, inline=False)
+                ensure_tables(conn, auto_migrate=store.auto_migrate, inline=False)
                 found: KeyStatus = operation(conn, scope=store.scope_of(caller), key=asked_key(key))
             return found
 
@@ -63,42 +63,42 @@ def key_router(
         check_functions()
         try:
             if is_anonymous(caller):
-                return problem(Refused("no-caller", "Authentication is required.", status=401))
+                return problem(Rejected("no-caller", "Authentication is required.", status=401))
             if store.is_async:
                 async with store.open_session() as db:
                     found = await db.run_sync(run)
             else:
                 found = await run_in_threadpool(run_sync)
-        except Refused as refused:
+        except Rejected as refused:
             return problem(refused)
         except Exception as e:
             if not is_transient(e):
                 raise
             return problem(database_busy())
-        is_rejected = found.answer is not None and found.answer.status in promises.refusals
+        is_rejected = found.response is not None and found.response.status in capabilities.refusals
         state = _REJECTED if is_rejected else found.state.value
         headers, code = {"Landed-Key-State": state}, statuses.get(state, 200)
-        if found.answer is None:
+        if found.response is None:
             return JSONResponse({"state": state}, code, headers)
-        headers["Landed-Answer-Status"] = str(found.answer.status)
-        return Response(found.answer.body, code, headers, found.answer.content_type)
+        headers["Landed-Response-Status"] = str(found.response.status)
+        return Response(found.response.body, code, headers, found.response.content_type)
 
-    async def key_status(key: str, caller: Annotated[Any, who]) -> Response:
+    async def get_key(key: str, caller: Annotated[Any, who]) -> Response:
         """Return the state of an idempotency key, and its stored response if it has one."""
-        return await respond(status, caller, key, {KeyState.ABSENT: 404, _REJECTED: 404})
+        return await respond(key_status, caller, key, {KeyState.ABSENT: 404, _REJECTED: 404})
 
-    async def tombstone(key: str, caller: Annotated[Any, who]) -> Response:
+    async def post_tombstone(key: str, caller: Annotated[Any, who]) -> Response:
         """Make sure that no request with this key runs. Returns 409 if one has already completed."""
-        return await respond(seal, caller, key, {KeyState.ACTED: 409})
+        return await respond(tombstone, caller, key, {KeyState.ACTED: 409})
 
-    async def capabilities() -> Response:
+    async def get_capabilities() -> Response:
         """Return the guarantees that this service gives its clients."""
-        return JSONResponse(describe(promises))
+        return JSONResponse(describe(capabilities))
 
     check_functions()
-    router.get(WELL_KNOWN)(capabilities)
-    if promises.has_lookup:
-        router.get(prefix + "/{key:path}")(key_status)
-    if promises.has_seal:
-        router.post(prefix + "/{key:path}/seal")(tombstone)
+    router.get(WELL_KNOWN)(get_capabilities)
+    if capabilities.has_lookup:
+        router.get(prefix + "/{key:path}")(get_key)
+    if capabilities.has_tombstone:
+        router.post(prefix + "/{key:path}/tombstone")(post_tombstone)
     return router

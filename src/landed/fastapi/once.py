@@ -38,12 +38,12 @@ from landed.fastapi.setup import (
     response_class_of_route,
 )
 from landed.idempotency.checks import kinds_of, no_stream, response_class_of
-from landed.idempotency.guard import StoredAnswer
+from landed.idempotency.guard import StoredResponse
 from landed.idempotency.held import has_written_to_sqlite
 from landed.idempotency.once import OnceFunction, missing_session
 from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
 from landed.shared.errors import ConfigurationError, StorageError
-from landed.shared.refused import Refused, is_final
+from landed.shared.refused import Rejected, is_final
 
 _FIRST: Final = "landed_first"
 _LAST: Final = "landed_last"
@@ -106,14 +106,14 @@ class _Lookup:
         if session.in_transaction() and session not in self._exchange.begun:
             self._savepoint = session.begin_nested()  # a middleware's session, with work of its own
         else:
-            self._hold(session).begin(IdempotentRequest("", None, b""), wait_s=0)
+            self._hold(session).begin(IdempotentRequest("", None, b""), wait=0)
 
     def search(self, session: Session) -> None:
         transaction = self._hold(session)
-        transaction.begin(self._exchange.identify(None), wait_s=self._once.wait_s)
+        transaction.begin(self._exchange.identify(None), wait=self._once.wait)
         self.offer(transaction.stored)
 
-    def offer(self, stored: StoredAnswer | None) -> None:
+    def offer(self, stored: StoredResponse | None) -> None:
         if stored is not None and self._exchange.may_replay(stored):
             self._is_replayed = True
             self._exchange.replay(stored)
@@ -127,7 +127,7 @@ class _Lookup:
 
     def _hold(self, session: Session) -> IdempotentTransaction:
         if self._transaction is None:
-            auto_migrate = self._once.store.is_migrating
+            auto_migrate = self._once.store.auto_migrate
             self._transaction = IdempotentTransaction(session, auto_migrate=auto_migrate)
         return self._transaction
 
@@ -176,7 +176,7 @@ class _Route:
             try:
                 yield exchange
             except BaseException as e:
-                if not isinstance(exchange.error, Refused):
+                if not isinstance(exchange.error, Rejected):
                     exchange.error = e
                 raise
 
@@ -225,7 +225,7 @@ class _Route:
         try:
             await app(scope, exchange.body.receive, discard)
         except Exception as e:
-            if is_transient(e) or (isinstance(e, Refused) and e.try_again):
+            if is_transient(e) or (isinstance(e, Rejected) and e.retryable):
                 raise  # the request may have completed, so the 4xx could be wrong
         finally:
             if exchange.db is not None:
@@ -351,7 +351,7 @@ class _SessionRoute(_Route):
             must_run = exchange.begin(exchange.db, given)
         else:
             # A rollback releases the key. Taking it again must not wait for a duplicate on this loop.
-            with suppress(Refused):  # begin() rejects a bad key, or times out in the database too
+            with suppress(Rejected):  # begin() rejects a bad key, or times out in the database too
                 if (request := exchange.identify(given)).key is not None:
                     await exchange.lock(request.scope, request.key)
             must_run = await exchange.call(exchange.db, lambda db: exchange.begin(db, given))
@@ -428,7 +428,7 @@ class _AggregateRoute(_Route):
                     renderer.render_error,
                     before_run=renderer.reset,
                 )
-            except Refused as refused:
+            except Rejected as refused:
                 exchange.reject(refused)
                 return Response()
             if result.is_replayed:
@@ -472,7 +472,7 @@ class _Renderer:
         for file, position in self._uploads:
             file.seek(position)
 
-    def render(self, returned: Any) -> StoredAnswer:
+    def render(self, returned: Any) -> StoredResponse:
         response = returned if isinstance(returned, Response) else self._serialize(returned)
         if isinstance(response, STREAMS):
             raise no_stream(self._function)
@@ -480,10 +480,10 @@ class _Renderer:
         headers = response.headers.items()
         return self._exchange.to_stored(response.status_code, bytes(response.body), headers)
 
-    async def render_error(self, error: Exception) -> StoredAnswer | None:
+    async def render_error(self, error: Exception) -> StoredResponse | None:
         """Render a rejection with the application's exception handler. Returns ``None`` for other errors."""
         is_rejection = isinstance(error, HTTPException) and is_final(error.status_code)
-        if not is_rejection and not isinstance(error, Refused):
+        if not is_rejection and not isinstance(error, Rejected):
             return None
         scope = self._exchange.scope
         self._exchange.tasks.tasks.clear()
@@ -492,7 +492,7 @@ class _Renderer:
             (by_type[kind] for kind in type(error).__mro__ if kind in by_type), None
         )
         if handler is None:
-            return self.render(problem(error)) if isinstance(error, Refused) else None
+            return self.render(problem(error)) if isinstance(error, Rejected) else None
         response = handler(Request(scope), error)
         return self.render(await response if inspect.isawaitable(response) else response)
 

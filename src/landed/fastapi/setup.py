@@ -106,7 +106,7 @@ def check_app(app: object) -> None:
         if _adds_caller(route.dependant, idempotent):
             _LOGGER.warning(
                 "@landed.once may add authentication to %s, because the route does not use %s itself. If the "
-                'route is public, write @landed.once(caller="everybody").',
+                'route is public, write @landed.once(caller="anonymous").',
                 route.path,
                 getattr(idempotent.caller, "__name__", "the caller dependency"),
             )

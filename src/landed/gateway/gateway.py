@@ -39,7 +39,7 @@ from landed.offline.sending.landing import InLog, NotTaken, land
 from landed.offline.sending.taken_numbers import NotShown, Regressed, owners_of
 from landed.shared.errors import ConfigurationError, LandedError
 from landed.shared.ids import AggregateKey, ClientId, EventId, UserId
-from landed.shared.refused import PROBLEM_TYPE, Refused
+from landed.shared.refused import PROBLEM_TYPE, Rejected
 
 WRITE_S: Final = 12.0
 """Below what a browser waits, so that it hears how it ended."""
@@ -78,9 +78,9 @@ class Gateway:
     Args:
         program: its name, for ever.
         log: the application's log.
-        caller: the dependency that gives the current user; or ``"everybody"``.
+        caller: the dependency that gives the current user; or ``"anonymous"``.
         key: which thing a user means by a name.
-        check: raises ``Refused`` for an event that may not land.
+        check: raises ``Rejected`` for an event that may not land.
     """
 
     def __init__(
@@ -128,7 +128,7 @@ class Gateway:
 
     def _within(self, parent: Any) -> FastAPI:
         """The routes. A login that fails is answered as in the application that they are mounted in."""
-        handlers = {**getattr(parent, "exception_handlers", {}), Refused: _on_refused}
+        handlers = {**getattr(parent, "exception_handlers", {}), Rejected: _on_refused}
         app = FastAPI(openapi_url=None, exception_handlers=handlers)
         app.dependency_overrides = getattr(parent, "dependency_overrides", {})
         who = self._caller if callable(self._caller) else lambda: self._caller
@@ -203,8 +203,8 @@ class Gateway:
                     check_arguments(named.kind, sent.type, bytes(sent.data))
                 if self._check is not None:
                     await _value(self._check(caller, body.name, sent.type, _data(sent)))
-            except Refused as no:
-                if no.try_again:
+            except Rejected as no:
+                if no.retryable:
                     raise
                 if not (entry.is_attempted and await self._is_in_log(named.key, entry, client_id)):
                     return tuple(entries), Refusal(sent.seq, no.code, no.detail)
@@ -222,7 +222,7 @@ class Gateway:
         """What of a restored or copied queue the log holds, and what needs new numbers."""
         named = await self._named(caller, body.user, body.name)
         if named is None:
-            raise Refused("not-allowed", f"{body.name!r} is not for this user", status=404)
+            raise Rejected("not-allowed", f"{body.name!r} is not for this user", status=404)
         key, client_id = named.key, self._client_id(caller, body.device)
         entries = tuple(
             QueuedEvent(one.seq, EventId(one.id), 0, _EVENT_TYPE, 0, b"", None, one.isTried)
@@ -257,7 +257,7 @@ class Gateway:
         if not len(names) == len(after) == len(copies) or not 1 <= len(names) <= NAMES_MAX:
             raise _bad_request(f"ask for 1 to {NAMES_MAX} times name=…&after=…")
         if self._follower.is_full:
-            raise Refused("busy", "too many readers here", status=503, try_again=True)
+            raise Rejected("busy", "too many readers here", status=503, retryable=True)
         wanted = []
         for name, copy in zip(names, copies, strict=True):
             named = await self._named(caller, query.get("user", _identity(caller)), name)
@@ -321,7 +321,7 @@ async def _append_applicable(
                 found = await send(run._replace(entries=applicable), expected_version=state.version)
                 await store.remember_kind(kind)
                 return found
-    raise Refused("try-again", "The aggregate kept changing.", status=503, try_again=True)
+    raise Rejected("try-again", "The aggregate kept changing.", status=503, retryable=True)
 
 
 def _try_events(
@@ -352,7 +352,7 @@ def _data(sent: SentEvent) -> Any:
     try:
         return msgspec.json.decode(sent.data)
     except (msgspec.DecodeError, RecursionError) as e:  # half a character, or too deep
-        raise Refused("bad-event", str(e)) from None
+        raise Rejected("bad-event", str(e)) from None
 
 
 async def _value(found: Any) -> Any:
@@ -362,13 +362,15 @@ async def _value(found: Any) -> Any:
 async def _body(request: Request, kind: type[T]) -> T:
     # Another site cannot send this type without being asked first (CORS).
     if not request.headers.get("content-type", "").startswith("application/json"):
-        raise Refused("not-json", "send application/json", status=415)
+        raise Rejected("not-json", "send application/json", status=415)
     data = bytearray()
     try:
         async for chunk in request.stream():
             data += chunk
             if len(data) > BODY_BYTES_MAX:
-                raise Refused("too-large", f"a body has at most {BODY_BYTES_MAX} bytes", status=413)
+                raise Rejected(
+                    "too-large", f"a body has at most {BODY_BYTES_MAX} bytes", status=413
+                )
     except ClientDisconnect:
         raise _bad_request("the body ended too soon") from None
     try:
@@ -377,22 +379,22 @@ async def _body(request: Request, kind: type[T]) -> T:
         raise _bad_request(str(e)) from None
 
 
-def _bad_request(detail: str) -> Refused:
-    return Refused("bad-request", detail, status=400)
+def _bad_request(detail: str) -> Rejected:
+    return Rejected("bad-request", detail, status=400)
 
 
 async def _answered(answer: Awaitable[Response]) -> Response:
     try:
         return await answer
-    except (ConfigurationError, Refused):
+    except (ConfigurationError, Rejected):
         raise
     except LandedError as e:
-        raise Refused("try-again", str(e), status=503, try_again=True) from e
+        raise Rejected("try-again", str(e), status=503, retryable=True) from e
 
 
 async def _on_refused(_request: Request, error: Exception) -> Response:
-    assert isinstance(error, Refused)
-    status = 503 if error.try_again else error.status
+    assert isinstance(error, Rejected)
+    status = 503 if error.retryable else error.status
     return Response(error.document(), status, error.headers, PROBLEM_TYPE)
 
 

@@ -11,32 +11,32 @@ except ModuleNotFoundError as error:
     raise missing_extra_error(error) from None
 
 from landed.effects.rules.headers import FenceText
-from landed.idempotency.contract import WELL_KNOWN, Promises, contract_from, describe
-from landed.idempotency.guard import Guard, GuardedOperation, StoredAnswer, guard
-from landed.idempotency.refusals import RefusalReason, RequestRefusedError
+from landed.idempotency.contract import WELL_KNOWN, Capabilities, contract_from, describe
+from landed.idempotency.guard import Guard, GuardedOperation, StoredResponse, guard
+from landed.idempotency.refusals import IdempotencyError, RejectionReason
 from landed.idempotency.request import KeyedRequest, keyed_request, request_fingerprint
-from landed.idempotency.status import KeyState, KeyStatus, erase, seal, status
+from landed.idempotency.status import KeyState, KeyStatus, erase, key_status, tombstone
 from landed.idempotency.tables import create_tables
 
 __all__ = [
     "WELL_KNOWN",
+    "Capabilities",
     "FenceText",
     "Guard",
     "GuardedOperation",
+    "IdempotencyError",
     "KeyState",
     "KeyStatus",
     "KeyedRequest",
-    "Promises",
-    "RefusalReason",
-    "RequestRefusedError",
-    "StoredAnswer",
+    "RejectionReason",
+    "StoredResponse",
     "contract_from",
     "create_tables",
     "describe",
     "erase",
     "guard",
+    "key_status",
     "keyed_request",
     "request_fingerprint",
-    "seal",
-    "status",
+    "tombstone",
 ]

@@ -19,7 +19,7 @@ from landed.effects.rules.contract import (
     StoredErrors,
 )
 from landed.effects.rules.states import Finality
-from landed.idempotency.refusals import STATUS_OF, RefusalReason
+from landed.idempotency.refusals import STATUS_OF, RejectionReason
 from landed.shared.idempotency_key import KEY_LENGTH_MAX
 
 WELL_KNOWN: Final = "/.well-known/landed-recipient"
@@ -27,7 +27,7 @@ _VERSION: Final = 1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Promises:
+class Capabilities:
     """What a service promises to those who send to it. Times are seconds."""
 
     key_retention_s: float
@@ -37,30 +37,30 @@ class Promises:
     refusals: tuple[int, ...] = ()
     """Statuses that prove that nothing was done and nothing will be, stored under the key."""
     has_fence: bool = True
-    has_seal: bool = True
+    has_tombstone: bool = True
     has_lookup: bool = True
     expiry_tolerance_s: float | None = 5.0
     """How far our clock may be off; None: deadlines are not enforced."""
     timeout_s: float = 30.0
 
 
-def describe(promises: Promises) -> dict[str, Any]:
+def describe(capabilities: Capabilities) -> dict[str, Any]:
     """The document of ``/.well-known/landed-recipient``."""
     return {
         "version": _VERSION,
-        "key": {"header": "Idempotency-Key", "retention_s": promises.key_retention_s},
-        "success": list(promises.success),
-        "refusals": list(promises.refusals),
-        "lookup": {"consistency": "strong"} if promises.has_lookup else None,
-        "fence": {"header": "Landed-Fence", "key_first": True} if promises.has_fence else None,
-        "seal": {"retention_s": None} if promises.has_seal else None,
+        "key": {"header": "Idempotency-Key", "retention_s": capabilities.key_retention_s},
+        "success": list(capabilities.success),
+        "refusals": list(capabilities.refusals),
+        "lookup": {"consistency": "strong"} if capabilities.has_lookup else None,
+        "fence": {"header": "Landed-Fence", "key_first": True} if capabilities.has_fence else None,
+        "seal": {"retention_s": None} if capabilities.has_tombstone else None,
         "expiry": (
             None
-            if promises.expiry_tolerance_s is None
-            else {"header": "Landed-Expires", "tolerance_s": promises.expiry_tolerance_s}
+            if capabilities.expiry_tolerance_s is None
+            else {"header": "Landed-Expires", "tolerance_s": capabilities.expiry_tolerance_s}
         ),
-        "statuses": {reason.value: STATUS_OF[reason] for reason in RefusalReason},
-        "timeout_s": promises.timeout_s,
+        "statuses": {reason.value: STATUS_OF[reason] for reason in RejectionReason},
+        "timeout_s": capabilities.timeout_s,
     }
 
 
@@ -91,10 +91,13 @@ def contract_from(document: Mapping[str, Any], *, source: str) -> Contract:
             success=tuple(map(str, document["success"])),
             is_success_durable=True,
             refusals=tuple(map(str, document["refusals"])),
-            not_executed=(str(statuses[RefusalReason.EXPIRED]),),
-            in_flight=(str(statuses[RefusalReason.IN_USE]), str(statuses[RefusalReason.TRY_AGAIN])),
-            key_conflict=(str(statuses[RefusalReason.KEY_REUSED]),),
-            gone=(str(statuses[RefusalReason.SEALED]),),
+            not_executed=(str(statuses[RejectionReason.EXPIRED]),),
+            in_flight=(
+                str(statuses[RejectionReason.IN_USE]),
+                str(statuses[RejectionReason.TRY_AGAIN]),
+            ),
+            key_conflict=(str(statuses[RejectionReason.KEY_REUSED]),),
+            gone=(str(statuses[RejectionReason.SEALED]),),
         ),
         # An answer is stored with the change it answers; what was rolled back is not.
         stores_errors=StoredErrors.NONE,
@@ -105,7 +108,7 @@ def contract_from(document: Mapping[str, Any], *, source: str) -> Contract:
         if fence is None
         else Fence(
             header=fence["header"],
-            rejected_by=(int(statuses[RefusalReason.FENCED]),),
+            rejected_by=(int(statuses[RejectionReason.FENCED]),),
             is_key_consulted_first=bool(fence["key_first"]),
         ),
         seal=None if document["seal"] is None else Seal(),

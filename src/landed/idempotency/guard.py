@@ -30,7 +30,7 @@ from landed.idempotency.locks import (
     now_us,
     sqlstate,
 )
-from landed.idempotency.refusals import RefusalReason, RequestRefusedError
+from landed.idempotency.refusals import IdempotencyError, RejectionReason
 from landed.idempotency.tables import fences, key_digest, keys, scope_digest
 from landed.shared.clock import Clock, SystemClock
 from landed.shared.errors import ConfigurationError
@@ -58,7 +58,7 @@ _PROBE: Final = (
 )
 
 
-class StoredAnswer(NamedTuple):
+class StoredResponse(NamedTuple):
     """What is stored under a key, and given again to every repeat."""
 
     status: int
@@ -70,7 +70,7 @@ class StoredAnswer(NamedTuple):
     @classmethod
     def of_headers(
         cls, status: int, body: bytes, headers: Iterable[tuple[str, str]]
-    ) -> StoredAnswer:
+    ) -> StoredResponse:
         """Take a web framework's response, without what is true of its first copy only."""
         kept = [(name.lower(), value) for name, value in headers]
         content_type = next((value for name, value in kept if name == "content-type"), "")
@@ -78,7 +78,7 @@ class StoredAnswer(NamedTuple):
         return cls(status, body, content_type, tuple(kept))
 
     @classmethod
-    def of_row(cls, row: Row[Any]) -> StoredAnswer:
+    def of_row(cls, row: Row[Any]) -> StoredResponse:
         """Read it from a key's record; of one that is erased, or cannot be read, only the status is left."""
         headers = json.loads(if_readable(row.headers) or b"[]")
         body = if_readable(row.body) or b""
@@ -89,10 +89,10 @@ class StoredAnswer(NamedTuple):
 
 @dataclass(slots=True)
 class GuardedOperation:
-    """One guarded request. If ``replayed``, act no more and give ``answer``; else set ``answer``."""
+    """One guarded request. If ``replayed``, act no more and give ``response``; else set ``response``."""
 
     replayed: bool = False
-    answer: StoredAnswer | None = None
+    response: StoredResponse | None = None
 
 
 class _Taken(NamedTuple):
@@ -114,7 +114,7 @@ class Guard:
         fingerprint: bytes,
         fence: FenceText | None,
         expires_us: int | None,
-        wait_s: float,
+        wait: float,
         clock: Clock,
     ) -> None:
         self._target = conn
@@ -124,7 +124,7 @@ class Guard:
         self._fingerprint = keyed_digest(key.encode(), fingerprint)
         self._fence = fence
         self._expires_us = expires_us
-        self._wait_s = wait_s
+        self._wait_s = wait
         self._clock = clock
         self._digest = key_digest(scope, key)
         self._taken = _Taken(None, None)
@@ -153,20 +153,20 @@ class Guard:
 
     # --- Before ---------------------------------------------------------------------------------
 
-    def acquire(self, conn: Connection) -> StoredAnswer | None:
+    def acquire(self, conn: Connection) -> StoredResponse | None:
         """Lock the key, and return its stored response if it has one.
 
         Raises:
-            RequestRefusedError: the request must not run.
+            IdempotencyError: the request must not run.
             RetryTransactionError: the key was stored after this transaction's snapshot.
         """
         if not self._key or len(self._key) > KEY_LENGTH_MAX:
-            raise RequestRefusedError(
-                RefusalReason.BAD_KEY, f"A key of 1 to {KEY_LENGTH_MAX} characters is required."
+            raise IdempotencyError(
+                RejectionReason.BAD_KEY, f"A key of 1 to {KEY_LENGTH_MAX} characters is required."
             )
         # The deadline is checked again once no other request can be ahead of this one.
         self._check_expiry(conn)
-        self._info = acquire_lock(conn, self._digest, wait_s=self._wait_s)
+        self._info = acquire_lock(conn, self._digest, wait=self._wait_s)
         self._check_expiry(conn)
         with as_login_role(conn, self._info.restricted_role):
             is_new = self._info.has_snapshot and self._can_insert(conn)
@@ -177,14 +177,14 @@ class Guard:
 
     def _enter(self, conn: Connection) -> GuardedOperation:
         if (found := self.acquire(conn)) is not None:
-            self._operation = GuardedOperation(replayed=True, answer=found)
+            self._operation = GuardedOperation(replayed=True, response=found)
         return self._operation
 
     def _can_insert(self, conn: Connection) -> bool:
         """Try the key's insert. Unlike a SELECT, it sees past the snapshot and takes no predicate lock."""
         savepoint = conn.begin_nested()
         try:
-            return conn.execute(_PROBE, self._record(StoredAnswer(0))).first() is not None
+            return conn.execute(_PROBE, self._record(StoredResponse(0))).first() is not None
         except DBAPIError as e:
             if sqlstate(e) != "40001":
                 raise
@@ -194,24 +194,24 @@ class Guard:
 
     def _check_expiry(self, conn: Connection) -> None:
         if self._expires_us is not None and now_us(conn, self._clock) > self._expires_us:
-            raise RequestRefusedError(RefusalReason.EXPIRED, "the request came after its deadline")
+            raise IdempotencyError(RejectionReason.EXPIRED, "the request came after its deadline")
 
-    def _recorded(self, conn: Connection) -> StoredAnswer | None:
+    def _recorded(self, conn: Connection) -> StoredResponse | None:
         row = conn.execute(_FIND, {"digest": self._digest}).one_or_none()
         if row is None:
             return None
         if row.state == "sealed":
-            raise RequestRefusedError(RefusalReason.SEALED, "this key is sealed and can never act")
+            raise IdempotencyError(RejectionReason.SEALED, "this key is sealed and can never act")
         if bytes(row.fingerprint) != self._fingerprint:
-            raise RequestRefusedError(
-                RefusalReason.KEY_REUSED,
+            raise IdempotencyError(
+                RejectionReason.KEY_REUSED,
                 "this key belongs to another request; use a new key for a new request",
             )
-        return StoredAnswer.of_row(row)
+        return StoredResponse.of_row(row)
 
     def _check_fence(self, conn: Connection, fence: FenceText) -> None:
         name = digest_parts(self._scope.encode(), fence.domain.encode(), fence.key.encode())
-        acquire_lock(conn, name, wait_s=self._wait_s)
+        acquire_lock(conn, name, wait=self._wait_s)
         row = conn.execute(
             select(fences.c.version, fences.c.taken_by).where(self._is_my_fence(fence))
         ).one_or_none()
@@ -224,8 +224,8 @@ class Guard:
             taken_key=None if self._taken.by is None else self._taken.by.hex(),
         )
         if verdict is FenceVerdict.REFUSE:
-            raise RequestRefusedError(
-                RefusalReason.FENCED,
+            raise IdempotencyError(
+                RejectionReason.FENCED,
                 f"version {fence.version} is not above version {self._taken.version}, which was "
                 "taken here",
                 current_version=self._taken.version or 0,
@@ -240,7 +240,9 @@ class Guard:
 
     # --- After ----------------------------------------------------------------------------------
 
-    def store(self, conn: Connection, response: StoredAnswer, *, check_role: bool = False) -> None:
+    def store(
+        self, conn: Connection, response: StoredResponse, *, check_role: bool = False
+    ) -> None:
         """Store the response and advance the fence, in the transaction of the change (rule K6).
 
         Args:
@@ -263,11 +265,11 @@ class Guard:
             raise _duplicate_was_first() from e
 
     def _keep(self, conn: Connection) -> None:
-        if self._operation.answer is None:
-            raise ConfigurationError("A guarded request must end with a response. Set op.answer.")
-        self.store(conn, self._operation.answer)
+        if self._operation.response is None:
+            raise ConfigurationError("A guarded request must end with a response. Set op.response.")
+        self.store(conn, self._operation.response)
 
-    def _record(self, response: StoredAnswer) -> dict[str, object]:
+    def _record(self, response: StoredResponse) -> dict[str, object]:
         return {
             "key_digest": self._digest,
             "scope_digest": scope_digest(self._scope),
@@ -322,7 +324,7 @@ def guard(
     fingerprint: bytes,
     fence: FenceText | tuple[str, str, int] | None = None,
     expires_us: int | None = None,
-    wait_s: float = WAIT_S,
+    wait: float = WAIT_S,
     clock: Clock | None = None,
 ) -> Guard:
     """Let a business change happen once under its key.
@@ -337,12 +339,12 @@ def guard(
         fingerprint: of the request, from there as well.
         fence: domain, order key and version, where order matters.
         expires_us: the request's deadline, microseconds since 1970.
-        wait_s: how long to wait for another request under this key (PostgreSQL; SQLite waits as
+        wait: how long to wait for another request under this key (PostgreSQL; SQLite waits as
             long as its busy timeout says).
         clock: for tests.
 
     Raises:
-        RequestRefusedError: on entry: it must not act; nothing was written.
+        IdempotencyError: on entry: it must not act; nothing was written.
         RetryTransactionError: under snapshot isolation: run the transaction again.
     """
     return Guard(
@@ -352,6 +354,6 @@ def guard(
         fingerprint=fingerprint,
         fence=None if fence is None else FenceText(*fence),
         expires_us=expires_us,
-        wait_s=wait_s,
+        wait=wait,
         clock=SystemClock() if clock is None else clock,
     )

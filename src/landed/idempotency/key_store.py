@@ -101,12 +101,12 @@ class KeyStore:
     Args:
         name: the application's name. Two applications in one database share no keys.
         database: a sync or async sessionmaker or engine.
-        is_migrating: create missing tables.
+        auto_migrate: create missing tables.
     """
 
-    def __init__(self, name: str, database: Database, *, is_migrating: bool = True) -> None:
+    def __init__(self, name: str, database: Database, *, auto_migrate: bool = True) -> None:
         self.name = name
-        self.is_migrating = is_migrating
+        self.auto_migrate = auto_migrate
         self._has_only_engine = isinstance(database, Engine | AsyncEngine)
         if isinstance(database, scoped_session):
             database = database.session_factory
@@ -184,13 +184,13 @@ class KeyStore:
             background if isinstance(self.sessions.kw.get("bind"), Engine | AsyncEngine) else None
         )
 
-    async def erase_answers(self, older_than: timedelta) -> int:
+    async def purge_responses(self, older_than: timedelta) -> int:
         """Erase responses that were stored longer ago, and return their number. The keys stay."""
         now_us = time.time_ns() // 1_000
         before_us = now_us - older_than // timedelta(microseconds=1)
 
         def _erase(conn: Connection) -> int:
-            (create_tables if self.is_migrating else check_tables)(conn)
+            (create_tables if self.auto_migrate else check_tables)(conn)
             return erase(conn, older_than_us=before_us, now_us=now_us, rows_max=_ERASED_MAX)
 
         def _erase_on(engine: Engine) -> int:

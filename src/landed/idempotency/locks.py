@@ -15,7 +15,7 @@ from sqlalchemy.exc import DBAPIError, SQLAlchemyError
 from sqlalchemy.orm import Session
 
 from landed.effects.database.autocommit import refuse_autocommit
-from landed.idempotency.refusals import RequestRefusedError, database_busy, key_in_use
+from landed.idempotency.refusals import IdempotencyError, database_busy, key_in_use
 from landed.idempotency.tables import keys
 from landed.shared.clock import Clock
 from landed.shared.fingerprint import digest_parts
@@ -80,11 +80,11 @@ def now_us(conn: Connection, clock: Clock) -> int:
     return int(clock.wall_ms()) * 1000
 
 
-def acquire_lock(conn: Connection, name: bytes, *, wait_s: float) -> TransactionInfo:
+def acquire_lock(conn: Connection, name: bytes, *, wait: float) -> TransactionInfo:
     """Lock a name until the transaction ends.
 
     Raises:
-        RequestRefusedError: another transaction did not release the lock in time.
+        IdempotencyError: another transaction did not release the lock in time.
         NotInTransactionError: the connection is in autocommit mode.
     """
     if conn.dialect.name != "postgresql":
@@ -94,7 +94,7 @@ def acquire_lock(conn: Connection, name: bytes, *, wait_s: float) -> Transaction
     refuse_autocommit(conn)
     is_locked, has_snapshot, role = conn.execute(_TRY_LOCK, {"number": _number(name)}).one()
     if not is_locked:
-        _wait_on_postgres(conn, name, wait_s)
+        _wait_on_postgres(conn, name, wait)
     return TransactionInfo(has_snapshot, role)
 
 
@@ -104,7 +104,7 @@ def acquire_write_lock(conn: Connection) -> None:
     This also makes the driver begin a transaction. Without one, releasing a savepoint would commit.
 
     Raises:
-        RequestRefusedError: another connection wrote for longer than the busy timeout.
+        IdempotencyError: another connection wrote for longer than the busy timeout.
     """
     try:
         conn.execute(_TAKE_WRITE_LOCK)
@@ -119,8 +119,8 @@ def is_free(conn: Connection, name: bytes) -> bool:
     if conn.dialect.name == "postgresql":
         return bool(conn.execute(_TRY_SHARED, {"number": _number(name)}).scalar_one())
     try:
-        acquire_lock(conn, name, wait_s=0)
-    except RequestRefusedError:
+        acquire_lock(conn, name, wait=0)
+    except IdempotencyError:
         return False
     return True
 
@@ -154,12 +154,12 @@ def as_login_role(conn: Connection, role: str | None) -> Iterator[None]:
     set_role(conn, role)
 
 
-def _wait_on_postgres(conn: Connection, name: bytes, wait_s: float) -> None:
+def _wait_on_postgres(conn: Connection, name: bytes, wait: float) -> None:
     before = conn.execute(_GET_TIMEOUT).scalar_one()
     try:
         # The savepoint keeps a timeout from aborting the caller's transaction.
         with conn.begin_nested():
-            conn.execute(_SET_TIMEOUT, {"value": f"{max(1, int(wait_s * 1000))}ms"})
+            conn.execute(_SET_TIMEOUT, {"value": f"{max(1, int(wait * 1000))}ms"})
             conn.execute(_LOCK, {"number": _number(name)})
             conn.execute(_SET_TIMEOUT, {"value": before})
     except DBAPIError as e:

@@ -24,9 +24,9 @@ from landed.effects.declaring.functions import session_class
 from landed.effects.rules.headers import FenceText
 from landed.effects.transactions.under_session import opened
 from landed.idempotency.checks import check, dependency_of, hints_of
-from landed.idempotency.guard import StoredAnswer
+from landed.idempotency.guard import StoredResponse
 from landed.idempotency.key_store import KeyStore, is_anonymous, is_identifier
-from landed.idempotency.refusals import RefusalReason, RequestRefusedError, database_busy
+from landed.idempotency.refusals import IdempotencyError, RejectionReason, database_busy
 from landed.idempotency.request import read_expiry, read_fence, read_key
 from landed.idempotency.tables import key_digest
 from landed.idempotency.transaction import (
@@ -37,7 +37,7 @@ from landed.idempotency.transaction import (
 )
 from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import digest_parts
-from landed.shared.refused import PROBLEM_TYPE, Refused, is_final
+from landed.shared.refused import PROBLEM_TYPE, Rejected, is_final
 
 Key = str | int | UUID | tuple[str | int | UUID, ...]
 """An idempotency key that the application chooses."""
@@ -45,8 +45,8 @@ KeyPolicy = Literal["required", "optional"] | Callable[..., Key | None]
 """Whether a request needs an ``Idempotency-Key`` header, or a function that derives the key."""
 FencePolicy = Literal["header"] | Callable[..., tuple[Key, int]] | None
 """Where a request's ordering key and version come from."""
-Render = Callable[[Any], StoredAnswer]
-RenderError = Callable[[Exception], StoredAnswer | None]
+Render = Callable[[Any], StoredResponse]
+RenderError = Callable[[Exception], StoredResponse | None]
 
 WAIT_S: Final = 5.0
 """Seconds that a duplicate waits for the original request before it is rejected."""
@@ -59,7 +59,7 @@ class Options(TypedDict, total=False):
     """The options of ``Landed.once`` that belong to the function."""
 
     key: KeyPolicy
-    wait_s: float
+    wait: float
     name: str | None
     fence: FencePolicy
 
@@ -78,15 +78,15 @@ class OnceFunction:
     opens_session: type | None = None
     """The session's class, if no dependency provides it. Landed then opens and commits the session."""
     key: KeyPolicy = "required"
-    wait_s: float = WAIT_S
+    wait: float = WAIT_S
     name: str | None = None
     fence: FencePolicy = None
 
     def __post_init__(self) -> None:
         names = [parameter.name for parameter in self.parameters]
         check(self.function, names, self.promised, key=self.key, fence=self.fence)
-        if not self.wait_s >= 0:
-            raise ConfigurationError(f"The wait must be 0 seconds or more, not {self.wait_s!r}.")
+        if not self.wait >= 0:
+            raise ConfigurationError(f"The wait must be 0 seconds or more, not {self.wait!r}.")
 
     @property
     def promised(self) -> Any:
@@ -124,10 +124,10 @@ class OnceFunction:
         """Identify an HTTP request. ``arguments`` is ``None`` if it is only looked up.
 
         Raises:
-            Refused: there is no caller, or a header is missing or invalid.
+            Rejected: there is no caller, or a header is missing or invalid.
         """
         if is_anonymous(caller):
-            raise Refused("no-caller", "Authentication is required.", status=401)
+            raise Rejected("no-caller", "Authentication is required.", status=401)
         lines = [(name.lower(), value) for name, value in headers]
         if callable(self.key):
             key: str | None = self._derive_key(self.key, arguments or {})
@@ -136,8 +136,8 @@ class OnceFunction:
         fence = read_fence(lines)
         if (fence is not None) != (self.fence == "header"):
             problem = "does not support" if fence else "requires"
-            raise RequestRefusedError(
-                RefusalReason.MALFORMED, f"This route {problem} the Landed-Fence header."
+            raise IdempotencyError(
+                RejectionReason.MALFORMED, f"This route {problem} the Landed-Fence header."
             )
         return IdempotentRequest(
             self.store.scope_of(caller),
@@ -190,8 +190,8 @@ class OnceFunction:
         if any(
             part is None or (isinstance(part, str) and not part.strip()) for part in _parts(key)
         ):
-            raise RequestRefusedError(
-                RefusalReason.BAD_KEY,
+            raise IdempotencyError(
+                RejectionReason.BAD_KEY,
                 "A value that the idempotency key is derived from is missing.",
             )
         source = f"The key function of {self.function.__name__}"
@@ -205,7 +205,7 @@ class OnceFunction:
             case (key, int(version)) if 0 <= version <= _VERSION_MAX:
                 return FenceText(self.stable_name, _digest(*_key_parts(key, source)), version)
             case (_, int()):
-                raise RequestRefusedError(RefusalReason.MALFORMED, "The version is out of range.")
+                raise IdempotencyError(RejectionReason.MALFORMED, "The version is out of range.")
             case _:
                 raise ConfigurationError(
                     f"{source} must return (key, version) with an int version."
@@ -234,11 +234,11 @@ class OnceFunction:
             is_retrying: retry transient database failures instead of rejecting the call.
 
         Raises:
-            RequestRefusedError: the key was rejected, or the database is busy.
+            IdempotencyError: the key was rejected, or the database is busy.
         """
         if (background := self.store.unprepared()) is not None:
             background.prepare()
-        turn = request.key and self.store.turns.taken(_turn_name(request), wait_s=self.wait_s)
+        turn = request.key and self.store.turns.taken(_turn_name(request), wait_s=self.wait)
         call = _Call(self, request, arguments, render, render_error, is_retrying)
         with turn or nullcontext():
             if (given := session or unwrap_session(arguments.get(self.session or ""))) is not None:
@@ -258,7 +258,7 @@ class OnceFunction:
         """Call an async function like ``run``."""
         if (background := self.store.unprepared()) is not None:
             await asyncio.to_thread(background.prepare)
-        turn = request.key and self.store.turns.taken_async(_turn_name(request), wait_s=self.wait_s)
+        turn = request.key and self.store.turns.taken_async(_turn_name(request), wait_s=self.wait)
         call = _Call(self, request, arguments, render, render_error, is_retrying)
         result: Result
         async with turn or nullcontext():
@@ -311,15 +311,15 @@ class OnceFunction:
         """Add a hint to a ``key-reused`` rejection, which a renamed function also causes."""
         try:
             yield
-        except Refused as refused:
-            if refused.code == RefusalReason.KEY_REUSED:
+        except Rejected as refused:
+            if refused.code == RejectionReason.KEY_REUSED:
                 refused.add_note(
                     f"The key is bound to the arguments and the function's name, now {self.stable_name}. "
                     "If the function was renamed, keep its old name with @landed.once(name=...)."
                 )
             raise
 
-    def _render(self, returned: Any) -> StoredAnswer:
+    def _render(self, returned: Any) -> StoredResponse:
         """Convert a return value to a response.
 
         Raises:
@@ -335,19 +335,19 @@ class OnceFunction:
             ) from e
         return response
 
-    def value_of(self, response: StoredAnswer) -> Any:
+    def value_of(self, response: StoredResponse) -> Any:
         """Convert a stored response to the function's return value.
 
         Raises:
-            Refused: the function rejected the call, or the response was erased.
+            Rejected: the function rejected the call, or the response was erased.
         """
         if not response.body:
-            raise Refused(
+            raise Rejected(
                 "answer-erased", "The call completed, but its result has been erased.", status=410
             )
         if response.content_type == PROBLEM_TYPE:
-            try_again = "Retry-After" in dict(response.headers)
-            raise Refused.from_document(response.body, try_again=try_again)
+            retryable = "Retry-After" in dict(response.headers)
+            raise Rejected.from_document(response.body, retryable=retryable)
         kind = Any if self.returns is inspect.Signature.empty else self.returns
         return msgspec.json.decode(response.body, type=kind, dec_hook=_load_model)
 
@@ -389,10 +389,10 @@ class _Call:
 
     def _attempt(self, session: Session, db: Any, *, is_own: bool) -> Result:
         had_transaction = session.in_transaction()
-        transaction = IdempotentTransaction(session, auto_migrate=self.once.store.is_migrating)
+        transaction = IdempotentTransaction(session, auto_migrate=self.once.store.auto_migrate)
         has_run = False
         try:
-            if has_run := transaction.begin(self.request, wait_s=self.once.wait_s):
+            if has_run := transaction.begin(self.request, wait=self.once.wait):
                 response = self._call(transaction, session, db, is_own=is_own)
                 if transaction.stored is None:
                     return Result(response, is_replayed=False)
@@ -408,7 +408,7 @@ class _Call:
 
     def _call(
         self, transaction: IdempotentTransaction, session: Session, db: Any, *, is_own: bool
-    ) -> StoredAnswer:
+    ) -> StoredResponse:
         once, error = self.once, None
         arguments = self.arguments if once.session is None else {**self.arguments, once.session: db}
         try:
@@ -505,19 +505,21 @@ def full_name(function: Callable[..., Any]) -> str:
     return f"{module}.{function.__qualname__}"
 
 
-def json_answer(returned: Any) -> StoredAnswer:
+def json_answer(returned: Any) -> StoredResponse:
     """Convert a return value to the response that is stored for a call without HTTP."""
-    return StoredAnswer(200, msgspec.json.encode(returned, enc_hook=_dump_model))
+    return StoredResponse(200, msgspec.json.encode(returned, enc_hook=_dump_model))
 
 
-def refusal_answer(error: Exception) -> StoredAnswer | None:
-    """Convert ``Refused`` or a final HTTP error (404, 409) to a response. Returns ``None`` otherwise."""
+def refusal_answer(error: Exception) -> StoredResponse | None:
+    """Convert ``Rejected`` or a final HTTP error (404, 409) to a response. Returns ``None`` otherwise."""
     status = getattr(error, "status_code", None)
     if isinstance(status, int) and is_final(status):
-        error = Refused(f"http-{status}", str(getattr(error, "detail", "")), status=status)
-    if not isinstance(error, Refused):
+        error = Rejected(f"http-{status}", str(getattr(error, "detail", "")), status=status)
+    if not isinstance(error, Rejected):
         return None
-    return StoredAnswer(error.status, error.document(), PROBLEM_TYPE, tuple(error.headers.items()))
+    return StoredResponse(
+        error.status, error.document(), PROBLEM_TYPE, tuple(error.headers.items())
+    )
 
 
 def _apply(function: Callable[..., object], arguments: Mapping[str, Any]) -> object:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Final, TypeVar
 
 from landed.effects.rules.headers import FenceText, parse_expires, parse_fence
-from landed.idempotency.refusals import RefusalReason, RequestRefusedError
+from landed.idempotency.refusals import IdempotencyError, RejectionReason
 from landed.shared.fingerprint import NotExactError, canonical_json, digest_parts, parse_json
 from landed.shared.idempotency_key import BadKeyError, key_in_path, parse_key_header
 
@@ -45,7 +45,7 @@ def keyed_request(
         body: the raw bytes.
 
     Raises:
-        RequestRefusedError: the key is missing, or a header is none or comes twice.
+        IdempotencyError: the key is missing, or a header is none or comes twice.
     """
     lines = [(name.lower(), value) for name, value in headers]
     key = read_key(lines, is_required=True)
@@ -58,13 +58,13 @@ def read_key(lines: list[tuple[str, str]], *, is_required: bool) -> str | None:
     """Read ``Idempotency-Key`` from headers with lowercase names.
 
     Raises:
-        RequestRefusedError: the header is invalid, repeated, or required and missing.
+        IdempotencyError: the header is invalid, repeated, or required and missing.
     """
     values = [value for name, value in lines if name == "idempotency-key"]
     try:
         return parse_key_header(values) if values or is_required else None
     except BadKeyError as e:
-        raise RequestRefusedError(RefusalReason.BAD_KEY, str(e)) from None
+        raise IdempotencyError(RejectionReason.BAD_KEY, str(e)) from None
 
 
 def read_fence(lines: list[tuple[str, str]]) -> FenceText | None:
@@ -81,12 +81,12 @@ def asked_key(segment: str) -> str:
     """Read the key that a question's URL names, with its percent-encoding undone.
 
     Raises:
-        RequestRefusedError: no request could have this key, so nothing is said about it.
+        IdempotencyError: no request could have this key, so nothing is said about it.
     """
     try:
         return key_in_path(segment)
     except BadKeyError as e:
-        raise RequestRefusedError(RefusalReason.BAD_KEY, str(e)) from None
+        raise IdempotencyError(RejectionReason.BAD_KEY, str(e)) from None
 
 
 class BodyDigest:
@@ -145,12 +145,12 @@ def _parse(lines: list[tuple[str, str]], name: str, parse: Callable[[str], T]) -
     try:
         return None if value is None else parse(value)
     except ValueError as e:
-        raise RequestRefusedError(RefusalReason.MALFORMED, str(e)) from None
+        raise IdempotencyError(RejectionReason.MALFORMED, str(e)) from None
 
 
 def _only(lines: list[tuple[str, str]], name: str) -> str | None:
     """The value of a header; of two lines none is taken, since a proxy may have taken the other."""
     values = [value for found, value in lines if found == name]
     if len(values) > 1:
-        raise RequestRefusedError(RefusalReason.MALFORMED, f"more than one {name} header")
+        raise IdempotencyError(RejectionReason.MALFORMED, f"more than one {name} header")
     return values[0] if values else None

@@ -11,7 +11,7 @@ from sqlalchemy import Connection, select, update
 from sqlalchemy.orm import Session
 
 from landed.effects.database.session import is_among
-from landed.idempotency.guard import WAIT_S, StoredAnswer, keep_record
+from landed.idempotency.guard import WAIT_S, StoredResponse, keep_record
 from landed.idempotency.locks import acquire_lock, connection_of, is_free
 from landed.idempotency.tables import key_digest, keys, scope_digest
 from landed.shared.clock import Clock, SystemClock
@@ -37,36 +37,36 @@ class KeyState(StrEnum):
 
 
 class KeyStatus(NamedTuple):
-    """An answer about a key, as of now; strongly consistent. ``answer`` is stored with ACTED."""
+    """An answer about a key, as of now; strongly consistent. ``response`` is stored with ACTED."""
 
     state: KeyState
-    answer: StoredAnswer | None = None
+    response: StoredResponse | None = None
 
 
 @overload
-def seal(
+def tombstone(
     conn: Connection | Session,
     *,
     scope: str,
     key: str,
-    wait_s: float = WAIT_S,
+    wait: float = WAIT_S,
     clock: Clock | None = None,
 ) -> KeyStatus: ...
 @overload
-def seal(
+def tombstone(
     conn: AsyncConnection | AsyncSession,
     *,
     scope: str,
     key: str,
-    wait_s: float = WAIT_S,
+    wait: float = WAIT_S,
     clock: Clock | None = None,
 ) -> Coroutine[Any, Any, KeyStatus]: ...
-def seal(
+def tombstone(
     conn: Connection | Session | AsyncConnection | AsyncSession,
     *,
     scope: str,
     key: str,
-    wait_s: float = WAIT_S,
+    wait: float = WAIT_S,
     clock: Clock | None = None,
 ) -> KeyStatus | Coroutine[Any, Any, KeyStatus]:
     """Write a tombstone: after your commit this key can never act (rule K10).
@@ -77,12 +77,12 @@ def seal(
         SEALED, or ACTED with the stored answer if it acted before.
 
     Raises:
-        RequestRefusedError: a request under the key did not end in time (reason IN_PROGRESS).
+        IdempotencyError: a request under the key did not end in time (reason IN_PROGRESS).
     """
 
     def _seal(sync: Connection) -> KeyStatus:
         digest = key_digest(scope, key)
-        acquire_lock(sync, digest, wait_s=wait_s)
+        acquire_lock(sync, digest, wait=wait)
         found = _recorded(sync, digest)
         if found is not None:
             return found
@@ -94,12 +94,12 @@ def seal(
 
 
 @overload
-def status(conn: Connection | Session, *, scope: str, key: str) -> KeyStatus: ...
+def key_status(conn: Connection | Session, *, scope: str, key: str) -> KeyStatus: ...
 @overload
-def status(
+def key_status(
     conn: AsyncConnection | AsyncSession, *, scope: str, key: str
 ) -> Coroutine[Any, Any, KeyStatus]: ...
-def status(
+def key_status(
     conn: Connection | Session | AsyncConnection | AsyncSession, *, scope: str, key: str
 ) -> KeyStatus | Coroutine[Any, Any, KeyStatus]:
     """Say what became of a key (rule K11). Never ``absent`` while a guard on it is open.
@@ -154,7 +154,7 @@ def answers_about(
         scopes: of the caller, as ``guard`` takes them.
 
     Returns:
-        What names them to ``erase_answers``; and how many could not be looked through, for want of a key.
+        What names them to ``purge_responses``; and how many could not be looked through, for want of a key.
     """
     found: list[bytes] = []
     unreadable = 0
@@ -176,7 +176,7 @@ def answers_about(
                 unreadable += 1
 
 
-def erase_answers(conn: Connection, digests: Sequence[bytes], *, now_us: int) -> int:
+def purge_responses(conn: Connection, digests: Sequence[bytes], *, now_us: int) -> int:
     """Empty these answers, in place (rule K13); returns how many. The rows stay: a repeat still does not act."""
     return sum(
         conn.execute(
@@ -194,7 +194,7 @@ def _recorded(conn: Connection, digest: bytes) -> KeyStatus | None:
         return None
     if row.state == "sealed":
         return KeyStatus(KeyState.SEALED)
-    return KeyStatus(KeyState.ACTED, StoredAnswer.of_row(row))
+    return KeyStatus(KeyState.ACTED, StoredResponse.of_row(row))
 
 
 def _on(

@@ -18,7 +18,7 @@ from sqlalchemy.orm import Session, SessionTransactionOrigin
 from landed.effects.database.autocommit import refuse_autocommit
 from landed.effects.errors import NotInTransactionError, RetryTransactionError
 from landed.effects.rules.headers import FenceText
-from landed.idempotency.guard import Guard, StoredAnswer, guard
+from landed.idempotency.guard import Guard, StoredResponse, guard
 from landed.idempotency.held import HeldTransaction
 from landed.idempotency.locks import (
     DURABLE,
@@ -28,10 +28,10 @@ from landed.idempotency.locks import (
     set_role,
     sqlstate,
 )
-from landed.idempotency.refusals import RequestRefusedError
+from landed.idempotency.refusals import IdempotencyError
 from landed.idempotency.tables import check_tables, create_tables
 from landed.shared.errors import ConfigurationError
-from landed.shared.refused import Refused, is_final
+from landed.shared.refused import Rejected, is_final
 
 _LOGGER: Final = logging.getLogger("landed")
 _MAKE_DURABLE: Final = select(DURABLE)
@@ -54,7 +54,7 @@ class IdempotentRequest(NamedTuple):
 class Result(NamedTuple):
     """The response to a call."""
 
-    answer: StoredAnswer
+    answer: StoredResponse
     is_replayed: bool
 
 
@@ -73,14 +73,14 @@ class IdempotentTransaction:
         self._guard: Guard | None = None
         self._lost_key: Exception | None = None
         self.held = HeldTransaction(session, self._claim_again, is_fresh=is_fresh)
-        self.stored: StoredAnswer | None = None
+        self.stored: StoredResponse | None = None
         """The response of an earlier or concurrent request with this key. It replaces this call's own."""
 
-    def begin(self, request: IdempotentRequest, *, wait_s: float) -> bool:
+    def begin(self, request: IdempotentRequest, *, wait: float) -> bool:
         """Lock the key and return whether the function must run. If not, ``stored`` is set.
 
         Raises:
-            RequestRefusedError: the key is invalid, reused, tombstoned or in use, or the fence is stale.
+            IdempotencyError: the key is invalid, reused, tombstoned or in use, or the fence is stale.
             ConfigurationError: the connection is in autocommit mode.
         """
         if request.key is not None:
@@ -91,13 +91,13 @@ class IdempotentTransaction:
                 fingerprint=request.fingerprint,
                 fence=request.fence,
                 expires_us=request.expires_us,
-                wait_s=wait_s,
+                wait=wait,
             )
         try:
             self._claim()
         except RetryTransactionError as e:
             self._find_winner(e)  # it committed after this transaction's snapshot
-        except RequestRefusedError:
+        except IdempotencyError:
             self.held.mark_start()
             raise
         self.held.mark_start()
@@ -118,7 +118,7 @@ class IdempotentTransaction:
             session.expire_on_commit = expires
 
     def finish(
-        self, response: StoredAnswer, error: BaseException | None, *, has_tasks: bool = False
+        self, response: StoredResponse, error: BaseException | None, *, has_tasks: bool = False
     ) -> bool:
         """Store the response with the call's writes if the rules allow it, and return whether it was stored.
 
@@ -137,8 +137,8 @@ class IdempotentTransaction:
         held, status = self.held, response.status
         if self.stored is not None or status >= 500 or has_transient_cause(error):
             return False
-        if isinstance(error, Refused):
-            if error.try_again:
+        if isinstance(error, Rejected):
+            if error.retryable:
                 return False
             held.undo()
         held.recover()
@@ -182,7 +182,7 @@ class IdempotentTransaction:
         """Lock the key after a rollback released it. The function stops if a duplicate got there first."""
         try:
             self._claim()
-        except (RequestRefusedError, RetryTransactionError) as e:
+        except (IdempotencyError, RetryTransactionError) as e:
             self._lost_key = RetryTransactionError(f"The key was lost in a rollback: {e}")
             raise self._lost_key from e
         if self.stored is not None:
@@ -197,7 +197,7 @@ class IdempotentTransaction:
         if self.stored is None:
             raise conflict
 
-    def _store(self, response: StoredAnswer) -> bool:
+    def _store(self, response: StoredResponse) -> bool:
         held = self.held
         try:
             if held.is_restarted:

@@ -28,7 +28,7 @@ class Turns:
         """Lock a name for the duration of the block.
 
         Raises:
-            RequestRefusedError: the lock was not released within ``wait_s`` seconds.
+            IdempotencyError: the lock was not released within ``wait_s`` seconds.
         """
         until = time.monotonic() + wait_s
         while (holder := self._take(name)) is not None:

@@ -20,7 +20,7 @@ from landed.shared.extras import missing_extra_error
 if TYPE_CHECKING:
     from cryptography.fernet import Fernet
 
-ENVIRONMENT: Final = "LANDED_PAYLOAD_KEYS"
+ENVIRONMENT: Final = "LANDED_ENCRYPTION_KEYS"
 KEY_BYTES: Final = 32
 MARK: Final = b"\x80LP1"
 """How a protected payload begins. No text does, in any encoding that JSON may have."""
@@ -198,7 +198,7 @@ _HELD: Final[list[PayloadKeys]] = []
 
 
 def held() -> PayloadKeys:
-    """The keys of this process: those that its program gave, else those of ``LANDED_PAYLOAD_KEYS``."""
+    """The keys of this process: those that its program gave, else those of ``LANDED_ENCRYPTION_KEYS``."""
     if not _HELD:
         _HELD.append(PayloadKeys(secret_given(ENVIRONMENT).split()))
     return _HELD[0]
@@ -217,7 +217,7 @@ def hold(keys: Sequence[str] | None) -> None:
     if _HELD and _HELD[0] != given and _HELD[0].newest is not None:
         raise ConfigurationError(
             "a process has one set of keys for payloads, and this one has others: give all parts of the "
-            f"program the same payload_keys=, or only {ENVIRONMENT}"
+            f"program the same encryption_keys=, or only {ENVIRONMENT}"
         )
     _HELD[:] = [given]
 

@@ -1,4 +1,4 @@
-"""``Refused``: a definite no, raised by your function or by Landed, and answered as a problem document."""
+"""``Rejected``: a definite no, raised by your function or by Landed, and answered as a problem document."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ _NOT_FINAL: Final = frozenset({401, 403, 408, 425, 429})
 """What a sender may mend without asking for anything else: log in, be allowed, wait."""
 
 
-class Refused(LandedError):  # noqa: N818  # a decision, not a fault
+class Rejected(LandedError):  # noqa: N818  # a decision, not a fault
     """Say no, and why. What the function changed is undone; the no itself is kept as the answer.
 
     Args:
         code: for programs, as ``sold_out``.
         detail: for people.
         status: of HTTP.
-        try_again: nothing is decided yet. The same request may be sent again, and then acts.
+        retryable: nothing is decided yet. The same request may be sent again, and then acts.
         facts: members of the answer, as ``left=3``.
     """
 
@@ -34,20 +34,20 @@ class Refused(LandedError):  # noqa: N818  # a decision, not a fault
         detail: str = "",
         *,
         status: int = 409,
-        try_again: bool = False,
+        retryable: bool = False,
         **facts: Any,
     ) -> None:
         super().__init__(f"{code}: {detail}" if detail else code)
         self.code = code
         self.detail = detail
         self.status = status
-        self.try_again = try_again
+        self.retryable = retryable
         self.facts = facts
 
     @property
     def headers(self) -> dict[str, str]:
         """Those of the answer beside its content type."""
-        return {"Retry-After": str(RETRY_AFTER_S)} if self.try_again else {}
+        return {"Retry-After": str(RETRY_AFTER_S)} if self.retryable else {}
 
     def document(self) -> bytes:
         """The answer's body (RFC 9457)."""
@@ -60,7 +60,7 @@ class Refused(LandedError):  # noqa: N818  # a decision, not a fault
         return msgspec.json.encode({**self.facts, **told})
 
     @classmethod
-    def from_document(cls, body: bytes, *, try_again: bool = False) -> Refused:
+    def from_document(cls, body: bytes, *, retryable: bool = False) -> Rejected:
         """Read it from an answer that was kept."""
         told = msgspec.json.decode(body)
         told.pop("title")
@@ -68,7 +68,7 @@ class Refused(LandedError):  # noqa: N818  # a decision, not a fault
             told.pop("code"),
             told.pop("detail"),
             status=told.pop("status"),
-            try_again=try_again,
+            retryable=retryable,
             **told,
         )
 

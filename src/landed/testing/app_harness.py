@@ -81,7 +81,7 @@ async def harness(
     """Run an application and its worker on one connection, whose transaction your test rolls back.
 
     The application's sessions use that connection too, and their ``commit()`` releases a savepoint. An
-    effect's ``api`` responds with 200 unless you call :meth:`Harness.answer`. Effects without an HTTP API
+    effect's ``api`` responds with 200 unless you call :meth:`Harness.respond`. Effects without an HTTP API
     are not called and count as succeeded. Any other network access from an effect fails the test.
 
     Args:
@@ -147,14 +147,14 @@ class Harness:
         """Return the messages that an outbox has sent, oldest first."""
         return list(self._sinks[topic.name].messages)
 
-    def answer(self, effect: Effect[Any], answer: Answer) -> None:
+    def respond(self, effect: Effect[Any], response: Answer) -> None:
         """Set how an effect's API responds: a response, an httpx error, or a function of the request."""
         if _is_stubbed(effect):
             raise ConfigurationError(
                 f"Effect {effect.name} has no HTTP API, so the harness does not call it. To test its "
                 "function, call it directly."
             )
-        self._answers[effect.name] = answer
+        self._answers[effect.name] = response
 
     async def receive(self, source: Source, type: str, data: Any, *, id: str | None = None) -> None:
         """Store an event as if its provider had delivered it. :meth:`settle` runs the handlers."""
@@ -191,11 +191,11 @@ class Harness:
         key: str,
         arguments: Any,
         *,
-        wait_s: float,
+        wait: float,
         **options: Any,
     ) -> Settlement:
         """Implement ``effect.now``: enqueue the effect, and run its recipient's queue."""
-        del wait_s  # the clock does not advance
+        del wait  # the clock does not advance
 
         def enqueue(db: LedgerConnection) -> None:
             tx = Tx(db, self._registry, cause=Cause(kind=settle.CALL, id=str(db.new_id())))

@@ -34,7 +34,7 @@ from landed.log.server.listener import serve
 from landed.shared.errors import LandedError, StorageError
 from landed.shared.ids import EventId
 from landed.shared.instrumentation import ignore_event
-from landed.shared.refused import Refused
+from landed.shared.refused import Rejected
 from landed.testing.drawing import Draw, draw_for
 from landed.testing.simulation import SimLoop, on_host, sim_loop
 from landed.testing.simulation.fleet.duplicates import DuplicatedWrites
@@ -270,7 +270,7 @@ async def _ask(call: Call, store: AggregateStore, run: Run) -> bool:
     noting: Any = _Noting(store, call.number, run)
     try:
         await call.function.act(noting, asked, call.arguments, json_answer, refusal_of)
-    except Refused as refused:
+    except Rejected as refused:
         if refused.code != "try-again":
             raise
         return False

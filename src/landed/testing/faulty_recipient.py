@@ -1,6 +1,6 @@
 """A recipient on a real port that counts what it did, and misbehaves exactly as told.
 
-``POST /effects`` acts once per key; ``GET /effects/KEY`` looks up; ``POST /effects/KEY/seal``
+``POST /effects`` acts once per key; ``GET /effects/KEY`` looks up; ``POST /effects/KEY/tombstone``
 seals. It records what it did in a SQLite file, so that its count survives restarts.
 """
 
@@ -36,17 +36,17 @@ from sqlalchemy import (
 from landed.effects.database.session import open_engine
 from landed.effects.rules.contract import Contract
 from landed.idempotency import (
+    Capabilities,
+    IdempotencyError,
     KeyState,
     KeyStatus,
-    Promises,
-    RequestRefusedError,
-    StoredAnswer,
+    StoredResponse,
     contract_from,
     create_tables,
     describe,
     guard,
-    seal,
-    status,
+    key_status,
+    tombstone,
 )
 from landed.idempotency.request import KeyedRequest, asked_key, keyed_request
 from landed.idempotency.tables import keys
@@ -110,7 +110,7 @@ class FaultyRecipient:
         path: of its database; None: a temporary one.
         has_keys: a repeat under a key does not act again. False: every request acts.
         has_fence: it refuses older versions of an order key.
-        has_seal: keys can be sealed.
+        has_tombstone: keys can be sealed.
         has_lookup: it can be asked what became of a key.
     """
 
@@ -120,15 +120,15 @@ class FaultyRecipient:
         *,
         has_keys: bool = True,
         has_fence: bool = True,
-        has_seal: bool = True,
+        has_tombstone: bool = True,
         has_lookup: bool = True,
     ) -> None:
         self.has_keys = has_keys
-        self.promises = Promises(
+        self.capabilities = Capabilities(
             key_retention_s=86_400.0,
             success=(200,),
             has_fence=has_fence,
-            has_seal=has_seal,
+            has_tombstone=has_tombstone,
             has_lookup=has_lookup,
         )
         self.requests: list[RecordedRequest] = []
@@ -170,7 +170,7 @@ class FaultyRecipient:
 
     def contract(self) -> Contract:
         """What it promises, as a sender's contract made of its own document."""
-        return contract_from(describe(self.promises), source="landed.testing.FaultyRecipient")
+        return contract_from(describe(self.capabilities), source="landed.testing.FaultyRecipient")
 
     # --- What befalls it ------------------------------------------------------------------------
 
@@ -216,10 +216,10 @@ class FaultyRecipient:
             self.requests.append(seen)
             return self._told.popleft() if self._told else None
 
-    def _act(self, asked: KeyedRequest) -> StoredAnswer:
+    def _act(self, asked: KeyedRequest) -> StoredResponse:
         """One request, guarded as its promises say."""
 
-        def _work(conn: Connection) -> StoredAnswer:
+        def _work(conn: Connection) -> StoredResponse:
             if not self.has_keys:
                 return self._do(conn, asked)
             with guard(
@@ -227,18 +227,18 @@ class FaultyRecipient:
                 scope=SCOPE,
                 key=asked.key,
                 fingerprint=asked.fingerprint,
-                fence=asked.fence if self.promises.has_fence else None,
+                fence=asked.fence if self.capabilities.has_fence else None,
                 expires_us=asked.expires_us,
             ) as op:
                 if not op.replayed:
-                    op.answer = self._do(conn, asked)
-            assert op.answer is not None, "the guard saw to it"
-            return op.answer
+                    op.response = self._do(conn, asked)
+            assert op.response is not None, "the guard saw to it"
+            return op.response
 
         return self._transact(_work)
 
     @staticmethod
-    def _do(conn: Connection, asked: KeyedRequest) -> StoredAnswer:
+    def _do(conn: Connection, asked: KeyedRequest) -> StoredResponse:
         conn.execute(
             insert(_effects).values(
                 key=asked.key,
@@ -247,12 +247,12 @@ class FaultyRecipient:
                 body=asked.body,
             )
         )
-        return StoredAnswer(200, b'{"acted":"%b"}' % asked.key.encode())
+        return StoredResponse(200, b'{"acted":"%b"}' % asked.key.encode())
 
     def _ask(self, key: str) -> KeyStatus:
         def _work(conn: Connection) -> KeyStatus:
             if self.has_keys:
-                return status(conn, scope=SCOPE, key=key)
+                return key_status(conn, scope=SCOPE, key=key)
             # Without keys it still keeps the sender's reference, and can be asked by it.
             acted = conn.execute(select(_effects.c.id).where(_effects.c.key == key)).first()
             return KeyStatus(KeyState.ABSENT if acted is None else KeyState.ACTED)
@@ -260,7 +260,7 @@ class FaultyRecipient:
         return self._transact(_work)
 
     def _seal(self, key: str) -> KeyStatus:
-        return self._transact(lambda conn: seal(conn, scope=SCOPE, key=key))
+        return self._transact(lambda conn: tombstone(conn, scope=SCOPE, key=key))
 
     def _transact(self, work: Callable[[Connection], T]) -> T:
         with self._engine.begin() as conn:
@@ -276,27 +276,27 @@ class _Handler(BaseHTTPRequestHandler):
         body = self.rfile.read(length)
         if len(body) < length:  # the sender died within its request
             self._reset()
-        elif self.path.endswith("/seal"):
+        elif self.path.endswith("/tombstone"):
             self._seal()
         else:
             self._effect(body)
 
     def do_GET(self) -> None:  # the standard library calls it so
-        if not self.far.promises.has_lookup:
+        if not self.far.capabilities.has_lookup:
             self._answer(501)
             return
         found = self.far._ask(self._key())
         self._answer(404 if found.state is KeyState.ABSENT else 200, found)
 
     def _seal(self) -> None:
-        if not self.far.promises.has_seal:
+        if not self.far.capabilities.has_tombstone:
             self._answer(501)
             return
         found = self.far._seal(self._key())
         self._answer(200 if found.state is KeyState.SEALED else 409, found)
 
     def _key(self) -> str:
-        return asked_key(unquote(self.path.removeprefix("/effects/").removesuffix("/seal")))
+        return asked_key(unquote(self.path.removeprefix("/effects/").removesuffix("/tombstone")))
 
     def _effect(self, body: bytes) -> None:
         far, fence = self.far, self.headers.get("landed-fence", "")
@@ -317,8 +317,8 @@ class _Handler(BaseHTTPRequestHandler):
             answer = far._act(asked)
             if fault is RecipientFault.TWICE:
                 far._act(asked)
-        except RequestRefusedError as refused:
-            answer = StoredAnswer(refused.status, refused.reason.encode())
+        except IdempotencyError as refused:
+            answer = StoredResponse(refused.status, refused.reason.encode())
         if fault is RecipientFault.ACT_AND_HANG:
             far._released.wait(60)
         if fault is RecipientFault.LOSE:
@@ -333,7 +333,7 @@ class _Handler(BaseHTTPRequestHandler):
 
     def _answer(self, status_code: int, found: KeyStatus | None = None, body: bytes = b"") -> None:
         if found is not None:
-            body = found.state.encode() if found.answer is None else found.answer.body
+            body = found.state.encode() if found.response is None else found.response.body
         self.close_connection = True
         state = "" if found is None else found.state.value
         self.wfile.write(self._head(status_code, body, state))

@@ -28,7 +28,7 @@ async def deliver(landed: Landed, source: str, type: str, data: Any, *, id: str 
     """
     await landed.start()
     headers, body = landed.background.sources[source].vendor.sign(type, data, id)
-    transport = httpx.ASGITransport(landed.app(only="webhooks"))
+    transport = httpx.ASGITransport(landed.asgi(only="webhooks"))
     async with httpx.AsyncClient(transport=transport, base_url="http://test") as client:
         response = await client.post(f"/{source}", content=body, headers=headers)
     assert response.is_success, f"The webhook got {response.status_code}: {response.text}"

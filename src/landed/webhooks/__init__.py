@@ -14,7 +14,7 @@ from landed.effects.declaring.calls import Ask, Call, SealAsk
 from landed.effects.declaring.effect_type import EffectType, Ordering
 from landed.effects.declaring.events import ReceivedEvent, Settlement, TransportRef
 from landed.effects.declaring.findings import Found, InProgress, NotFound, Tombstoned
-from landed.effects.effect import Effect, Requested, Result
+from landed.effects.effect import Effect, Enqueued, Result
 from landed.effects.job import Job
 from landed.effects.records.effects import EffectRef
 from landed.effects.rules.contract import (
@@ -47,6 +47,8 @@ from landed.webhooks.vendors import (
     CloudEvents,
     GitHub,
     Paystack,
+    Provider,
+    ProviderEvent,
     SendGrid,
     Shopify,
     Slack,
@@ -55,8 +57,6 @@ from landed.webhooks.vendors import (
     Stripe,
     Svix,
     Twilio,
-    Vendor,
-    VendorEvent,
     Webhook,
     Zendesk,
 )
@@ -75,6 +75,7 @@ __all__ = [
     "EffectRef",
     "EffectState",
     "EffectType",
+    "Enqueued",
     "EventType",
     "EvidenceEvent",
     "Expiry",
@@ -99,8 +100,9 @@ __all__ = [
     "PayloadPolicy",
     "Paystack",
     "Producer",
+    "Provider",
+    "ProviderEvent",
     "ReceivedEvent",
-    "Requested",
     "Result",
     "RetentionLimits",
     "SameKey",
@@ -123,8 +125,6 @@ __all__ = [
     "TransportRef",
     "Twilio",
     "Tx",
-    "Vendor",
-    "VendorEvent",
     "Webhook",
     "WebhookResponse",
     "Zendesk",

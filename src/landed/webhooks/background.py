@@ -58,7 +58,7 @@ from landed.webhooks.receiving import Receiver, WebhookApp
 from landed.webhooks.records import names
 from landed.webhooks.source import Sessions, Source, in_transaction
 from landed.webhooks.todo.hook import TodoHook
-from landed.webhooks.vendors import Vendor
+from landed.webhooks.vendors import Provider
 
 R = TypeVar("R")
 
@@ -88,7 +88,7 @@ class World(Protocol):
         key: str,
         arguments: Any,
         *,
-        wait_s: float,
+        wait: float,
         order: Order | None,
     ) -> Settlement: ...
 
@@ -116,7 +116,7 @@ class Background:
     Args:
         name: the program's.
         sessions: where its own sessions come from.
-        is_migrating: make missing tables.
+        auto_migrate: make missing tables.
         worker_engine: Opens Landed's own connections instead of the engine of ``sessions``.
         retention: How long payloads are stored after their work has finished.
     """
@@ -126,14 +126,14 @@ class Background:
         name: str,
         sessions: Sessions,
         *,
-        is_migrating: bool = True,
+        auto_migrate: bool = True,
         worker_engine: Engine | AsyncEngine | None = None,
         retention: timedelta | None = None,
     ) -> None:
         self._name = name
         self._worker_engine = worker_engine
         self._retention = retention
-        self._is_migrating = is_migrating
+        self._auto_migrate = auto_migrate
         self.sessions = sessions
         self.sources: dict[str, Source] = {}
         self.effects: dict[str, Effect[Any]] = {}
@@ -149,7 +149,7 @@ class Background:
         self.jobs: dict[str, Job[Any]] = {}
         self.topics: dict[str, Topic] = {}
         self.feed: Feed | None = None
-        self.todo_hooks: list[Callable[[dict[str, Any]], Any]] = []
+        self.incident_hooks: list[Callable[[dict[str, Any]], Any]] = []
         self._receiving: WebhookApp | None = None
 
     # --- Declaring ------------------------------------------------------------------------------
@@ -257,7 +257,7 @@ class Background:
                 ledger.registry.schedules[job.name] = job.schedule
         for topic in self.topics.values():
             ledger.registry.add_destination(topic.destination())
-        for hook in self.todo_hooks:
+        for hook in self.incident_hooks:
             ledger.alerts(TodoHook(ledger, hook))
         return ledger
 
@@ -285,7 +285,7 @@ class Background:
         """Whether ``prepare`` has nothing left to do."""
         return self._is_prepared or self.world is not None
 
-    def prepare(self, *, is_migrating: bool = True) -> None:
+    def prepare(self, *, auto_migrate: bool = True) -> None:
         """Check the names of all functions, and make the tables unless the program must not.
 
         Raises:
@@ -295,12 +295,12 @@ class Background:
             return
         if in_greenlet():
             # Called from an AsyncSession. Blocking here would stop the loop that the connections need.
-            await_only(self.off_loop(partial(self.prepare, is_migrating=is_migrating)))
+            await_only(self.off_loop(partial(self.prepare, auto_migrate=auto_migrate)))
             return
         with self._preparing:
             if self._is_prepared:
                 return
-            self.ledger.prepare(is_migrating=self._is_migrating and is_migrating)
+            self.ledger.prepare(auto_migrate=self._auto_migrate and auto_migrate)
             try:
                 transact(self.ledger.engine, self._check_names)
             except BaseException:
@@ -362,12 +362,12 @@ class Background:
         key: str,
         arguments: Any,
         *,
-        wait_s: float,
+        wait: float,
         order: Order | None,
     ) -> Settlement:
         """Ask for an effect in a transaction of its own; how it stands once it is settled, or in time."""
         if self.world is not None:
-            return await self.world.settled(effect_type, key, arguments, wait_s=wait_s, order=order)
+            return await self.world.settled(effect_type, key, arguments, wait=wait, order=order)
         ledger = self.ledger
 
         def ask() -> EffectRef:
@@ -378,7 +378,7 @@ class Background:
 
         asked = await self.off_loop(ask)
         try:
-            found = await ledger.wait(asked, timeout_s=wait_s)
+            found = await ledger.wait(asked, timeout_s=wait)
         except TimeoutError:
             now = await ledger.effect(effect_type, key)
             assert now is not None, "it was kept"
@@ -408,7 +408,7 @@ class Background:
         missing = []
         apis = {id(effect.api): effect.api for effect in self.effects.values() if effect.api}
         vendors = [source.vendor for source in self.sources.values()]
-        needing: list[Vendor | Api | Topic] = [*vendors]
+        needing: list[Provider | Api | Topic] = [*vendors]
         if calls_apis:
             needing += [*apis.values(), *self.topics.values()]
         for one in needing:
@@ -417,7 +417,7 @@ class Background:
             except ConfigurationError as e:
                 if not self.is_dev:
                     missing.append(str(e))
-                elif isinstance(one, Vendor):
+                elif isinstance(one, Provider):
                     one.load(self._made_up.setdefault(one.name, one.made_up()))
                 elif isinstance(one, Topic):
                     one.sink = LogSink()

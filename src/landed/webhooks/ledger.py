@@ -73,8 +73,8 @@ class Ledger(Declarations):
             connection settings are used for a separate pool.
         digest_key: the secret that identities are digested with, at least 16 bytes. None: from
             ``LANDED_DIGEST_KEY`` or ``LANDED_DIGEST_KEY_FILE``, else one that is kept in the database.
-        payload_keys: what payloads are encrypted with at rest; the first one protects, all of them read.
-            None: from ``LANDED_PAYLOAD_KEYS`` or ``LANDED_PAYLOAD_KEYS_FILE``, else they are kept as they come.
+        encryption_keys: what payloads are encrypted with at rest; the first one protects, all of them read.
+            None: from ``LANDED_ENCRYPTION_KEYS`` or ``LANDED_ENCRYPTION_KEYS_FILE``, else they are kept as they come.
         clock: for tests.
         note: takes the facts that logs and metrics are made from.
         is_relaxed: start even on a database that may lose acknowledged commits.
@@ -86,7 +86,7 @@ class Ledger(Declarations):
         database: str | Path | Engine | AsyncEngine,
         *,
         digest_key: bytes | None = None,
-        payload_keys: Sequence[str] | None = None,
+        encryption_keys: Sequence[str] | None = None,
         clock: Clock | None = None,
         note: EventCallback = ignore_event,
         is_relaxed: bool = False,
@@ -94,7 +94,7 @@ class Ledger(Declarations):
         if not name or len(name) > 200:
             raise ConfigurationError("a ledger's name has 1 to 200 characters")
         super().__init__()
-        hold(payload_keys)
+        hold(encryption_keys)
         self.name = name
         self.note = note
         self._database = database
@@ -131,31 +131,31 @@ class Ledger(Declarations):
         """Where jitter comes from."""
         return random.Random()  # noqa: S311  # delays, no secrets
 
-    async def start(self, *, is_migrating: bool = True) -> Ledger:
+    async def start(self, *, auto_migrate: bool = True) -> Ledger:
         """Check everything, make the database ready, and refuse later declarations.
 
         Args:
-            is_migrating: apply missing migrations; False where ``landed migrate`` runs apart.
+            auto_migrate: apply missing migrations; False where ``landed migrate`` runs apart.
 
         Raises:
             ConfigurationError: something declared cannot work, or the database belongs to another
                 ledger, another digest key, or would lose acknowledged commits.
             StorageError: the database failed.
         """
-        await asyncio.to_thread(self.prepare, is_migrating=is_migrating)
+        await asyncio.to_thread(self.prepare, auto_migrate=auto_migrate)
         return self
 
-    def prepare(self, *, is_migrating: bool = True) -> None:
+    def prepare(self, *, auto_migrate: bool = True) -> None:
         """``start`` for a program without an event loop."""
         if self._is_started:
             return
         if not self.registry.is_frozen:
             self.registry.freeze()
         try:
-            if is_migrating:
+            if auto_migrate:
                 migrate(self.engine)
             prepare(
-                self.engine, self.ledger_context, is_migrating=False, is_relaxed=self._is_relaxed
+                self.engine, self.ledger_context, auto_migrate=False, is_relaxed=self._is_relaxed
             )
             transact(self.engine, self._register)
             behind_us = transact(

@@ -41,7 +41,7 @@ from landed.webhooks.handling.in_session import InSession
 from landed.webhooks.receiving.asgi import HttpResponse, answer_challenge, respond, with_query
 from landed.webhooks.receiving.parsing import Headers, read_vendor_events
 from landed.webhooks.receiving.receive import Receiver
-from landed.webhooks.vendors import Vendor
+from landed.webhooks.vendors import Provider
 
 F = TypeVar("F", bound=Callable[..., Any])
 Sessions = sessionmaker[Session] | async_sessionmaker[AsyncSession]
@@ -116,7 +116,7 @@ class Source:
     def __init__(
         self,
         application: Application,
-        vendor: Vendor,
+        vendor: Provider,
         *,
         ignore: Iterable[str] = (),
         order_by: OrderBy | None = None,
@@ -370,7 +370,7 @@ def _strings(source: str, option: str, given: Iterable[str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(map(str, values)))
 
 
-def _max_age_s(vendor: Vendor, given: object) -> float:
+def _max_age_s(vendor: Provider, given: object) -> float:
     if not isinstance(given, timedelta) or given <= timedelta(0):
         raise ConfigurationError(
             f"{vendor.name}: max_event_age={given!r} must be a positive timedelta, such as timedelta(days=30)."

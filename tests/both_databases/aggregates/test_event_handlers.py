@@ -82,7 +82,7 @@ class Cards(Program):
             db.execute(note(f"{name} {event.aggregate_id} {event.data.cents}"))
 
     async def do(self, function, card: str, cents: int) -> None:
-        await self.landed.do(function, key=str(uuid4()), card=card, cents=cents)
+        await self.landed.run(function, key=str(uuid4()), card=card, cents=cents)
 
     async def work_until(self, count: int) -> list[str]:
         """Work until there are that many rows. PostgreSQL's feed waits for other tests' transactions."""
@@ -139,7 +139,7 @@ def with_receipt_effect(db) -> Cards:
 async def test_one_event_causes_one_effect(ledger_db):
     async with with_receipt_effect(ledger_db) as cards:
         await cards.do(issue, "gift-1", 100)
-        await cards.landed.do(redeem_voucher, key=1, voucher="gift-1")
+        await cards.landed.run(redeem_voucher, key=1, voucher="gift-1")
         await cards.do(redeem, "gift-1", 5)
         assert await cards.work_until(1) == ["sent"]
         (receipt,) = cards.rows(receipts)
@@ -357,7 +357,7 @@ async def test_an_event_that_does_not_fit_is_quarantined_and_other_aggregates_go
 async def test_no_http_request_can_deliver_an_aggregates_event(ledger_db):
     async with recording(ledger_db) as cards:
         headers = {"webhook-id": "1", "webhook-timestamp": "1", "webhook-signature": "v1,AAAA"}
-        transport = httpx.ASGITransport(cards.landed.app())
+        transport = httpx.ASGITransport(cards.landed.asgi())
         async with httpx.AsyncClient(transport=transport, base_url="http://tests") as http:
             assert (await http.post("/aggregates", headers=headers, json={})).is_client_error
         assert cards.rows(receipts) == []

@@ -22,7 +22,7 @@ import pytest
 from fastapi import FastAPI
 from pydantic_core import to_jsonable_python
 
-from landed import Aggregate, ConfigurationError, Landed, Refused, event
+from landed import Aggregate, ConfigurationError, Landed, Rejected, event
 from landed.aggregates import aggregate, deciding, snapshots
 from landed.aggregates.snapshots import Snapshots
 
@@ -151,7 +151,7 @@ class Release:
     def __init__(self, name: str, url: str, features: list[Feature], fee: int) -> None:
         self.code = compile_release(features, fee, Aggregate)
         self.oracle = compile_release(features, fee, Plain)["Thing"]
-        self.landed = Landed(name, url, caller="everybody")
+        self.landed = Landed(name, url, caller="anonymous")
         self.app = FastAPI()
         self.landed.install(self.app)
         for function in ("run_sync", "run_async"):
@@ -168,12 +168,12 @@ class Release:
                     headers={"Idempotency-Key": str(key)},
                 )
             if response.status_code == 409:
-                raise Refused(response.json()["code"])
+                raise Rejected(response.json()["code"])
             return response.raise_for_status().json()
         if how == "do":
-            result = await self.landed.do(self.code[function], key=key, **arguments)
+            result = await self.landed.run(self.code[function], key=key, **arguments)
         else:
-            call = self.landed.do_sync
+            call = self.landed.run_sync
             result = await asyncio.to_thread(call, self.code[function], key=key, **arguments)
         return to_jsonable_python(result.as_dict())
 
@@ -194,7 +194,7 @@ def draw_script(rng: Random, features: list[Feature]) -> tuple[str, type[Excepti
     ]
     draw = rng.random()
     if draw < 0.1:
-        return "\n".join([*lines, "raise Refused('no')"]), Refused
+        return "\n".join([*lines, "raise Rejected('no')"]), Rejected
     if draw < 0.3:
         mistakes = [*MISTAKES.values(), *[one.outside for one in features if one.outside]]
         return "\n".join([*lines, rng.choice(mistakes)]), ConfigurationError
@@ -225,7 +225,7 @@ async def check_application(url: str, seed: int, names: list[str] | None = None)
 async def check_command(rng: Random, release: Release, features: list[Feature], key: int) -> None:
     first, second = rng.sample(IDS, 2)
     script, expected_error = draw_script(rng, features)
-    how, function = rng.choice(["route", "do", "do_sync"]), rng.choice(["run_sync", "run_async"])
+    how, function = rng.choice(["route", "do", "run_sync"]), rng.choice(["run_sync", "run_async"])
     where = f"{how} {function} on {features}: {script!r}"
     before = [await release.replay(id) for id in IDS]
     try:

@@ -12,7 +12,7 @@ import pytest
 from fastapi import FastAPI
 from pydantic import BaseModel
 
-from landed import Aggregate, ConfigurationError, Landed, Refused, connect, event
+from landed import Aggregate, ConfigurationError, Landed, Rejected, connect, event
 from landed.aggregates.code_digest import compute_code_digest
 from landed.cli.app import run
 from landed.log.errors import UndecodableEventError
@@ -33,14 +33,14 @@ class Card(Aggregate):
 
 def change(card: Card, cents: int) -> Card:
     if card.cents + cents < 0:
-        raise Refused("too_little")
+        raise Rejected("too_little")
     card.changed(cents)
     return card
 
 
 @asynccontextmanager
 async def started(url: str):
-    landed = Landed("cards", url, caller="everybody")
+    landed = Landed("cards", url, caller="anonymous")
     try:
         yield landed
     finally:
@@ -63,7 +63,7 @@ async def test_an_overriding_event_can_call_super(url):
         return card
 
     async with started(url) as landed:
-        assert (await landed.do(top_up, key=1, card="c")).cents == 11
+        assert (await landed.run(top_up, key=1, card="c")).cents == 11
     async with started(url) as landed:
         assert (await landed.get(BonusCard, "c")).cents == 11
 
@@ -100,12 +100,12 @@ async def test_a_renamed_argument_is_an_error_until_it_is_upcast(url):
         return card
 
     async with started(url) as landed:
-        await landed.do(change, key=1, card="c", cents=100)
+        await landed.run(change, key=1, card="c", cents=100)
         with pytest.raises(UndecodableEventError, match=r"unknown field `cents`.*upcast="):
             await landed.get(Renamed, "c")
-        assert (await landed.do(adjust, key=2, card="c")).cents == 101
+        assert (await landed.run(adjust, key=2, card="c")).cents == 101
         with pytest.raises(UndecodableEventError, match="unknown field `amount`"):
-            await landed.do(change, key=3, card="c", cents=-100)  # the previous release
+            await landed.run(change, key=3, card="c", cents=-100)  # the previous release
 
 
 async def test_an_upcast_that_changes_current_events_is_rejected(url):
@@ -121,7 +121,7 @@ async def test_an_upcast_that_changes_current_events_is_rejected(url):
 
     async with started(url) as landed:
         with pytest.raises(ConfigurationError, match=r"Doubling\.cents differs"):
-            await landed.do(top_up, key=1, card="c")
+            await landed.run(top_up, key=1, card="c")
         assert await landed.history(Doubling, "c") == []
 
 
@@ -154,7 +154,7 @@ async def test_an_unknown_field_inside_an_argument_is_an_error(url, old_line):
         bill.added([NewLine(cents=1, tip=2)])
 
     async with started(url) as landed:
-        await landed.do(add, key=1, bill="b")
+        await landed.run(add, key=1, bill="b")
         with pytest.raises(UndecodableEventError, match=r"`tip` - at `\$\.lines\[0\]`"):
             await landed.get(old, "b")
 
@@ -202,12 +202,12 @@ class Card(Aggregate):
 async def _assert_lost_deposit_is_forgotten(survivor: Landed, url: str, first_use: str) -> None:
     """The survivor cached 1,000 cents at version 2. The restored log reaches version 2 with 0 cents."""
     async with started(url) as other:
-        await other.do(change, key=3, card="c", cents=-100)
+        await other.run(change, key=3, card="c", cents=-100)
     if first_use == "read":
         assert (await survivor.get(Card, "c")).cents == 0
-    with pytest.raises(Refused, match="too_little"):
-        await survivor.do(change, key=4, card="c", cents=-1000)
-    assert (await survivor.do(change, key=5, card="c", cents=7)).cents == 7
+    with pytest.raises(Rejected, match="too_little"):
+        await survivor.run(change, key=4, card="c", cents=-1000)
+    assert (await survivor.run(change, key=5, card="c", cents=7)).cents == 7
 
 
 @pytest.mark.parametrize("first_use", ["write", "read"])
@@ -216,7 +216,7 @@ async def test_a_running_replica_notices_a_restore_of_postgres(
     postgres_cluster, postgres_url, is_served, first_use
 ):
     async with started(postgres_url) as landed:
-        await landed.do(change, key=1, card="c", cents=100)
+        await landed.run(change, key=1, card="c", cents=100)
     with look_into(postgres_url) as connection:
         name = connection.info.dbname
     backup = postgres_cluster.create(name)
@@ -225,7 +225,7 @@ async def test_a_running_replica_notices_a_restore_of_postgres(
         if is_served:
             url, _ = await stack.enter_async_context(_served(postgres_url))
         survivor = await stack.enter_async_context(started(url))
-        await survivor.do(change, key=2, card="c", cents=900)
+        await survivor.run(change, key=2, card="c", cents=900)
         postgres_cluster.execute(f'DROP DATABASE "{name}" WITH (FORCE)')
         postgres_cluster.execute(f'ALTER DATABASE "{backup}" RENAME TO "{name}"')
         with look_into(postgres_url) as connection:
@@ -248,12 +248,12 @@ async def _served(url: str, port: int = 0):
 async def test_a_running_replica_notices_that_its_server_was_restored(url, tmp_path):
     restored = f"sqlite:///{tmp_path}/restored.sqlite"
     async with started(url) as landed:
-        await landed.do(change, key=1, card="c", cents=100)
+        await landed.run(change, key=1, card="c", cents=100)
     assert await asyncio.to_thread(run, ["copy", url, restored]) == 0
     async with AsyncExitStack() as stack:
         async with _served(url) as (address, port):
             survivor = await stack.enter_async_context(started(address))
-            await survivor.do(change, key=2, card="c", cents=900)
+            await survivor.run(change, key=2, card="c", cents=900)
         async with _served(restored, port):
             await _assert_lost_deposit_is_forgotten(survivor, address, "write")
 
@@ -275,14 +275,14 @@ class Browser:
 
     def __init__(self, landed: Landed, *names: str) -> None:
         self.app, self.device, self.tried = FastAPI(), str(uuid4()), 0
-        self.app.mount("/landed", landed.app())
+        self.app.mount("/landed", landed.asgi())
         self.events = [
             {"seq": seq, "id": str(uuid4()), "type": name, "ms": 1, "data": {"item": "milk"}}
             for seq, name in enumerate(names, 1)
         ]
 
     async def send(self, first_seq: int = 1) -> tuple[int, str | None]:
-        body = {"user": "everybody", "device": self.device, "name": "ours"}
+        body = {"user": "anonymous", "device": self.device, "name": "ours"}
         body["tried"], self.tried = self.tried, len(self.events)
         transport = httpx.ASGITransport(self.app)
         async with httpx.AsyncClient(transport=transport, base_url="http://tests") as http:
@@ -329,7 +329,7 @@ def register(customer: Customer, email: str) -> Customer:
 
 
 def reject(customer: Customer) -> None:
-    raise Refused("taken", customer.email)
+    raise Rejected("taken", customer.email)
 
 
 def pay(card: Card, customer: Customer) -> str:
@@ -341,10 +341,10 @@ async def test_erasure_reaches_responses_that_wrote_no_event_to_the_aggregate(ur
     email = "ann@example.org"
     async with started(url) as landed:
         for key in (1, 2):
-            await landed.do(register, key=key, customer="ann", email=email)
-        with pytest.raises(Refused, match=email):
-            await landed.do(reject, key=3, customer="ann")
-        assert await landed.do(pay, key=4, card="c", customer="ann") == email
+            await landed.run(register, key=key, customer="ann", email=email)
+        with pytest.raises(Rejected, match=email):
+            await landed.run(reject, key=3, customer="ann")
+        assert await landed.run(pay, key=4, card="c", customer="ann") == email
     erase = ["erase", "Customer/ann", "--log", url, "--program", "cards", "--yes"]
     assert await asyncio.to_thread(run, erase) == 0
     async with await connect(url) as log:
@@ -352,5 +352,5 @@ async def test_erasure_reaches_responses_that_wrote_no_event_to_the_aggregate(ur
     assert email not in repr(batches)
     async with started(url) as landed:
         assert (await landed.get(Card, "c")).cents == 1
-        with pytest.raises(Refused, match="answer-erased"):
-            await landed.do(pay, key=4, card="c", customer="ann")
+        with pytest.raises(Rejected, match="answer-erased"):
+            await landed.run(pay, key=4, card="c", customer="ann")

@@ -48,7 +48,7 @@ class Shop:
         self.engine = engine
         self.is_async = isinstance(engine, AsyncEngine)
         self.sessions: Any = (async_sessionmaker if self.is_async else sessionmaker)(engine)
-        self.landed = landed = Landed("shop", self.sessions, caller="everybody", **options)
+        self.landed = landed = Landed("shop", self.sessions, caller="anonymous", **options)
         self.stripe = landed.webhooks(Stripe("whsec_of_the_tests_0123456789"))
         self.thanked: asyncio.Queue[str] = asyncio.Queue()
 
@@ -68,7 +68,7 @@ class Shop:
     async def deliver(self) -> int:
         id = f"evt_{next(_EVENT_IDS)}"
         headers, body = self.stripe.vendor.sign("invoice.paid", {"id": f"order of {id}"}, id)
-        transport = httpx.ASGITransport(self.landed.app())  # type: ignore[arg-type]
+        transport = httpx.ASGITransport(self.landed.asgi())  # type: ignore[arg-type]
         async with httpx.AsyncClient(transport=transport, base_url="http://shop") as client:
             return (await client.post("/stripe", content=body, headers=headers)).status_code
 
@@ -317,7 +317,7 @@ async def double(api, number: int):
 
 async def main():
     async with landed.lifespan():
-        print((await double.now(21)).happened)
+        print((await double.now(21)).succeeded)
 
 asyncio.run(main())
 """

@@ -69,10 +69,10 @@ def count(db: Session) -> int:
 def test_a_program_that_must_not_migrate_says_who_does(url, capsys):
     """Guards against a program that makes tables where only the deployment may."""
     engine = create_engine(url)
-    shop = Landed("shop", sessionmaker(engine), caller="everybody", migrate=False)
-    calls = [partial(shop.do_sync, count, key="1")]
+    shop = Landed("shop", sessionmaker(engine), caller="anonymous", auto_migrate=False)
+    calls = [partial(shop.run_sync, count, key="1")]
     if url.startswith("postgres"):  # beside a file of SQLite the log is a file, not a table
-        calls.append(partial(shop.do_sync, add, key="2", card="x", cents=5))
+        calls.append(partial(shop.run_sync, add, key="2", card="x", cents=5))
     for call in calls:
         with pytest.raises(IncompatibleStorageError, match="run 'landed migrate --database URL'"):
             call()

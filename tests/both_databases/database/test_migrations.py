@@ -16,7 +16,7 @@ from landed.effects.database import metadata as meta
 from landed.effects.database import migrations
 from landed.effects.database.session import LedgerContext, open_engine
 from landed.effects.database.tables import metadata, quarantine
-from landed.idempotency import StoredAnswer, create_tables, guard
+from landed.idempotency import StoredResponse, create_tables, guard
 from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from tests.both_databases import worker_lives
 from tests.support import forked
@@ -128,7 +128,7 @@ def _note(done, name, _conn):
 def test_a_database_without_tables_is_refused_where_nothing_may_be_migrated(empty_url):
     engine = open_engine(empty_url)
     with pytest.raises(IncompatibleStorageError, match="landed migrate"):
-        meta.prepare(engine, CONTEXT, is_migrating=False)
+        meta.prepare(engine, CONTEXT, auto_migrate=False)
     engine.dispose()
 
 
@@ -144,7 +144,7 @@ def test_tables_that_another_user_planted_in_the_search_path_are_never_touched(e
         worker_lives.confirmed(CONTEXT.on(conn), "k")
         create_tables(conn)
         with guard(conn, scope="s", key="k", fingerprint=b"f") as operation:
-            operation.answer = StoredAnswer(200)
+            operation.response = StoredResponse(200)
         for name in planted:
             assert conn.exec_driver_sql(f"SELECT count(*) FROM public.{name}").scalar() == 0
         assert "landed_receipts" in inspect(conn).get_table_names("landed")

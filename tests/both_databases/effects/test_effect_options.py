@@ -25,7 +25,7 @@ from landed import (
     Tombstoned,
 )
 from landed.effects.database.tables import effects, reviews, schedule
-from landed.effects.errors import NotReplaceableError, PreviousStillOpenError
+from landed.effects.errors import EffectInProgressError, NotReplaceableError
 from landed.webhooks import Answers, Expiry, Finality, Key, Lookup
 from landed.webhooks.todo import Press, Todo, decide
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
@@ -248,7 +248,7 @@ async def test_cancel_resolves_an_unknown_outcome_with_the_tombstone(ledger_db: 
         with program.sessions.begin() as db:
             assert not set_plan.cancel(db, "7/1")
         await program.work()
-    assert [(result.state, result.happened) for result in results] == [("cancelled", False)]
+    assert [(result.state, result.succeeded) for result in results] == [("cancelled", False)]
     assert len(crm.tombstones) == 1
 
 
@@ -273,7 +273,7 @@ async def test_a_lookup_resolves_a_lost_response(ledger_db: LedgerDb, kind: str)
         enqueue(program, set_plan, 7, 1)
         await work(program, 2)
         result = await set_plan.get("7/1")
-    assert (result.happened, result.answer, seen) == (True, {"id": "found"}, [(7, 1, "pro")])
+    assert (result.succeeded, result.value, seen) == (True, {"id": "found"}, [(7, 1, "pro")])
     assert (crm.plans, incidents(program)) == (["pro"], [])
 
 
@@ -329,8 +329,8 @@ async def test_replaces_executes_at_most_one_of_two_effects(ledger_db: LedgerDb)
     set_plan = declare(program, crm)
     async with program:
         enqueue(program, set_plan, 7, 1, "pro")
-        assert enqueue(program, set_plan, 7, 2, "free", replaces="7/1").is_new
-        assert not enqueue(program, set_plan, 7, 2, "free", replaces="7/1").is_new
+        assert enqueue(program, set_plan, 7, 2, "free", replaces="7/1").created
+        assert not enqueue(program, set_plan, 7, 2, "free", replaces="7/1").created
         await program.work()
         crm.faults = ["lose"]
         enqueue(program, set_plan, 8, 1, "trial")
@@ -341,7 +341,7 @@ async def test_replaces_executes_at_most_one_of_two_effects(ledger_db: LedgerDb)
                 (3, "7/2", NotReplaceableError, "executed"),
                 (3, "7/0", NotReplaceableError, "no effect has this key"),
                 (2, "7/2", NotReplaceableError, "needs a new key"),
-                (3, "8/1", PreviousStillOpenError, "unknown"),
+                (3, "8/1", EffectInProgressError, "unknown"),
             ):
                 with pytest.raises(error, match=message):
                     set_plan.later(db, 7, revision, "team", replaces=old)
@@ -376,7 +376,7 @@ async def test_an_effect_is_cancelled_at_its_deadline(ledger_db: LedgerDb) -> No
         with pytest.raises(TypeError, match="time zone"):
             enqueue(program, set_plan, 7, 3, deadline=datetime(2030, 1, 1))
         await program.work()
-    assert {result.key: result.happened for result in results} == {"7/1": False, "7/2": True}
+    assert {result.key: result.succeeded for result in results} == {"7/1": False, "7/2": True}
     assert crm.plans == ["in time"]
 
 
@@ -385,7 +385,7 @@ async def test_now_sync_and_get_sync_work_without_an_event_loop(ledger_db: Ledge
     set_plan = declare(program, crm, order_by="{user}")
     async with program, program.landed.lifespan():
         result = await asyncio.to_thread(set_plan.now_sync, 7, 1)
-        assert (result.happened, result.answer) == (True, {"id": "direct"})
+        assert (result.succeeded, result.value) == (True, {"id": "direct"})
         assert await asyncio.to_thread(set_plan.get_sync, "7/1") == result
         with pytest.raises(ConfigurationError, match=r"await set_plan\.now"):
             set_plan.now_sync(7, 2)
@@ -418,7 +418,7 @@ async def test_retries_end_in_an_incident_and_done_is_called_when_an_operator_gi
         await program.work()
         with program.sessions.begin() as db:
             assert set_plan.cancel(db, "7/1") == (happened is False)
-    assert [(result.state, result.happened) for result in results] == [("cancelled", happened)]
+    assert [(result.state, result.succeeded) for result in results] == [("cancelled", happened)]
 
 
 @sqlite_only

@@ -14,7 +14,7 @@ from landed.effects.database.tables import effect_causes, order_heads
 from landed.effects.database.tables import effects as effect_rows
 from landed.effects.database.tables import outbox as outbox_rows
 from landed.effects.database.tables import schedule as schedule_rows
-from landed.effects.errors import OrderConflictError, PayloadMismatchError, PreviousStillOpenError
+from landed.effects.errors import EffectInProgressError, OrderConflictError, PayloadMismatchError
 from landed.effects.queue import outbox, schedule
 from landed.effects.records import beginning, deadlines, effect_view, effects
 from landed.effects.rules.answers import Ambiguous, RefusedByRecipient, Success
@@ -81,7 +81,7 @@ def test_a_revision_waits_until_the_one_before_can_act_no_more(ledger_db):
     ledger_context = ledger_db.ledger_context
     before = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_context.on(conn), "rev/1"))
     revision = worker_lives.intent("rev/2", {"cents": 900})
-    with pytest.raises(PreviousStillOpenError):
+    with pytest.raises(EffectInProgressError):
         ledger_db.transact(
             lambda conn: effects.revise(ledger_context.on(conn), before.effect_id, revision)
         )

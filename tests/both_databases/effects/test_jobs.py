@@ -207,7 +207,7 @@ async def test_a_failed_run_does_not_end_the_schedule(ledger_db):
         states = [(await nightly.get(tick)).state for tick in (first, first + DAY)]
         async with app.sessions.begin() as db:
             same_tick = datetime.fromisoformat("2027-01-05T01:00+01:00")
-            assert not (await nightly.later(db, same_tick)).is_new
+            assert not (await nightly.later(db, same_tick)).created
     assert states == ["parked", "done"]
 
 
@@ -282,7 +282,7 @@ async def test_a_request_for_another_time_is_never_ignored(ledger_db):
     async with Clinic(ledger_db) as app:
         app.call("later", "visit", after=DAY)
         for duplicate in (DAY, DAY - timedelta(seconds=5)):
-            assert not app.call("later", "visit", after=duplicate).is_new
+            assert not app.call("later", "visit", after=duplicate).created
         with pytest.raises(ScheduleMismatchError, match=r"remind\.reschedule"):
             app.call("later", "visit", after=HOUR)
         assert app.call("cancel", "visit")

@@ -65,7 +65,7 @@ async def test_the_official_library_and_landed_both_accept_what_is_sent(
     def reserve(event: ReceivedEvent, db: Session) -> None:
         received.append((event.id, event.object))
 
-    async with httpx.AsyncClient(transport=httpx.ASGITransport(receiver.app())) as client:
+    async with httpx.AsyncClient(transport=httpx.ASGITransport(receiver.asgi())) as client:
         for request in server.requests:
             headers = {name: value for name, (value,) in request.headers.items()}
             for secret in (SECRET, OLD_SECRET):
@@ -102,7 +102,7 @@ async def test_a_route_a_handler_and_a_job_publish_only_if_they_commit(ledger_db
 
     async with app:
         for _ in range(2):
-            await app.landed.do(place, key="k", order=1)
+            await app.landed.run(place, key="k", order=1)
         await app.deliver("paid", {})
         await app.work()
     sent = [(message.type, message.order_seq) for message in bus.reached]

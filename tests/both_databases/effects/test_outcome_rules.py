@@ -47,7 +47,7 @@ async def run(program: Program, effect: Any, *orders: int) -> list[str]:
 
 
 def open_console(program: Program) -> httpx.AsyncClient:
-    transport = httpx.ASGITransport(program.landed.app(login=lambda _: "ann"))
+    transport = httpx.ASGITransport(program.landed.asgi(auth=lambda _: "ann"))
     return httpx.AsyncClient(transport=transport, base_url="http://console")
 
 

@@ -101,11 +101,11 @@ async def test_a_dead_host_does_not_delay_the_other_hosts_of_an_api(
                 deliver.later(db, event, "dead.example")
         async with program.landed.lifespan():
             try:
-                result = await deliver.now(100, "healthy.example", wait_s=15)
+                result = await deliver.now(100, "healthy.example", wait=15)
                 sent = len(dead)
             finally:
                 release.set()
-    assert result.happened
+    assert result.succeeded
     assert sent == 2 if fault == "hangs" else 5 <= sent < 12
     with ledger_db.engine.connect() as conn:
         parked = conn.execute(select(func.count()).where(effects.c.state == "parked")).scalar_one()

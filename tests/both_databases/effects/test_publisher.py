@@ -492,8 +492,8 @@ def test_an_alert_reaches_every_place_and_one_that_is_down_repeats_for_nobody_el
 
     with shop(ledger_db) as made:
         landed = made.process()
-        landed.on_todo(well.append)
-        landed.on_todo(fail_twice)
+        landed.on_incident(well.append)
+        landed.on_incident(fail_twice)
         agent = agent_of(landed, "alert")
         raise_alert(made)
         for _ in range(4):

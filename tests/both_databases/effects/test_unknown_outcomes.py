@@ -14,7 +14,7 @@ from landed.effects.database.tables import attempts as attempt_rows
 from landed.effects.database.tables import effects as effect_rows
 from landed.effects.database.tables import outbox, reconciliations, reviews
 from landed.effects.database.tables import schedule as schedule_rows
-from landed.effects.errors import ActionRefusedError
+from landed.effects.errors import ActionRejectedError
 from landed.effects.queue import schedule
 from landed.effects.records import beginning, effects, ending, reconcile
 from landed.effects.rules.answers import (
@@ -215,7 +215,7 @@ def test_a_late_success_against_an_absence_decided_by_hand_is_an_incident(ledger
         ("absent_by_hand", "warning"),
         ("contradiction", "critical"),
     ]
-    with pytest.raises(ActionRefusedError, match="proof that it acted"):
+    with pytest.raises(ActionRejectedError, match="proof that it acted"):
         ledger_db.transact(
             lambda conn: effect_actions.requeue(ledger_db.on(conn), act(), case(begun.effect))
         )
@@ -282,7 +282,7 @@ def test_cancelling_in_doubt_asks_for_a_seal_and_the_seal_decides(ledger_db, ans
 
 def test_cancelling_in_doubt_without_a_seal_says_what_would_help(ledger_db):
     effect = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_db.on(conn), "k"))
-    with pytest.raises(ActionRefusedError, match="decide by hand"):
+    with pytest.raises(ActionRejectedError, match="decide by hand"):
         ledger_db.transact(
             lambda conn: effect_actions.cancel(ledger_db.on(conn), act(), case(effect))
         )
@@ -340,7 +340,7 @@ def test_a_spent_budget_parks_and_a_person_gives_a_fresh_one(ledger_db):
 
 def test_what_a_person_decides_settles_it_as_decided_by_hand(ledger_db):
     effect = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_db.on(conn), "k"))
-    with pytest.raises(ActionRefusedError, match="another one"):
+    with pytest.raises(ActionRejectedError, match="another one"):
         ledger_db.transact(
             lambda conn: effect_actions.decide_by_hand(
                 ledger_db.on(conn),
@@ -351,7 +351,7 @@ def test_what_a_person_decides_settles_it_as_decided_by_hand(ledger_db):
                 approved_by="ann",
             )
         )
-    with pytest.raises(ActionRefusedError, match="what it rests on"):
+    with pytest.raises(ActionRejectedError, match="what it rests on"):
         ledger_db.transact(
             lambda conn: effect_actions.decide_by_hand(
                 ledger_db.on(conn), act(), case(effect), has_acted=True, evidence=" "
@@ -369,7 +369,7 @@ def test_what_a_person_decides_settles_it_as_decided_by_hand(ledger_db):
 @pytest.mark.parametrize("verb", ["requeue", "cancel", "reconcile", "hold"])
 def test_nothing_is_done_to_a_settled_effect(ledger_db, verb):
     effect = ledger_db.transact(lambda conn: worker_lives.confirmed(ledger_db.on(conn), "k"))
-    with pytest.raises(ActionRefusedError, match="it is confirmed"):
+    with pytest.raises(ActionRejectedError, match="it is confirmed"):
         ledger_db.transact(
             lambda conn: getattr(effect_actions, verb)(ledger_db.on(conn), act(), case(effect))
         )

@@ -27,7 +27,7 @@ from django.http import Http404, HttpResponse, JsonResponse
 from django.test import Client
 from django.urls import path
 
-from landed import Aggregate, ConfigurationError, Landed, Refused, event
+from landed import Aggregate, ConfigurationError, Landed, Rejected, event
 
 
 def caller(request):
@@ -58,7 +58,7 @@ def place(request, item):
     if item == "crash":
         raise ZeroDivisionError
     if item == "gone":
-        raise Refused("sold_out", left=0)
+        raise Rejected("sold_out", left=0)
     if item == "nowhere":
         raise Http404
     return JsonResponse({"id": order.id, "item": order.item}, status=201)

@@ -26,15 +26,15 @@ from sqlalchemy.orm import Session
 from landed.effects.database import migrations
 from landed.effects.errors import NotInTransactionError
 from landed.idempotency import (
+    IdempotencyError,
     KeyState,
-    RefusalReason,
-    RequestRefusedError,
-    StoredAnswer,
+    RejectionReason,
+    StoredResponse,
     create_tables,
     erase,
     guard,
-    seal,
-    status,
+    key_status,
+    tombstone,
 )
 from landed.idempotency.tables import TABLES, fences, keys
 from landed.shared.errors import ConfigurationError
@@ -60,7 +60,7 @@ def charge(conn, key, *, body=b"1200", answer=None, **more):
     with guard(conn, scope=SCOPE, key=key, fingerprint=body, **more) as op:
         if not op.replayed:
             conn.execute(insert(charges).values(key=key))
-            op.answer = answer or StoredAnswer(201, f"charged {key}".encode())
+            op.response = answer or StoredResponse(201, f"charged {key}".encode())
     return op
 
 
@@ -70,7 +70,7 @@ def charged(engine, key, **more):
 
 
 def refusal(engine, key, **more):
-    with pytest.raises(RequestRefusedError) as caught:
+    with pytest.raises(IdempotencyError) as caught:
         charged(engine, key, **more)
     return caught.value
 
@@ -86,9 +86,9 @@ def fence(version, key="i1"):
 
 def test_fifty_guards_with_one_key_make_one_change_and_equal_answers(db):
     engine = db.open(pool_size=10)
-    ops = worker_lives.together(*[lambda: charged(engine, "k", wait_s=60)] * 50)
+    ops = worker_lives.together(*[lambda: charged(engine, "k", wait=60)] * 50)
     assert count(db) == 1
-    assert {op.answer for op in ops} == {StoredAnswer(201, b"charged k")}
+    assert {op.response for op in ops} == {StoredResponse(201, b"charged k")}
     assert sorted(op.replayed for op in ops) == [False] + [True] * 49
 
 
@@ -110,7 +110,7 @@ def test_a_change_that_fails_leaves_no_key_and_no_fence_and_the_retry_acts(db):
 
 def test_a_guard_without_an_answer_keeps_nothing(db):
     with (
-        pytest.raises(ConfigurationError, match=r"op\.answer"),
+        pytest.raises(ConfigurationError, match=r"op\.response"),
         db.engine.begin() as conn,
         guard(conn, scope=SCOPE, key="k", fingerprint=b"1"),
     ):
@@ -123,7 +123,7 @@ def test_a_repeat_of_what_acted_gets_its_own_answer_after_newer_versions_passed(
     charged(db.engine, "k2", **fence(2))
     again = charged(db.engine, "k1", **fence(1))
     assert again.replayed
-    assert again.answer == first.answer
+    assert again.response == first.response
     late = refusal(db.engine, "k0", **fence(1))
     assert (late.status, late.code, late.facts) == (412, "fenced", {"current_version": 2})
     assert count(db) == 2
@@ -133,7 +133,7 @@ def test_a_fence_takes_higher_versions_only_and_for_each_order_key(db):
     charged(db.engine, "k5", **fence(5))
     for version in (4, 5):
         assert (
-            refusal(db.engine, f"other{version}", **fence(version)).reason is RefusalReason.FENCED
+            refusal(db.engine, f"other{version}", **fence(version)).reason is RejectionReason.FENCED
         )
     charged(db.engine, "k6", **fence(6))
     charged(db.engine, "elsewhere", **fence(1, key="i2"))
@@ -146,12 +146,12 @@ def test_versions_that_race_leave_the_highest_one(db):
     engine = db.open(pool_size=10)
 
     def at(version):
-        return lambda: charged(engine, f"k{version}", wait_s=60, **fence(version))
+        return lambda: charged(engine, f"k{version}", wait=60, **fence(version))
 
     results = worker_lives.together(*[at(version) for version in range(1, 11)])
     refused = [result for result in results if isinstance(result, Exception)]
     assert all(
-        isinstance(r, RequestRefusedError) and r.reason is RefusalReason.FENCED for r in refused
+        isinstance(r, IdempotencyError) and r.reason is RejectionReason.FENCED for r in refused
     )
     with db.engine.connect() as conn:
         assert conn.execute(select(fences.c.version)).scalar_one() == 10
@@ -164,7 +164,7 @@ def test_of_a_guard_and_a_seal_exactly_one_wins(db, races):
 
     def sealed(key):
         with engine.begin() as conn:
-            return seal(conn, scope=SCOPE, key=key)
+            return tombstone(conn, scope=SCOPE, key=key)
 
     won = {KeyState.ACTED: 0, KeyState.SEALED: 0}
     for number in range(races):
@@ -173,10 +173,10 @@ def test_of_a_guard_and_a_seal_exactly_one_wins(db, races):
             lambda k=key: charged(engine, k), lambda k=key: sealed(k)
         )
         if found.state is KeyState.SEALED:
-            assert isinstance(acted, RequestRefusedError)
-            assert (acted.reason, acted.status) == (RefusalReason.SEALED, 410)
+            assert isinstance(acted, IdempotencyError)
+            assert (acted.reason, acted.status) == (RejectionReason.SEALED, 410)
         else:
-            assert found == (KeyState.ACTED, acted.answer)
+            assert found == (KeyState.ACTED, acted.response)
         won[found.state] += 1
     assert count(db) == won[KeyState.ACTED]
     assert count(db, keys) == races
@@ -185,15 +185,15 @@ def test_of_a_guard_and_a_seal_exactly_one_wins(db, races):
 def test_a_sealed_key_never_acts_and_sealing_again_changes_nothing(db):
     for _ in range(2):
         with db.engine.begin() as conn:
-            assert seal(conn, scope=SCOPE, key="k").state is KeyState.SEALED
-    assert refusal(db.engine, "k").reason is RefusalReason.SEALED
+            assert tombstone(conn, scope=SCOPE, key="k").state is KeyState.SEALED
+    assert refusal(db.engine, "k").reason is RejectionReason.SEALED
     with db.engine.begin() as conn:
-        assert seal(conn, scope="other", key="k").state is KeyState.SEALED
+        assert tombstone(conn, scope="other", key="k").state is KeyState.SEALED
         assert charge(conn, "k2").replayed is False
     with db.engine.begin() as conn:
-        assert seal(conn, scope=SCOPE, key="k2") == (
+        assert tombstone(conn, scope=SCOPE, key="k2") == (
             KeyState.ACTED,
-            StoredAnswer(201, b"charged k2"),
+            StoredResponse(201, b"charged k2"),
         )
 
 
@@ -205,7 +205,7 @@ def test_an_open_guard_is_never_absent(db):
     def state():
         try:
             with asker.begin() as conn:
-                return status(conn, scope=SCOPE, key="k").state
+                return key_status(conn, scope=SCOPE, key="k").state
         except OperationalError:  # SQLite: the question itself has to wait, and here it may not
             return KeyState.IN_PROGRESS
 
@@ -213,7 +213,7 @@ def test_an_open_guard_is_never_absent(db):
     with db.engine.begin() as conn:
         with guard(conn, scope=SCOPE, key="k", fingerprint=b"1") as op:
             assert state() is KeyState.IN_PROGRESS
-            op.answer = StoredAnswer(201)
+            op.response = StoredResponse(201)
         assert state() is KeyState.IN_PROGRESS, "it has not committed"
     assert state() is KeyState.ACTED
 
@@ -225,7 +225,7 @@ def test_a_question_waits_or_says_in_progress_and_then_knows(db):
     def ask():
         entered.wait(60)
         with db.engine.begin() as conn:
-            told.append(status(conn, scope=SCOPE, key="k").state)
+            told.append(key_status(conn, scope=SCOPE, key="k").state)
 
     asker = threading.Thread(target=ask)
     asker.start()
@@ -244,9 +244,9 @@ def test_a_wait_is_bounded_and_spoils_no_transaction(db):
         charge(holder, "k")
         with db.engine.begin() as conn:
             before = conn.exec_driver_sql("SHOW lock_timeout").scalar_one()
-            with pytest.raises(RequestRefusedError) as caught:
-                charge(conn, "k", wait_s=0.05)
-            assert (caught.value.reason, caught.value.status) == (RefusalReason.IN_USE, 409)
+            with pytest.raises(IdempotencyError) as caught:
+                charge(conn, "k", wait=0.05)
+            assert (caught.value.reason, caught.value.status) == (RejectionReason.IN_USE, 409)
             assert charge(conn, "another").replayed is False
             assert conn.exec_driver_sql("SHOW lock_timeout").scalar_one() == before
     assert count(db) == 2
@@ -276,7 +276,7 @@ def test_a_guard_asks_the_database_three_things_whatever_the_number_of_keys(db):
 def test_another_payload_under_a_key_is_refused(db):
     charged(db.engine, "k", body=b"1200")
     other = refusal(db.engine, "k", body=b"1300")
-    assert (other.reason, other.status) == (RefusalReason.KEY_REUSED, 422)
+    assert (other.reason, other.status) == (RejectionReason.KEY_REUSED, 422)
     assert count(db) == 1
     assert refusal(db.engine, "").status == 400
 
@@ -285,7 +285,7 @@ def test_a_deadline_comes_before_everything_and_keeps_its_own_status(db):
     charged(db.engine, "k", expires_us=2**60)
     for key in ("k", "new"):
         late = refusal(db.engine, key, expires_us=1)
-        assert (late.reason, late.status) == (RefusalReason.EXPIRED, 408)
+        assert (late.reason, late.status) == (RejectionReason.EXPIRED, 408)
     assert count(db) == 1
 
 
@@ -297,7 +297,7 @@ def test_an_erasure_empties_what_can_be_read_and_still_no_repeat_acts(db):
         row = conn.execute(select(keys)).one()
     assert (row.headers, row.body) == (None, None)
     again = charged(db.engine, "k")
-    assert (again.replayed, again.answer) == (True, StoredAnswer(201))
+    assert (again.replayed, again.response) == (True, StoredResponse(201))
     assert count(db) == 1
 
 
@@ -325,10 +325,10 @@ def test_a_commit_is_durable_also_where_the_transaction_has_said_otherwise(db):
     def act(conn):
         with guard(conn, scope=SCOPE, key="k", fingerprint=b"1") as op:
             conn.execute(text("SET LOCAL synchronous_commit = off"))
-            op.answer = StoredAnswer(201)
+            op.response = StoredResponse(201)
 
     assert kept(act) == "on"
-    assert kept(lambda conn: seal(conn, scope=SCOPE, key="other")) == "on"
+    assert kept(lambda conn: tombstone(conn, scope=SCOPE, key="other")) == "on"
 
 
 def test_sessions_are_guarded_as_connections_are(db):
@@ -337,7 +337,7 @@ def test_sessions_are_guarded_as_connections_are(db):
             with guard(session, scope=SCOPE, key="k", fingerprint=b"1") as op:
                 if not op.replayed:
                     session.execute(insert(charges).values(key="k"))
-                    op.answer = StoredAnswer(201)
+                    op.response = StoredResponse(201)
             assert op.replayed is expected
     assert count(db) == 1
 
@@ -349,20 +349,20 @@ async def test_asynchronous_connections_are_guarded_sealed_and_asked(db):
     async def act():
         async with (
             engine.begin() as conn,
-            guard(conn, scope=SCOPE, key="k", fingerprint=b"1", wait_s=30) as op,
+            guard(conn, scope=SCOPE, key="k", fingerprint=b"1", wait=30) as op,
         ):
             if not op.replayed:
                 await conn.execute(insert(charges).values(key="k"))
-                op.answer = StoredAnswer(201, b"once")
+                op.response = StoredResponse(201, b"once")
         return op.replayed
 
     assert sorted(await asyncio.gather(*[act() for _ in range(4)])) == [False, True, True, True]
     async with engine.begin() as conn:
-        assert await status(conn, scope=SCOPE, key="k") == (
+        assert await key_status(conn, scope=SCOPE, key="k") == (
             KeyState.ACTED,
-            StoredAnswer(201, b"once"),
+            StoredResponse(201, b"once"),
         )
-        assert (await seal(conn, scope=SCOPE, key="k2")).state is KeyState.SEALED
+        assert (await tombstone(conn, scope=SCOPE, key="k2")).state is KeyState.SEALED
     await engine.dispose()
     assert count(db) == 1
 

@@ -21,7 +21,14 @@ from landed.effects.rules.answers import (
     Success,
 )
 from landed.effects.rules.contract import check_contract
-from landed.idempotency import Promises, StoredAnswer, contract_from, create_tables, guard, seal
+from landed.idempotency import (
+    Capabilities,
+    StoredResponse,
+    contract_from,
+    create_tables,
+    guard,
+    tombstone,
+)
 from landed.idempotency.key_store import scope_of
 from landed.idempotency.tables import fences, keys
 
@@ -29,7 +36,7 @@ pytestmark = pytest.mark.real_loop
 
 own = MetaData()
 charges = Table("their_charges", own, Column("id", Integer, primary_key=True), Column("key", Text))
-PROMISES = Promises(key_retention_s=86_400.0, refusals=(402,))
+PROMISES = Capabilities(key_retention_s=86_400.0, refusals=(402,))
 
 
 SCOPE = scope_of("bank", "acct")
@@ -75,7 +82,7 @@ async def api(db):
         return JSONResponse({"charge": 1}, 201)
 
     for path in ("/charges", "/charges/{number}"):
-        app.api_route(path, methods=["POST", "PUT"])(landed.once(wait_s=0.05)(charge))
+        app.api_route(path, methods=["POST", "PUT"])(landed.once(wait=0.05)(charge))
     app.post("/fenced")(landed.once(fence="header")(charge))
     transport = httpx.ASGITransport(app, raise_app_exceptions=False)
     async with httpx.AsyncClient(transport=transport, base_url="http://bank") as client:
@@ -109,7 +116,7 @@ async def test_what_it_answers_means_to_a_sender_what_it_published(ledger_db):
         assert await meaning("old", Landed_Fence="invoice/i1/1") == Fenced("412")
         assert await meaning("late", Landed_Expires="1") == NotExecuted(None, "408")
         assert await meaning("no", b"declined") == RefusedByRecipient(b'{"declined":true}', "402")
-        assert (await bank.client.post("/idempotency-keys/never/seal")).status_code == 200
+        assert (await bank.client.post("/idempotency-keys/never/tombstone")).status_code == 200
         assert await meaning("never") == Fenced("410")
         if ledger_db.is_postgres:
             with (
@@ -117,7 +124,7 @@ async def test_what_it_answers_means_to_a_sender_what_it_published(ledger_db):
                 guard(conn, scope=SCOPE, key="busy", fingerprint=b"") as op,
             ):
                 assert await meaning("busy") == InFlight(None, "409")
-                op.answer = StoredAnswer(201)
+                op.response = StoredResponse(201)
         assert bank.count() == 1
 
 
@@ -150,10 +157,10 @@ async def test_a_sender_in_doubt_asks_and_seals(ledger_db):
         found = await bank.client.get("/idempotency-keys/k")
         assert (found.status_code, found.content) == (200, b'{"charge":1}')
         assert found.headers["landed-key-state"] == "acted"
-        assert found.headers["landed-answer-status"] == "201"
-        acted = await bank.client.post("/idempotency-keys/k/seal")
+        assert found.headers["landed-response-status"] == "201"
+        acted = await bank.client.post("/idempotency-keys/k/tombstone")
         assert (acted.status_code, acted.content) == (409, b'{"charge":1}')
-        await bank.client.post("/idempotency-keys/k2/seal")
+        await bank.client.post("/idempotency-keys/k2/tombstone")
         assert (await bank.client.get("/idempotency-keys/k2")).json() == {"state": "sealed"}
 
 
@@ -162,7 +169,7 @@ async def test_a_stored_refusal_is_never_mistaken_for_an_act(ledger_db):
         assert (await bank.charge("k", b"declined")).status_code == 402
         found = await bank.client.get("/idempotency-keys/k")
         assert (found.status_code, found.headers["landed-key-state"]) == (404, "refused")
-        sealed = await bank.client.post("/idempotency-keys/k/seal")
+        sealed = await bank.client.post("/idempotency-keys/k/tombstone")
         assert (sealed.status_code, sealed.headers["landed-key-state"]) == (200, "refused")
         assert (await bank.charge("k", b"declined")).headers["idempotent-replayed"] == "true"
         assert bank.count() == 0
@@ -212,7 +219,7 @@ async def test_a_header_that_comes_twice_is_refused(ledger_db, name):
 
 
 @pytest.mark.parametrize(
-    "key", ["a/b", "a/seal", '"a b"', r'"a\"b"', "%2F", '"100%"', '".."', "a//"]
+    "key", ["a/b", "a/tombstone", '"a b"', r'"a\"b"', "%2F", '"100%"', '".."', "a//"]
 )
 async def test_every_key_that_can_act_can_be_asked_about_and_sealed(ledger_db, key):
     """Guards against a look-up that answers "not found" for a key that acted."""
@@ -223,7 +230,7 @@ async def test_every_key_that_can_act_can_be_asked_about_and_sealed(ledger_db, k
         assert (absent.status_code, absent.headers["landed-key-state"]) == (404, "absent")
         assert (await bank.charge(header)).status_code == 201
         assert (await bank.client.get(path)).headers["landed-key-state"] == "acted"
-        assert (await bank.client.post(f"{path}/seal")).headers["landed-key-state"] == "acted"
+        assert (await bank.client.post(f"{path}/tombstone")).headers["landed-key-state"] == "acted"
 
 
 async def test_a_question_about_what_is_no_key_is_refused_and_not_answered_absent(ledger_db):
@@ -244,8 +251,8 @@ async def test_a_caller_is_kept_as_a_digest_only(ledger_db):
         for key in ("k", "s"):
             act = guard(conn, scope="Bearer s3cr3t", key=key, fingerprint=b"", fence=("d", key, 1))
             with act as op:
-                op.answer = StoredAnswer(201)
-        seal(conn, scope="Bearer s3cr3t", key="sealed")
+                op.response = StoredResponse(201)
+        tombstone(conn, scope="Bearer s3cr3t", key="sealed")
         kept = [tuple(row) for table in (keys, fences) for row in conn.execute(select(table))]
     assert len(kept) == 5
     assert "s3cr3t" not in repr(kept)

@@ -114,5 +114,5 @@ def test_a_call_without_http_gets_the_value_of_a_query_default(shop):
         if not dry_run:
             save(db)
 
-    shop.landed.do_sync(place, key="k")
+    shop.landed.run_sync(place, key="k")
     assert shop.notes() == ["a"]

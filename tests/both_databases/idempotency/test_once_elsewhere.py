@@ -16,7 +16,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
 from starlette.testclient import TestClient
 
-from landed import Landed, Refused
+from landed import Landed, Rejected
 from landed.shared.errors import ConfigurationError
 from tests.both_databases import worker_lives
 from tests.both_databases.idempotency.test_once_fastapi import Base, Row
@@ -27,7 +27,7 @@ from tests.support.async_drivers import ASYNC_DRIVERS, async_url
 @pytest.fixture
 def landed(ledger_db):
     Base.metadata.create_all(ledger_db.engine)
-    return Landed("shop", sessionmaker(ledger_db.engine), caller="everybody")
+    return Landed("shop", sessionmaker(ledger_db.engine), caller="anonymous")
 
 
 def rows(db):
@@ -42,7 +42,7 @@ def add(what: str, db: Session) -> dict:
     if what == "crash":
         raise ZeroDivisionError
     if what == "gone":
-        raise Refused("sold_out", left=0)
+        raise Rejected("sold_out", left=0)
     return {"id": row.id, "what": what}
 
 
@@ -159,17 +159,17 @@ async def test_do_acts_once_and_gives_what_the_function_returned(ledger_db, driv
         db.add(row := Row(what=what))
         await db.flush()
         if what == "gone":
-            raise Refused("sold_out", "nothing is left", left=0)
+            raise Rejected("sold_out", "nothing is left", left=0)
         return Placed(row.id, what)
 
-    placed = await asyncio.gather(*[landed.do(place, key="1", what="tea") for _ in range(5)])
+    placed = await asyncio.gather(*[landed.run(place, key="1", what="tea") for _ in range(5)])
     assert placed == [Placed(placed[0].id, "tea")] * 5
     for _ in "ab":
-        with pytest.raises(Refused) as caught:
-            await landed.do(place, key="2", what="gone")
+        with pytest.raises(Rejected) as caught:
+            await landed.run(place, key="2", what="gone")
         assert (caught.value.code, caught.value.facts) == ("sold_out", {"left": 0})
-    with pytest.raises(Refused, match="key-reused"):
-        await landed.do(place, key="1", what="milk")
+    with pytest.raises(Rejected, match="key-reused"):
+        await landed.run(place, key="1", what="milk")
     await engine.dispose()
     assert rows(ledger_db) == ["tea"]
 
@@ -184,16 +184,16 @@ def test_a_renamed_function_keeps_its_keys_and_no_other_function_gets_them(ledge
     def place_order(what: str, db: Session) -> str:
         return place(what, db)
 
-    keys = Landed("shop", ledger_db.engine, caller="everybody")
-    assert landed.do_sync(place, key="1", what="tea") == "tea"
-    with pytest.raises(Refused, match="key-reused") as caught:
-        landed.do_sync(place_order, key="1", what="tea")
+    keys = Landed("shop", ledger_db.engine, caller="anonymous")
+    assert landed.run_sync(place, key="1", what="tea") == "tea"
+    with pytest.raises(Rejected, match="key-reused") as caught:
+        landed.run_sync(place_order, key="1", what="tea")
     assert "@landed.once(name=" in caught.value.__notes__[0]
     place.__module__ = "another"
-    with pytest.raises(Refused, match="key-reused"):
-        keys.do_sync(place, key="1", what="tea")
+    with pytest.raises(Rejected, match="key-reused"):
+        keys.run_sync(place, key="1", what="tea")
     renamed = keys.once(name=f"{__name__}.{place.__qualname__}")(place_order)
-    assert keys.do_sync(renamed, key="1", what="tea") == "tea"
+    assert keys.run_sync(renamed, key="1", what="tea") == "tea"
     with pytest.raises(ConfigurationError, match="another name="):
         keys.once(name=f"{__name__}.{place.__qualname__}")(place)
     assert rows(ledger_db) == ["tea"]
@@ -203,9 +203,9 @@ def test_do_sync_acts_once(ledger_db, landed):
     """Guards against scripts that run twice."""
     for nothing in (None, "", " "):
         with pytest.raises(ConfigurationError, match="not a valid key"):
-            landed.do_sync(add, key=nothing, what="tea")
-    assert landed.do_sync(add, key=7, what="salt") == landed.do_sync(add, key="7", what="salt")
-    assert landed.do_sync(add, key="1", what="tea") == landed.do_sync(add, key="1", what="tea")
+            landed.run_sync(add, key=nothing, what="tea")
+    assert landed.run_sync(add, key=7, what="salt") == landed.run_sync(add, key="7", what="salt")
+    assert landed.run_sync(add, key="1", what="tea") == landed.run_sync(add, key="1", what="tea")
     assert rows(ledger_db) == ["salt", "tea"]
 
 
@@ -215,7 +215,7 @@ def test_a_commit_without_an_answer_is_looked_up_and_not_done_again(
     ledger_db, landed, monkeypatch, has_landed
 ):
     """Guards against taking "nobody knows whether it landed" for a no."""
-    landed.do_sync(add, key="0", what="before")
+    landed.run_sync(add, key="0", what="before")
     dialect, lost = ledger_db.engine.dialect, []
     commit = dialect.do_commit
 
@@ -229,17 +229,17 @@ def test_a_commit_without_an_answer_is_looked_up_and_not_done_again(
         raise psycopg.OperationalError("the connection is gone")
 
     monkeypatch.setattr(dialect, "do_commit", lose_the_first_answer)
-    assert landed.do_sync(add, key="1", what="tea")["what"] == "tea"
+    assert landed.run_sync(add, key="1", what="tea")["what"] == "tea"
     assert len(lost) == 1
     assert rows(ledger_db) == ["before", "tea"]
 
 
 def test_an_old_answer_is_erased_and_its_key_never_acts_again(ledger_db, landed):
     """Guards against answers that nobody may keep any longer, and against a key that is free again."""
-    assert landed.do_sync(add, key="1", what="tea")["what"] == "tea"
-    assert asyncio.run(landed.erase_answers(timedelta(days=1))) == 0
-    assert landed.do_sync(add, key="1", what="tea")["what"] == "tea"
-    assert asyncio.run(landed.erase_answers(timedelta(seconds=-60))) == 1
-    with pytest.raises(Refused, match="answer-erased"):
-        landed.do_sync(add, key="1", what="tea")
+    assert landed.run_sync(add, key="1", what="tea")["what"] == "tea"
+    assert asyncio.run(landed.purge_responses(timedelta(days=1))) == 0
+    assert landed.run_sync(add, key="1", what="tea")["what"] == "tea"
+    assert asyncio.run(landed.purge_responses(timedelta(seconds=-60))) == 1
+    with pytest.raises(Rejected, match="answer-erased"):
+        landed.run_sync(add, key="1", what="tea")
     assert rows(ledger_db) == ["tea"]

@@ -23,7 +23,7 @@ from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
-from landed import Landed, Refused
+from landed import Landed, Rejected
 from tests.support.async_drivers import ASYNC_DRIVERS, async_url
 
 ON_EACH_DRIVER = pytest.mark.parametrize(
@@ -56,7 +56,7 @@ class Shop:
         self.engine = engine
         self.sessions = async_sessionmaker(engine)
         self.app = FastAPI()
-        self.landed = Landed("shop", self.sessions, **{"caller": "everybody", **settings})
+        self.landed = Landed("shop", self.sessions, **{"caller": "anonymous", **settings})
         self.landed.install(self.app)
         transport = httpx.ASGITransport(self.app, raise_app_exceptions=False)
         self.http = httpx.AsyncClient(transport=transport, base_url="http://shop")
@@ -141,9 +141,9 @@ async def test_a_refusal_is_kept_as_the_answer_and_what_was_changed_is_undone(le
             db.add(Row(what=how))
             await (db.commit() if how in ("refused", "later", "503") else db.flush())
             if how == "refused":
-                raise Refused("sold_out", "nothing is left", left=0)
+                raise Rejected("sold_out", "nothing is left", left=0)
             if how == "later":
-                raise Refused("not_yet", try_again=True)
+                raise Rejected("not_yet", retryable=True)
             raise HTTPException(int(how), "no")
 
         for how, status, times in [
@@ -326,10 +326,10 @@ async def test_a_copy_that_acts_while_a_function_rolls_back_is_not_done_again(
             db.add(Row(what="first"))
             return "first"
 
-        ahead = asyncio.create_task(made.landed.do(add, key="1"))
+        ahead = asyncio.create_task(made.landed.run(add, key="1"))
         await entered.wait()
         other_server = Landed("shop", made.sessions)
-        answers = await asyncio.gather(ahead, other_server.do(add, key="1"))
+        answers = await asyncio.gather(ahead, other_server.run(add, key="1"))
         assert answers == ["second", "second"]
         assert await made.rows() == ["second"]
 
@@ -417,7 +417,7 @@ async def test_a_copy_waits_no_longer_than_it_was_told_and_a_cancelled_request_l
         entered, leave = asyncio.Event(), asyncio.Event()
 
         @made.app.post("/rows")
-        @made.landed.once(wait_s=0.05)
+        @made.landed.once(wait=0.05)
         async def add(db: AsyncSession) -> dict:
             db.add(Row(what="tea"))
             await db.flush()

@@ -32,7 +32,7 @@ from sqlalchemy import create_engine, event, text
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
-from landed import Aggregate, ConfigurationError, Landed, Refused
+from landed import Aggregate, ConfigurationError, Landed, Rejected
 from landed import event as aggregate_event
 from landed.idempotency.request import BodyDigest, request_fingerprint
 from tests.both_databases.conftest import DIGEST_KEY
@@ -44,7 +44,7 @@ ON_SQLITE = pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
 class Shop:
     """An application with a plain engine and a session dependency that closes without committing."""
 
-    def __init__(self, url, caller="everybody", **engine_options):
+    def __init__(self, url, caller="anonymous", **engine_options):
         self.engine = create_engine(
             url.replace("postgresql:", "postgresql+psycopg:"), **engine_options
         )
@@ -256,7 +256,7 @@ async def test_listeners_and_tasks_run_once_after_the_real_commit(shop):
         write(db, "dropped")
         db.rollback()
         if end == "rejected":
-            raise Refused("sold_out")
+            raise Rejected("sold_out")
         return Response(status_code=503 if end == "unavailable" else 200)
 
     for end in ("rejected", "unavailable", "ok", "ok"):
@@ -409,7 +409,7 @@ class Card(Aggregate):
         self.cents -= cents
 
 
-@pytest.mark.parametrize("caller", ["everybody", user])
+@pytest.mark.parametrize("caller", ["anonymous", user])
 @pytest.mark.parametrize("target", ["rows", "events"])
 async def test_a_retry_gets_its_response_unless_it_is_unauthorized(make_shop, caller, target):
     shop, rejection = make_shop(caller), []
@@ -447,7 +447,7 @@ async def test_a_retry_gets_its_response_unless_it_is_unauthorized(make_shop, ca
 
 
 @ON_SQLITE
-@pytest.mark.parametrize("caller", ["everybody", lambda: "acme"])
+@pytest.mark.parametrize("caller", ["anonymous", lambda: "acme"])
 async def test_a_derived_key_does_not_get_past_a_permission_check(make_shop, caller):
     shop = make_shop(caller)
 
@@ -481,7 +481,7 @@ async def test_callers_differ_by_class_and_tenant_and_requests_by_host(make_shop
     secrets = [(await shop.post(headers={"x-n": str(n)})).text for n in [*range(7), *range(7)]]
     assert (len(set(secrets)), secrets[:7]) == (7, secrets[7:])
     assert (await shop.post(headers={"x-n": "0", "host": "other"})).status_code == 422
-    direct = [shop.landed.do_sync(secret, key="k2", caller=who) for who in ("a", "b", "a")]
+    direct = [shop.landed.run_sync(secret, key="k2", caller=who) for who in ("a", "b", "a")]
     assert direct[0] == direct[2] != direct[1]
 
 
@@ -490,7 +490,7 @@ async def test_two_callers_with_one_key_do_not_wait_for_each_other(make_shop):
     shop, entered, leave = make_shop(user), threading.Event(), threading.Event()
 
     @shop.route("/")
-    @shop.once(wait_s=30)
+    @shop.once(wait=30)
     def place(db: shop.Db, name: Annotated[str, Depends(user)]):
         if name == "ann":
             entered.set()
@@ -512,7 +512,7 @@ async def test_a_caller_that_adds_authentication_is_reported(make_shop, caplog):
     def private(db: Session, name: Annotated[str, Depends(user)]): ...
 
     shop.route("/forgotten")(shop.once(public))
-    shop.route("/public")(shop.once(caller="everybody")(public))
+    shop.route("/public")(shop.once(caller="anonymous")(public))
     shop.route("/private")(shop.once(private))
     with caplog.at_level(logging.WARNING, "landed"):
         async with shop.app.router.lifespan_context(shop.app):
@@ -618,22 +618,22 @@ async def test_a_call_without_http_returns_what_the_first_call_returned(shop):
         return Placed(orderId=1)
 
     def reject(again: bool, db: Session) -> None:
-        raise Refused("no", try_again=again)
+        raise Rejected("no", retryable=again)
 
     def unreadable(db: Session) -> int:
         write(db, "order")
         return "seven"
 
-    assert [await shop.landed.do(place, key="a") for _ in "ab"] == [Placed(orderId=1)] * 2
+    assert [await shop.landed.run(place, key="a") for _ in "ab"] == [Placed(orderId=1)] * 2
     for again in (True, False):
-        with pytest.raises(Refused) as caught:
-            await shop.landed.do(reject, key="b", again=again)
-        assert caught.value.try_again is again
-    await shop.landed.erase_answers(timedelta(seconds=-60))
-    with pytest.raises(Refused, match="erased"):
-        await shop.landed.do(reject, key="b", again=False)
+        with pytest.raises(Rejected) as caught:
+            await shop.landed.run(reject, key="b", again=again)
+        assert caught.value.retryable is again
+    await shop.landed.purge_responses(timedelta(seconds=-60))
+    with pytest.raises(Rejected, match="erased"):
+        await shop.landed.run(reject, key="b", again=False)
     with pytest.raises(ConfigurationError, match="cannot be read back"):
-        await shop.landed.do(unreadable, key="c")
+        await shop.landed.run(unreadable, key="c")
     assert shop.notes() == []
 
 

@@ -95,7 +95,7 @@ async def _lookup(api: ApiClient) -> Found | NotFound | InProgress:
 
 
 async def _tombstone(api: ApiClient) -> Found | Tombstoned:
-    response = await api.post(f"/effects/{api.key}/seal")
+    response = await api.post(f"/effects/{api.key}/tombstone")
     if response.status_code == 409:
         return Found(response.json())
     response.raise_for_status()
@@ -178,7 +178,7 @@ class Billing:
         self.collect, self._set_terms = collect, set_terms
         landed.ledger.note = note  # crash points are reported as log events
         self.client = httpx.AsyncClient(
-            transport=httpx.ASGITransport(landed.app()), base_url="http://billing"
+            transport=httpx.ASGITransport(landed.asgi()), base_url="http://billing"
         )
 
     async def invoice(

@@ -15,7 +15,7 @@ from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, ApiClient, Contract, Fence, Found, InProgress, Landed, NotFound, Tombstoned
-from landed.idempotency import Promises
+from landed.idempotency import Capabilities
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.programs import note, notes
 from tests.both_databases.stories.billing import run_worker
@@ -29,10 +29,10 @@ class Crm(httpx.AsyncBaseTransport):
     def __init__(self, url: str) -> None:
         self.engine = create_engine(url)
         notes.create(self.engine)
-        landed = Landed(LEDGER, sessionmaker(self.engine), caller="everybody")
+        landed = Landed(LEDGER, sessionmaker(self.engine), caller="anonymous")
         app = FastAPI()
         landed.install(app)
-        app.include_router(landed.key_router(Promises(key_retention_s=86_400)))
+        app.include_router(landed.key_router(Capabilities(key_retention_s=86_400)))
 
         @app.put("/fenced")
         @landed.once(fence="header")
@@ -96,7 +96,7 @@ class Shop:
             return NotFound() if response.status_code == 404 else InProgress()
 
         async def forbid(api: ApiClient, user: int, revision: int, plan: str) -> object:
-            response = await api.post(f"/idempotency-keys/{api.key}/seal")
+            response = await api.post(f"/idempotency-keys/{api.key}/tombstone")
             if response.status_code == 409:
                 return Found(response.json())
             response.raise_for_status()
@@ -147,10 +147,10 @@ async def test_a_delayed_old_request_is_rejected_by_the_recipients_fence(shop: S
         assert [write.headers["landed-fence"] for write in crm.writes] == ["crm/7/1", "crm/7/2"]
         assert await crm.deliver_delayed_request() == 412
         assert crm.plans() == ["free"]
-        assert (await shop.set_plan.get("7/1")).happened is None, (
+        assert (await shop.set_plan.get("7/1")).succeeded is None, (
             "the sender never saw the rejection"
         )
-        assert (await shop.set_plan.get("7/2")).happened is True
+        assert (await shop.set_plan.get("7/2")).succeeded is True
 
 
 async def test_an_old_version_that_is_enqueued_late_ends_as_fenced(shop: Shop, crm: Crm):
@@ -178,5 +178,5 @@ async def test_a_lost_response_is_recovered_from_the_key_router(shop: Shop, crm:
         await shop.change_plan(1, "pro")
         await shop.change_plan(2, "free")
         assert await shop.states() == ["confirmed", "confirmed"]
-        assert (await shop.set_plan.get("7/1")).answer == {"plan": "pro"}
+        assert (await shop.set_plan.get("7/1")).value == {"plan": "pro"}
         assert (len(crm.writes), crm.plans()) == (2, ["pro", "free"])

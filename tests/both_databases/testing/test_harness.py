@@ -45,7 +45,7 @@ async def test_a_program_is_tested_in_one_transaction_that_leaves_nothing(
 
     @refund.done
     async def done(result: Result, db: AsyncSession) -> None:
-        await db.execute(note(f"{result.key} {result.happened}"))
+        await db.execute(note(f"{result.key} {result.succeeded}"))
         await mail.later(db, int(result.key))
 
     @landed.effect()
@@ -69,11 +69,11 @@ async def test_a_program_is_tested_in_one_transaction_that_leaves_nothing(
         transaction = await conn.begin()
         async with harness(landed, conn) as world:
             await world.receive(stripe, "charge.refunded", {"order": 1})
-            world.answer(refund, httpx.Response(402, json={}))
+            world.respond(refund, httpx.Response(402, json={}))
             await world.settle()
             assert world.sent(refund) == [{"order": 1, "cents": 5}]
             assert world.sent(mail) == [{"order": 1}]
-            assert (await refund.now(2, cents=7)).happened is False
+            assert (await refund.now(2, cents=7)).succeeded is False
             transport = httpx.ASGITransport(app)
             async with httpx.AsyncClient(transport=transport, base_url="http://tests") as client:
                 headers = {"idempotency-key": "k"}
@@ -198,7 +198,7 @@ class Counter(Aggregate):
 @pytest.mark.real_loop
 async def test_handlers_of_aggregate_events_run_for_the_events_of_this_test_only(ledger_db):
     engine, seen = create_engine(ledger_db.url), []
-    landed = Landed("tests", sessionmaker(engine), caller="everybody", log="memory:")
+    landed = Landed("tests", sessionmaker(engine), caller="anonymous", log="memory:")
 
     @landed.once
     def add(counter: Counter, amount: int) -> None:
@@ -211,7 +211,7 @@ async def test_handlers_of_aggregate_events_run_for_the_events_of_this_test_only
     for count in (1, 2):
         with engine.connect() as conn, conn.begin() as transaction:
             async with harness(landed, conn) as world:
-                await landed.do(add, key=count, counter="a", amount=1)
+                await landed.run(add, key=count, counter="a", amount=1)
                 await world.settle()
             transaction.rollback()
         assert len(seen) == count

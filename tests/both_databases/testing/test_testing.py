@@ -106,14 +106,14 @@ def test_forgotten_keys_act_again(far, client):
 
 def test_it_can_be_asked_and_sealed_as_far_as_it_promises(far, client):
     def seal(at, key):
-        return client.post(f"{at.url}/effects/{key}/seal").status_code
+        return client.post(f"{at.url}/effects/{key}/tombstone").status_code
 
     assert client.get(f"{far.url}/effects/k").status_code == 404
     act(client, far)
     assert client.get(f"{far.url}/effects/k").content == b'{"acted":"k"}'
     assert (seal(far, "k"), seal(far, "never")) == (409, 200)
     assert act(client, far, "never").status_code == 410
-    with FaultyRecipient(has_lookup=False, has_seal=False, has_fence=False) as plain:
+    with FaultyRecipient(has_lookup=False, has_tombstone=False, has_fence=False) as plain:
         assert client.get(f"{plain.url}/effects/k").status_code == 501
         assert seal(plain, "k") == 501
         for version in (2, 1):

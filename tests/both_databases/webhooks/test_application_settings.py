@@ -31,7 +31,7 @@ def landed(tmp_path: Path) -> Landed:
 
 async def test_only_a_name_or_an_authenticated_user_opens_the_dashboard(landed: Landed) -> None:
     async def opens(user: Any) -> bool:
-        transport = httpx.ASGITransport(landed.app(login=lambda _request: user))  # type: ignore[arg-type]
+        transport = httpx.ASGITransport(landed.asgi(auth=lambda _request: user))  # type: ignore[arg-type]
         async with httpx.AsyncClient(transport=transport, base_url="http://shop") as client:
             return {200: True, 403: False}[(await client.get("/")).status_code]
 
@@ -121,8 +121,8 @@ async def test_arguments_of_finished_jobs_and_effects_are_erased_without_any_web
         assert await stored_after(0.2) == {"pending"}
 
         with Session(ledger_db.engine) as db, db.begin():
-            assert not export.later(db, "done", "ann@example.com").is_new
-            assert not mail.later(db, "sent", "ann@example.com").is_new
+            assert not export.later(db, "done", "ann@example.com").created
+            assert not mail.later(db, "sent", "ann@example.com").created
             with pytest.raises(PayloadMismatchError):
                 export.later(db, "done", "ben@example.com")
             assert db.scalar(select(ingest_clock.c.id)) == 1, "the keys of effects age too"

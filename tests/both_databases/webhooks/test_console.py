@@ -31,7 +31,7 @@ def staff(request: Any) -> str | None:
 
 
 def page_of(program: Program, who: str = "ann") -> httpx.AsyncClient:
-    transport = httpx.ASGITransport(program.landed.app(login=staff))  # type: ignore[arg-type]
+    transport = httpx.ASGITransport(program.landed.asgi(auth=staff))  # type: ignore[arg-type]
     headers = {"x-staff": who} if who else {}
     return httpx.AsyncClient(transport=transport, base_url="http://tests", headers=headers)
 
@@ -53,7 +53,7 @@ async def test_a_doubt_is_decided_once_by_the_first_person(ledger_db: LedgerDb) 
 
     @charge.done
     def charged(result: Result, db: Session) -> None:
-        db.execute(note(f"{result.key} {result.happened}"))
+        db.execute(note(f"{result.key} {result.succeeded}"))
 
     async with program, page_of(program) as ann, page_of(program, "bob") as bob:
         program.answers = lambda _request: httpx.Response(500)
@@ -119,7 +119,7 @@ async def test_what_was_refused_is_done_again_under_a_new_key(ledger_db: LedgerD
         assert len(program.asked) == len(kept) == 3
         with program.sessions.begin() as db:
             asked = charge.later(db, 77)
-        assert (asked.is_new, asked.state) == (False, "confirmed")
+        assert (asked.created, asked.state) == (False, "confirmed")
         found = (await page.get("/api/find?q=order/77")).json()["found"]
         assert len(found) == 3
         assert ledger_db.transact(lambda conn: check(ledger_db.on(conn))) == []
@@ -193,7 +193,7 @@ async def test_a_function_hears_of_what_needs_a_person_and_a_monitor_reads_one_n
     heard: list[str] = []
     is_pager_down = True
 
-    @program.landed.on_todo
+    @program.landed.on_incident
     def page_someone(entry: Any) -> None:
         heard.append(entry["about"])
         if is_pager_down:
@@ -280,7 +280,7 @@ async def test_the_page_is_closed_to_strangers_and_other_sites(ledger_db: Ledger
         assert (await ann.get("/static/..%2fconsole.py")).status_code == 404
         for headers in ({"content-type": "text/plain"}, JSON | {"sec-fetch-site": "cross-site"}):
             assert (await ann.post("/api/todo/x", content="{}", headers=headers)).status_code == 403
-        sides = [program.landed.app(login=staff, only=only) for only in ("webhooks", "page")]
+        sides = [program.landed.asgi(auth=staff, only=only) for only in ("webhooks", "page")]
         for side, path, status in (
             (sides[0], "/", 404),
             (sides[1], "/", 200),

@@ -20,7 +20,7 @@ def _dev(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def page_of(program: Program) -> httpx.AsyncClient:
-    transport = httpx.ASGITransport(program.landed.app())  # type: ignore[arg-type]
+    transport = httpx.ASGITransport(program.landed.asgi())  # type: ignore[arg-type]
     return httpx.AsyncClient(transport=transport, base_url="http://127.0.0.1")
 
 
@@ -90,8 +90,8 @@ async def test_an_api_without_a_key_is_pretended_and_has_a_page_to_send_a_browse
         await api.post("/v1/checkout/sessions", data={"client_reference_id": order})
 
     async with program, program.landed.lifespan():
-        page = await checkout.now(1, wait_s=60)
-    assert page.answer["url"] == "/landed/dev"
+        page = await checkout.now(1, wait=60)
+    assert page.value["url"] == "/landed/dev"
     assert "api.stripe.com/v1/checkout/sessions client_reference_id=1" in capsys.readouterr().out
 
 
@@ -134,7 +134,7 @@ async def test_outside_of_development_nobody_makes_events(
     """Guards against a payment that anybody at the page can make up."""
     monkeypatch.delenv("LANDED_DEV")
     program = Program(ledger_db)
-    transport = httpx.ASGITransport(program.landed.app(login=lambda _request: "ann"))  # type: ignore[arg-type]
+    transport = httpx.ASGITransport(program.landed.asgi(auth=lambda _request: "ann"))  # type: ignore[arg-type]
     async with program, httpx.AsyncClient(transport=transport, base_url="http://127.0.0.1") as page:
         assert (await page.get("/api/events")).status_code == 404
         made = await page.post("/api/events", json={"vendor": "stripe", "type": "x", "data": {}})

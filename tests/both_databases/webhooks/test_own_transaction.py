@@ -142,7 +142,7 @@ async def test_nor_can_a_function_end_the_one_that_keeps_its_answer(ledger_db, w
     async with program:
         for end in ("COMMIT", "END", "ROLLBACK"):  # the connection's own methods are held back
             with pytest.raises(ConfigurationError, match=r"db\.commit\(\)"):
-                await program.landed.do(pay, key=end, end=end)
+                await program.landed.run(pay, key=end, end=end)
     assert program.notes() == []
 
 
@@ -356,7 +356,7 @@ async def test_so_may_a_function_that_acts_once(ledger_db, way):
     pay = program.landed.once(awaited if program.is_async else plain)
     async with program:
         for _ in range(2):
-            await program.landed.do(pay, key="k")
+            await program.landed.run(pay, key="k")
     assert program.notes() == ["paid"]
 
 

@@ -16,7 +16,7 @@ from sqlalchemy import Connection, delete, select, text, update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import ConfigurationError, Landed, Refused
+from landed import ConfigurationError, Landed, Rejected
 from landed.cli.app import run
 from landed.effects.database.metadata import DIGEST_KEY_CHECK
 from landed.effects.database.session import read
@@ -123,7 +123,7 @@ async def test_nothing_that_a_payload_says_stands_readable_in_any_table(
         return {"placed_for": email}
 
     def refuse(email: str, db: Session) -> None:
-        raise Refused("unknown", f"nobody is called {email}")
+        raise Rejected("unknown", f"nobody is called {email}")
 
     @program.landed.effect()
     def complain(api: Any, about: int, to: str) -> None:
@@ -139,11 +139,11 @@ async def test_nothing_that_a_payload_says_stands_readable_in_any_table(
         with program.sessions.begin() as db:
             complain.later(db, 1, to=PERSON)
         await program.work()
-        assert program.landed.do_sync(order, key="o", email=PERSON) == {"placed_for": PERSON}
-        with pytest.raises(Refused, match=PERSON):
-            program.landed.do_sync(refuse, key="r", email=PERSON)
+        assert program.landed.run_sync(order, key="o", email=PERSON) == {"placed_for": PERSON}
+        with pytest.raises(Rejected, match=PERSON):
+            program.landed.run_sync(refuse, key="r", email=PERSON)
         assert sorted(program.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
-        assert program.landed.do_sync(order, key="o", email=PERSON) == {"placed_for": PERSON}
+        assert program.landed.run_sync(order, key="o", email=PERSON) == {"placed_for": PERSON}
         ledger_db.transact(lambda conn: conn.execute(update(outbox).values(tries=9)))
         due_now(ledger_db)
         await program.work()
@@ -165,28 +165,28 @@ async def test_a_lost_key_loses_payloads_and_nothing_else(ledger_db: LedgerDb) -
         return {"placed_for": email}
 
     async with program:
-        program.landed.do_sync(order, key="o", email=PERSON)
+        program.landed.run_sync(order, key="o", email=PERSON)
         with program.sessions.begin() as db:
             program.landed.background.effects["thank"].later(db, "ch_0", to=PERSON)
             program.landed.background.jobs["remember"].later(db, "ch_0", who=PERSON)
         assert await program.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
 
         hold(TWO)
-        with pytest.raises(Refused, match="answer-erased"):
-            program.landed.do_sync(order, key="o", email=PERSON)
-        with pytest.raises(Refused, match="another request"):
-            program.landed.do_sync(order, key="o", email="bob@example.org")
+        with pytest.raises(Rejected, match="answer-erased"):
+            program.landed.run_sync(order, key="o", email=PERSON)
+        with pytest.raises(Rejected, match="another request"):
+            program.landed.run_sync(order, key="o", email="bob@example.org")
         for cents in (None, 5):  # a repeat, and another content
             event = refund("ch_1") if cents is None else refund("ch_1", cents=cents)
             assert await program.deliver("charge.refunded", event, "evt_1") == 200
         with program.sessions.begin() as db:
-            assert not program.landed.background.jobs["remember"].later(db, "ch_0", PERSON).is_new
+            assert not program.landed.background.jobs["remember"].later(db, "ch_0", PERSON).created
         await program.work()
         assert (program.notes(), program.asked) == (["ordered"], [])
         found = {entry["kind"]: entry for entry in entries(ledger_db)}
         assert set(found) == {"no_key", "conflict"}
         (name,) = payload_keys.PayloadKeys([ONE])._ciphers
-        assert f"Its key {name.hex()} is missing; add it to LANDED_PAYLOAD_KEYS" in str(found)
+        assert f"Its key {name.hex()} is missing; add it to LANDED_ENCRYPTION_KEYS" in str(found)
 
         hold(TWO, ONE)
         for _ in range(2):
@@ -218,7 +218,7 @@ async def test_a_content_is_not_found_by_hashing_what_it_may_be(ledger_db: Ledge
             for cents in (1, 2):
                 event = refund("ch_1", cents=cents)
                 assert await program.deliver("charge.refunded", event, "evt_1") == 200
-            program.landed.do_sync(order, key="o", email=PERSON)
+            program.landed.run_sync(order, key="o", email=PERSON)
             await program.work()
     private = {
         *("landed_receipts.fingerprint", "landed_receipt_conflicts.fingerprint"),
@@ -249,9 +249,9 @@ async def test_what_is_stored_is_written_anew_under_the_newest_key_while_the_pro
             assert await program.deliver("charge.refunded", refund(id), event) == 200
         assert await program.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
         await program.work()
-        program.landed.do_sync(order, key="o", email=PERSON)
+        program.landed.run_sync(order, key="o", email=PERSON)
         assert run(["admin", "encrypt", "--database", ledger_db.url]) == 2
-        assert "LANDED_PAYLOAD_KEYS" in capsys.readouterr().err
+        assert "LANDED_ENCRYPTION_KEYS" in capsys.readouterr().err
         one, two = (next(iter(payload_keys.PayloadKeys([k])._ciphers)).hex() for k in (ONE, TWO))
         for keys, newest in (([ONE], one), ([TWO, ONE], two)):
             hold(*keys)
@@ -263,7 +263,7 @@ async def test_what_is_stored_is_written_anew_under_the_newest_key_while_the_pro
             run(["doctor", "--database", ledger_db.url])
             assert f"contents need key {newest}\n" in capsys.readouterr().out
         hold(TWO)
-        assert program.landed.do_sync(order, key="o", email=PERSON) == {"placed_for": PERSON}
+        assert program.landed.run_sync(order, key="o", email=PERSON) == {"placed_for": PERSON}
         hold(ONE)
         before = stored(ledger_db)
         assert run(["admin", "encrypt", "--database", ledger_db.url]) == 1
@@ -295,7 +295,7 @@ async def test_a_persons_data_is_erased_everywhere_and_nothing_is_done_twice_for
         assert await program.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
         program.answers = lambda _request: httpx.Response(200, json={"ok": True})
         await program.work()
-        program.landed.do_sync(order, key="o", email=PERSON)
+        program.landed.run_sync(order, key="o", email=PERSON)
         done = program.notes()
 
         shown = erase()
@@ -311,12 +311,12 @@ async def test_a_persons_data_is_erased_everywhere_and_nothing_is_done_twice_for
         assert [name for name, kept in left.items() if b"bob@" in b" ".join(kept)]
 
         assert await program.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
-        with pytest.raises(Refused, match="answer-erased"):
-            program.landed.do_sync(order, key="o", email=PERSON)
+        with pytest.raises(Rejected, match="answer-erased"):
+            program.landed.run_sync(order, key="o", email=PERSON)
         with program.sessions.begin() as db:
             again = program.landed.background.effects["thank"].later(db, "ch_1", to=PERSON)
-            assert not again.is_new
-            assert not program.landed.background.jobs["remember"].later(db, "ch_1", PERSON).is_new
+            assert not again.created
+            assert not program.landed.background.jobs["remember"].later(db, "ch_1", PERSON).created
         await program.work()
         assert program.notes() == done
     with ledger_db.engine.connect() as conn:
@@ -355,7 +355,7 @@ async def test_an_address_that_things_are_found_by_is_erased_too_if_it_is_said(
         left = b" ".join(value for kept in stored(ledger_db).values() for value in kept)
         assert (PERSON.encode() in left, b"came of it" in left) == (False, False)
         with program.sessions.begin() as db:
-            assert not greet.later(db, PERSON).is_new
+            assert not greet.later(db, PERSON).created
         await program.work()
     assert greeted == [PERSON]
 
@@ -427,7 +427,7 @@ async def test_an_erasure_that_could_not_look_everywhere_says_so(
 
     erase = ["erase", PERSON, "--database", ledger_db.url, "--yes"]
     async with program:
-        program.landed.do_sync(order, key="o", email=PERSON)
+        program.landed.run_sync(order, key="o", email=PERSON)
         hold(TWO)
         assert run(erase) == 1
         assert "their key is missing: 1 contents" in capsys.readouterr().out
@@ -456,7 +456,7 @@ async def test_looks_at_contents_are_written_down_and_listed(
     """Guards against a door that shows contents, or errors that quote them, without a trace."""
     program = declared(ledger_db)
     place = ["--database", ledger_db.url]
-    app: Any = program.landed.app(login=lambda request: request.headers["x-staff"])
+    app: Any = program.landed.asgi(auth=lambda request: request.headers["x-staff"])
 
     async with program:
         assert await program.deliver("charge.refunded", refund("ch_bad"), "evt_1") == 200
@@ -512,11 +512,11 @@ async def test_an_encrypted_event_proves_what_became_of_an_effect(ledger_db: Led
 
 def test_the_program_gives_its_keys_where_it_names_its_database(ledger_db: LedgerDb) -> None:
     payload_keys._HELD.clear()
-    Landed("tests", sessionmaker(ledger_db.engine), payload_keys=[TWO, ONE])
+    Landed("tests", sessionmaker(ledger_db.engine), encryption_keys=[TWO, ONE])
     assert payload_keys.held() == payload_keys.PayloadKeys([TWO, ONE])
-    Landed("tests", sessionmaker(ledger_db.engine), payload_keys=[TWO, ONE])
+    Landed("tests", sessionmaker(ledger_db.engine), encryption_keys=[TWO, ONE])
     with pytest.raises(ConfigurationError, match="one set of keys"):
-        Landed("tests", sessionmaker(ledger_db.engine), payload_keys=[ONE])
+        Landed("tests", sessionmaker(ledger_db.engine), encryption_keys=[ONE])
 
 
 def start(db: LedgerDb) -> None:
@@ -568,7 +568,7 @@ async def test_an_async_program_finds_its_answers_and_events_encrypted_and_reads
         assert await program.deliver("charge.refunded", refund("ch_1")) == 200
         await program.work()
         for _ in range(2):
-            answer = await program.landed.do(order, key="o", email=PERSON)
+            answer = await program.landed.run(order, key="o", email=PERSON)
             assert answer == {"placed_for": PERSON}
         assert program.notes() == ["True"]
     assert not any(b"ann.smith" in value for kept in stored(ledger_db).values() for value in kept)

@@ -83,8 +83,8 @@ async def test_a_program_with_plain_sessions_has_plain_handlers_and_effects(
     @program.stripe.on("charge.refunded")
     def refunded(event: ReceivedEvent, db: Session) -> None:
         db.execute(note("refunded"))
-        assert tell.later(db, event.object["id"], on=date(2026, 1, 2)).is_new
-        assert not tell.later(db, event.object["id"], on=date(2026, 1, 2)).is_new
+        assert tell.later(db, event.object["id"], on=date(2026, 1, 2)).created
+        assert not tell.later(db, event.object["id"], on=date(2026, 1, 2)).created
 
     @program.landed.effect()
     def tell(api: object, charge: str, on: date) -> str:
@@ -95,7 +95,7 @@ async def test_a_program_with_plain_sessions_has_plain_handlers_and_effects(
     def told(result: Result, db: Session) -> None:
         arguments = {"charge": "ch_1", "on": date(2026, 1, 2)}
         assert result.arguments == arguments, "as the function has them"
-        db.execute(note(f"{result.key} {result.happened} {result.answer}"))
+        db.execute(note(f"{result.key} {result.succeeded} {result.value}"))
 
     async with program:
         assert await program.deliver("charge.refunded", {"id": "ch_1"}) == 200
@@ -119,7 +119,7 @@ async def test_an_effect_is_asked_for_from_any_session_once_for_its_key(
         async with program.sessions() as db:
             await charge.later(db, 7, cents=5)
             await db.rollback()
-            assert (await charge.later(db, 7, cents=5)).is_new
+            assert (await charge.later(db, 7, cents=5)).created
             with pytest.raises(PayloadMismatchError, match="charge '7' was asked for before"):
                 await charge.later(db, 7, cents=6)
             with pytest.raises(TypeError, match="cents"):
@@ -129,7 +129,7 @@ async def test_an_effect_is_asked_for_from_any_session_once_for_its_key(
         assert [request.content for request in program.asked] == [b'{"cents":5}']
         async with program.sessions() as db:
             again = await charge.later(db, 7, cents=5)
-        assert (again.is_new, again.state) == (False, "confirmed")
+        assert (again.created, again.state) == (False, "confirmed")
 
 
 @on_each_driver
@@ -165,7 +165,7 @@ async def test_what_is_asked_for_without_await_is_kept_with_the_commit_and_undon
             await db.rollback()
             expire.cancel(db, 2)
             await db.commit()
-        await program.landed.do(place, key="k", order=30)
+        await program.landed.run(place, key="k", order=30)
         assert await program.deliver("charge.refunded", {}) == 200
         await program.work()
         assert sorted(program.notes()) == ["1", "10", "20", "30"]
@@ -206,8 +206,8 @@ async def test_a_job_is_done_once_in_the_programs_database_or_cancelled_for_good
 
     async with program:
         with program.sessions.begin() as db:
-            assert expire.later(db, 1).is_new
-            assert not expire.later(db, 1).is_new
+            assert expire.later(db, 1).created
+            assert not expire.later(db, 1).created
             expire.later(db, 2, why="sold", after=timedelta(hours=1))
             expire.later(db, 3, after=timedelta(hours=1))
             with pytest.raises(PayloadMismatchError, match="expire '1' was asked for before"):
@@ -299,12 +299,12 @@ async def test_an_effect_is_asked_for_and_answered_now_outside_of_a_transaction(
             await open_page.now(order)
 
     async with program:
-        nobody_works = await open_page.now(1, wait_s=0.01)
-        assert (nobody_works.happened, nobody_works.answer) == (None, None)
+        nobody_works = await open_page.now(1, wait=0.01)
+        assert (nobody_works.succeeded, nobody_works.value) == (None, None)
         async with program.landed.lifespan():
             for _ in range(2):
-                page = await open_page.now(1, wait_s=20)
-                assert (page.happened, page.answer) == (True, "https://acme.example/pages/1")
+                page = await open_page.now(1, wait=20)
+                assert (page.succeeded, page.value) == (True, "https://acme.example/pages/1")
         assert len(program.asked) == 1
         async with program.sessions.begin() as db:
             await too_early.later(db, 2)
@@ -327,7 +327,7 @@ async def test_a_script_asks_for_something_without_starting_the_program(
         await db.execute(note("placed"))
         return (await expire.later(db, order)).state
 
-    placing = [program.landed.do(place, key=f"k{n}", order=n) for n in range(5)]
+    placing = [program.landed.run(place, key=f"k{n}", order=n) for n in range(5)]
     assert set(await asyncio.gather(*placing)) == {"pending"}
     assert caplog.text.count("no worker has ever run") == 1, "or a forgotten lifespan shows nowhere"
     await program.landed.close()
@@ -443,7 +443,7 @@ async def test_two_installations_of_a_program_have_different_keys_at_a_vendor(
             await api.post("/charges")
 
         async with landed.lifespan():
-            assert (await charge.now(1, wait_s=60)).happened
+            assert (await charge.now(1, wait=60)).succeeded
         engine.dispose()
     assert len(keys) == len(set(keys)) == 2
 

@@ -13,7 +13,7 @@ from landed.effects.database.tables import outbox as outbox_rows
 from landed.effects.database.tables import payloads, reviews, schedule
 from landed.effects.database.tables import quarantine as quarantine_rows
 from landed.effects.database.tables import receipts as receipt_rows
-from landed.effects.errors import ActionRefusedError, TooOldError
+from landed.effects.errors import ActionRejectedError, TooOldError
 from landed.effects.queue import outbox
 from landed.effects.records import effects
 from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
@@ -84,7 +84,7 @@ def test_a_released_event_goes_the_way_of_every_other(ledger_db):
 
 def test_what_todays_declarations_still_refuse_is_not_released(ledger_db):
     receipt_id = set_aside(ledger_db)
-    with pytest.raises(ActionRefusedError, match="unsupported_type"):
+    with pytest.raises(ActionRejectedError, match="unsupported_type"):
         release(ledger_db, receipt_id, producer=STRICTER)
     with ledger_db.engine.connect() as conn:
         assert conn.execute(select(quarantine_rows.c.decision)).scalar() == "open"
@@ -139,8 +139,8 @@ def test_two_who_release_and_one_who_rejects_make_one_decision(ledger_db):
         ),
     )
     assert sorted(type(r).__name__ for r in results) == [
-        "ActionRefusedError",
-        "ActionRefusedError",
+        "ActionRejectedError",
+        "ActionRejectedError",
         "ActionResult",
     ]
     with ledger_db.engine.connect() as conn:
@@ -180,7 +180,7 @@ def test_an_act_repeated_under_its_id_is_done_once(ledger_db):
     second = release(ledger_db, receipt_id, action)
     assert (first.is_repeat, second.is_repeat) == (False, True)
     assert first.after == second.after
-    with pytest.raises(ActionRefusedError, match="an id of its own"):
+    with pytest.raises(ActionRejectedError, match="an id of its own"):
         ledger_db.transact(
             lambda conn: actions.reject_quarantine(ledger_db.on(conn), action, receipt_id)
         )
@@ -206,7 +206,7 @@ def test_one_act_sent_many_times_at_once_is_done_once(ledger_db):
 @pytest.mark.parametrize(("actor", "reason"), [("ann", ""), ("ann", "  "), ("", "why")])
 def test_nobody_acts_without_a_name_and_a_reason(ledger_db, actor, reason):
     receipt_id = set_aside(ledger_db)
-    with pytest.raises(ActionRefusedError, match="who and why"):
+    with pytest.raises(ActionRejectedError, match="who and why"):
         release(ledger_db, receipt_id, act(reason, actor))
 
 

@@ -11,7 +11,7 @@ from landed.effects.database.session import transact
 from landed.effects.database.tables import gap_reports
 from landed.effects.database.tables import receipts as receipt_rows
 from landed.effects.database.tables import runs as run_rows
-from landed.effects.errors import ActionRefusedError, ApprovalMissingError, CeilingReachedError
+from landed.effects.errors import ActionRejectedError, ApprovalMissingError, CeilingReachedError
 from landed.effects.records import effects, origins
 from landed.shared.clock import SystemClock
 from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
@@ -78,7 +78,7 @@ def test_nothing_runs_that_nobody_approved(ledger_db):
 
 
 def test_a_run_without_a_reason_is_not_written_down(ledger_db):
-    with pytest.raises(ActionRefusedError, match="say why"):
+    with pytest.raises(ActionRejectedError, match="say why"):
         ledger_db.transact(lambda conn: runs.create(ledger_db.on(conn), plan(), by="ann", why=" "))
 
 
@@ -125,7 +125,7 @@ def test_two_workers_never_take_the_same_items(ledger_db):
         return transact(engine, items)
 
     results = worker_lives.together(*(lambda engine=engine: work(engine) for engine in engines))
-    assert sorted(type(r).__name__ for r in results) == ["ActionRefusedError", "NoneType"]
+    assert sorted(type(r).__name__ for r in results) == ["ActionRejectedError", "NoneType"]
     assert loaded(ledger_db, run_id)["cursor"] == 1
 
 
@@ -216,7 +216,7 @@ def test_a_run_that_is_over_is_over(ledger_db):
         lambda conn: runs.start(ledger_db.on(conn), run_id),
         lambda conn: runs.abort(ledger_db.on(conn), run_id, because="x"),
     ):
-        with pytest.raises(ActionRefusedError, match="is completed"):
+        with pytest.raises(ActionRejectedError, match="is completed"):
             ledger_db.transact(act)
 
 

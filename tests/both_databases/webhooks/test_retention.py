@@ -17,7 +17,7 @@ from landed.effects.database.tables import outbox as outbox_rows
 from landed.effects.database.tables import receipts as receipt_rows
 from landed.effects.database.tables import rejections as rejected
 from landed.effects.database.tables import schedule as schedule_rows
-from landed.effects.errors import ActionRefusedError
+from landed.effects.errors import ActionRejectedError
 from landed.effects.queue import outbox, reviews
 from landed.effects.records import effects, ending, reconcile
 from landed.effects.rules.answers import Ambiguous, Present, Success
@@ -301,11 +301,11 @@ SHOP = Producer(namespace="shop", authentication=HmacScheme(keys=(), header="x")
 
 
 def test_digests_of_a_producer_without_a_signed_event_time_stay(ledger_db):
-    with pytest.raises(ActionRefusedError, match="signs no event time"):
+    with pytest.raises(ActionRejectedError, match="signs no event time"):
         ledger_db.transact(lambda conn: retention.raise_floor(conn, SHOP, 10))
     signed = replace(SHOP, has_signed_event_time=True)
     ledger_db.transact(lambda conn: retention.raise_floor(conn, signed, 10))
-    with pytest.raises(ActionRefusedError, match="never sinks"):
+    with pytest.raises(ActionRejectedError, match="never sinks"):
         ledger_db.transact(lambda conn: retention.raise_floor(conn, signed, 9))
     assert ledger_db.transact(lambda conn: retention.replay_floor(conn, "shop")) == 10
 
@@ -385,7 +385,7 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(ledger_db):
             )
 
     assert len(traces()) > 12
-    with pytest.raises(ActionRefusedError, match="not settled"):
+    with pytest.raises(ActionRejectedError, match="not settled"):
         ledger_db.transact(
             lambda conn: retention.erase(ledger_context.on(conn), namespace="shop", subject=secret)
         )

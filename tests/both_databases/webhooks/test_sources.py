@@ -84,7 +84,7 @@ class Shop(Program):
         self.source.on(*types, name=name, **options)(handle_async if self.is_async else handle)
 
     async def http(self, method: str, path: str, **request: Any) -> httpx.Response:
-        transport = httpx.ASGITransport(self.landed.app(login=lambda _: "ann"))  # type: ignore[arg-type]
+        transport = httpx.ASGITransport(self.landed.asgi(auth=lambda _: "ann"))  # type: ignore[arg-type]
         async with httpx.AsyncClient(
             transport=transport, base_url="https://shop.example"
         ) as client:

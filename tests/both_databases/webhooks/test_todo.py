@@ -15,7 +15,7 @@ from landed.cli.webhooks import worker
 from landed.effects.database.session import read
 from landed.effects.database.tables import outbox as outbox_rows
 from landed.effects.database.tables import schedule
-from landed.effects.errors import ActionRefusedError
+from landed.effects.errors import ActionRejectedError
 from landed.effects.queue import outbox, reviews
 from landed.effects.records import contracts
 from landed.webhooks import Api
@@ -86,13 +86,13 @@ def test_of_two_people_at_once_the_first_decides_and_the_other_is_told(ledger_db
         lambda: pressed(ledger_db, entry, "happened", who="ann"),
         lambda: pressed(ledger_db, entry, "redo", who="bob"),
     )
-    (refused,) = [str(one) for one in told if isinstance(one, ActionRefusedError)]
+    (refused,) = [str(one) for one in told if isinstance(one, ActionRejectedError)]
     (done,) = [one for one in told if isinstance(one, dict)]
     first, do = (("ann", "happened"), ("bob", "redo"))[isinstance(told[0], Exception)]
     assert refused == f"{first} was faster. Yours was not taken."
     again = pressed(ledger_db, entry, do, who=first)
     assert again == done, "a repeated press gets the first answer"
-    with pytest.raises(ActionRefusedError, match="give this one an id of its own"):
+    with pytest.raises(ActionRejectedError, match="give this one an id of its own"):
         pressed(ledger_db, entry, "drop", who=first, key=f"{entry['id']} {do}")
 
 
@@ -106,7 +106,7 @@ def test_what_runs_again_is_listed_until_it_is_done_and_comes_back_if_it_fails(
     assert pressed(ledger_db, entry, "again")["progress"] == {"done": 0, "of": 1, "failed": 0}
     (going,) = listed(ledger_db)
     assert going["progress"] == {"done": 0, "of": 1, "failed": 0}
-    with pytest.raises(ActionRefusedError, match="You did the same a moment before"):
+    with pytest.raises(ActionRejectedError, match="You did the same a moment before"):
         pressed(ledger_db, entry, "again", key="another press")
     ledger_db.transact(lambda conn: parked_again(conn, ledger_db))
     (back,) = listed(ledger_db)

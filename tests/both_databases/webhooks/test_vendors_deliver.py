@@ -9,7 +9,7 @@ import httpx
 import pytest
 from sqlalchemy.orm import Session
 
-from landed.webhooks import ReceivedEvent, SendGrid, Slack, Twilio, Vendor
+from landed.webhooks import Provider, ReceivedEvent, SendGrid, Slack, Twilio
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program, note
 
@@ -20,10 +20,10 @@ def _key(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 async def deliver(
-    program: Program, vendor: Vendor, body: bytes, headers: Mapping[str, str] | None = None
+    program: Program, vendor: Provider, body: bytes, headers: Mapping[str, str] | None = None
 ) -> httpx.Response:
     headers = vendor.signature(body) if headers is None else headers
-    transport = httpx.ASGITransport(program.landed.app())  # type: ignore[arg-type]
+    transport = httpx.ASGITransport(program.landed.asgi())  # type: ignore[arg-type]
     async with httpx.AsyncClient(transport=transport, base_url="http://tests") as client:
         return await client.post(f"/{vendor.name}", content=body, headers=headers)
 

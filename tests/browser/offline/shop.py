@@ -13,7 +13,7 @@ from fastapi import Cookie, FastAPI, Request, Response
 from fastapi.middleware.cors import CORSMiddleware
 from fastapi.responses import HTMLResponse
 
-from landed import Aggregate, Landed, Refused, event
+from landed import Aggregate, Landed, Rejected, event
 from landed.aggregates.key_records import Names
 from landed.log.errors import AggregateMissingError
 from landed.log.rules import Delete, DeletePart, Read, Trim
@@ -60,13 +60,13 @@ def key(_user: str, name: str) -> Aggregate | str | None:
 async def check(_user: str, name: str, _event: str, data: Any) -> None:
     """Refuse what the test forbids."""
     if name in rules["busy"]:
-        raise Refused("busy", "the shop is closed", try_again=True)
+        raise Rejected("busy", "the shop is closed", retryable=True)
     if name in rules["slow"]:
         asked.append(name)
     while name in rules["slow"]:
         await asyncio.sleep(0.05)
     if data.get("what") in rules["forbidden"]:
-        raise Refused("not_sold", f"{data['what']} is not sold here")
+        raise Rejected("not_sold", f"{data['what']} is not sold here")
 
 
 landed = Landed(
@@ -74,7 +74,7 @@ landed = Landed(
 )
 landed.browser_sync(key=key, check=check)
 app = FastAPI()
-app.mount("/landed", landed.app())
+app.mount("/landed", landed.asgi())
 app.add_middleware(
     CORSMiddleware,
     allow_origin_regex=r"http://127\.0\.0\.1:\d+",

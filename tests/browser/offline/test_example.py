@@ -10,7 +10,7 @@ from playwright.sync_api import Browser, Page, expect
 
 from tests.browser.offline.devices import PATIENCE_S, ROOT, Shop, until
 
-EVERYBODY = "everybody sees this"
+ANONYMOUS = "everybody sees this"
 
 
 @pytest.fixture
@@ -35,7 +35,7 @@ def test_the_example_opens_and_saves_without_a_network_and_without_a_server(
     page.goto("/")
     add(page, "milk")
     state, items = page.get_by_role("status"), page.get_by_role("listitem")
-    expect(state).to_have_text(EVERYBODY)
+    expect(state).to_have_text(ANONYMOUS)
     expect(items).to_have_text(["milk"])
     kept = "caches.open('landed-pages').then((pages) => pages.keys()).then(({ length }) => length)"
     until(lambda: page.evaluate(kept) >= 5)
@@ -49,7 +49,7 @@ def test_the_example_opens_and_saves_without_a_network_and_without_a_server(
     expect(items).to_have_text(["milk", "bread"])
     shop.start()
     page.evaluate("dispatchEvent(new Event('online'))")
-    expect(state).to_have_text(EVERYBODY)
+    expect(state).to_have_text(ANONYMOUS)
     other = browser.new_page(base_url=shop.url)
     other.goto("/")
     expect(other.get_by_role("listitem")).to_have_text(["milk", "bread"])

@@ -69,7 +69,7 @@ class Shop:
             for name in PRODUCERS
         }
         self._bus = landed.outbox("bus", _Bus(take))
-        landed.on_todo(_ignore_incident)
+        landed.on_incident(_ignore_incident)
         self._declare_effects(scenario)
         for source in self.sources.values():
             source.on(INVOICE, name="bill")(self._bill if scenario.is_async else self._bill_sync)

@@ -19,7 +19,7 @@ from sqlalchemy import delete, select
 from landed.effects.database import receiving_time
 from landed.effects.database.session import LedgerContext, transact
 from landed.effects.database.tables import effects, schedule
-from landed.effects.errors import ActionRefusedError
+from landed.effects.errors import ActionRejectedError
 from landed.effects.publishing.sink import Delivered, NotDelivered, OutgoingMessage, SendResult
 from landed.effects.queue.leases import TAKEOVER_S
 from landed.effects.records.settle import Delays
@@ -267,7 +267,7 @@ class SimulatedShop:
                 self._shop.engine,
                 lambda conn: effect_actions.cancel(context.on(conn), action, effect),
             )
-        except ActionRefusedError as refused:
+        except ActionRejectedError as refused:
             self._tell(f"a person may not cancel: {refused}")
             return None
         self._tell(f"a person cancels {effect_id.int & 0xFFFF}")

@@ -24,7 +24,7 @@ from landed.log.limits import Limits
 from landed.log.rules import FeedRead
 from landed.log.storage.memory import open_memory
 from landed.shared.errors import ConfigurationError
-from landed.shared.refused import Refused
+from landed.shared.refused import Rejected
 from landed.testing.simulation import HostClock
 
 
@@ -79,7 +79,7 @@ async def test_a_key_gets_its_first_answer_for_good_also_from_another_process():
     for again in (store, AggregateStore("shop", log)):
         assert await take(again, "k1", 60) == (b"40 left", True)
         assert await take(again, "k2", 60) == (b"too little", True)
-        with pytest.raises(Refused, match="another request"):
+        with pytest.raises(Rejected, match="another request"):
             await take(again, "k1", 61)
     seen = await AggregateStore("shop", log).get(Card, "x")
     assert (seen.version, seen.cents, seen.rate) == (2, 40, Decimal("1.5"))
@@ -296,12 +296,12 @@ async def test_an_old_answer_is_erased_and_its_key_never_acts_again():
     await asyncio.sleep(3_600)
     now_ms = (await store.history(Card, "x"))[-1].at.timestamp() * 1000
     await take(store, "2", 5)
-    assert await store.erase_answers(int(now_ms) + 1_000) == 2
-    assert await store.erase_answers(int(now_ms) + 1_000) == 0
+    assert await store.purge_responses(int(now_ms) + 1_000) == 2
+    assert await store.purge_responses(int(now_ms) + 1_000) == 0
     for process in (store, AggregateStore("shop", log)):
-        with pytest.raises(Refused, match="answer-erased"):
+        with pytest.raises(Rejected, match="answer-erased"):
             await take(process, "1", 5)
-        with pytest.raises(Refused, match="key-reused"):
+        with pytest.raises(Rejected, match="key-reused"):
             await take(process, "1", 6)
         assert (await take(process, "2", 5)).is_replayed
         assert (await process.get(Card, "x")).cents == 490

@@ -15,7 +15,7 @@ from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
 from starlette.testclient import TestClient
 
-from landed import Aggregate, Landed, Refused, event
+from landed import Aggregate, Landed, Rejected, event
 from landed.decisions import declare_deciding, log_beside
 from landed.shared.errors import ConfigurationError
 from landed.shared.postgres.dsn import parse_dsn, without_password
@@ -31,7 +31,7 @@ class Card(Aggregate):
 
 @pytest.fixture
 def landed():
-    made = Landed("shop", "memory:", caller="everybody")
+    made = Landed("shop", "memory:", caller="anonymous")
     yield made
     asyncio.run(made.close())
 
@@ -40,14 +40,14 @@ def test_a_plain_function_decides_without_an_event_loop(landed):
     @landed.once
     def add(card: Card, cents: int) -> Card:
         if card.cents + cents < 0:
-            raise Refused("too_little", left=card.cents)
+            raise Rejected("too_little", left=card.cents)
         card.added(cents)
         return card
 
     for _ in range(2):
-        assert landed.do_sync(add, key="1", card="x", cents=5).cents == 5
-    with pytest.raises(Refused, match="too_little"):
-        landed.do_sync(add, key="2", card="x", cents=-6)
+        assert landed.run_sync(add, key="1", card="x", cents=5).cents == 5
+    with pytest.raises(Rejected, match="too_little"):
+        landed.run_sync(add, key="2", card="x", cents=-6)
     assert landed.get_sync(Card, "x").as_dict() == {"id": "x", "version": 1, "cents": 5}
     (change,) = asyncio.run(landed.history(Card, "x"))
     assert (change.version, change.event, change.arguments) == (1, "added", {"cents": 5})
@@ -112,7 +112,7 @@ def test_what_cannot_work_is_refused_where_it_is_declared(landed):
         landed.once(neither)
     somewhere = sessionmaker(create_engine("postgresql+psycopg://", creator=lambda: None))
     with pytest.raises(ConfigurationError, match="log="):
-        Landed("shop", somewhere, caller="everybody").once(one)
+        Landed("shop", somewhere, caller="anonymous").once(one)
 
 
 @pytest.mark.parametrize(
@@ -150,7 +150,7 @@ def test_a_function_that_decides_cannot_ask_for_more(landed):
         return card
 
     with pytest.raises(ConfigurationError, match="take the other aggregate as a parameter"):
-        landed.do_sync(look, key="1", card="x")
+        landed.run_sync(look, key="1", card="x")
 
 
 def test_who_has_not_seen_the_newest_version_changes_nothing(landed):
@@ -161,10 +161,10 @@ def test_who_has_not_seen_the_newest_version_changes_nothing(landed):
         card.added(cents)
         return card
 
-    seen = landed.do_sync(add, key="1", card="x", cents=5)
-    landed.do_sync(add, key="2", card="x", cents=1, expect_version=seen.version)
-    with pytest.raises(Refused, match="changed") as refused:
-        landed.do_sync(add, key="3", card="x", cents=1, expect_version=seen.version)
+    seen = landed.run_sync(add, key="1", card="x", cents=5)
+    landed.run_sync(add, key="2", card="x", cents=1, expect_version=seen.version)
+    with pytest.raises(Rejected, match="changed") as refused:
+        landed.run_sync(add, key="3", card="x", cents=1, expect_version=seen.version)
     assert refused.value.facts == {"version": 2}
     assert landed.get_sync(Card, "x").cents == 6
 
@@ -177,7 +177,7 @@ def test_many_aggregates_are_read_in_the_order_asked_for(landed):
         return card
 
     for number in range(3):
-        landed.do_sync(add, key=f"{number}", card=f"{number}", cents=number + 1)
+        landed.run_sync(add, key=f"{number}", card=f"{number}", cents=number + 1)
     found = asyncio.run(landed.get_many(Card, ["2", "never", "0", "2"]))
     assert [(card.id, card.cents) for card in found] == [("2", 3), ("never", 0), ("0", 1), ("2", 3)]
 
@@ -190,7 +190,7 @@ def test_the_history_says_what_one_request_changed(landed):
         to.added(cents)
 
     for key in "12":
-        landed.do_sync(move, key=key, card="a", to="b", cents=5)
+        landed.run_sync(move, key=key, card="a", to="b", cents=5)
     a, b = [asyncio.run(landed.history(Card, id)) for id in "ab"]
     assert [change.arguments for change in a] == [{"cents": -5}] * 2
     assert [change.request for change in a] == [change.request for change in b]
@@ -199,7 +199,7 @@ def test_the_history_says_what_one_request_changed(landed):
 
 def test_a_servers_loop_takes_the_log_in(tmp_path):
     """Guards against requests that change threads, and a log that is lost when the server stops."""
-    shop = Landed("shop", f"sqlite:///{tmp_path}/cards.sqlite", caller="everybody")
+    shop = Landed("shop", f"sqlite:///{tmp_path}/cards.sqlite", caller="anonymous")
 
     async def add(card: Card, cents: int) -> Card:
         card.added(cents)
@@ -210,16 +210,16 @@ def test_a_servers_loop_takes_the_log_in(tmp_path):
 
     async def serve() -> None:
         async with shop.lifespan():
-            assert (await shop.do(add, key="2", card="x", cents=5)).cents == 10
+            assert (await shop.run(add, key="2", card="x", cents=5)).cents == 10
             assert "landed shop" not in {thread.name for thread in threading.enumerate()}
             with pytest.raises(ConfigurationError, match="take the other aggregate"):
-                await shop.do(look, key="3", card="x")
+                await shop.run(look, key="3", card="x")
             with pytest.raises(ConfigurationError, match="await"):
                 shop.get_sync(Card, "x")
             there = await asyncio.to_thread(shop.get_sync, Card, "x")
             assert there.cents == 10
 
-    assert shop.do_sync(add, key="1", card="x", cents=5).cents == 5
+    assert shop.run_sync(add, key="1", card="x", cents=5).cents == 5
     asyncio.run(serve())
     assert shop.get_sync(Card, "x").cents == 10
     asyncio.run(shop.close())
@@ -239,13 +239,13 @@ def test_a_function_without_the_decorator_is_read_once(landed, monkeypatch):
         card.added(1)
 
     for key in "123":
-        landed.do_sync(add, key=key, card="x")
+        landed.run_sync(add, key=key, card="x")
     assert len(read) == 1
 
 
 def test_a_server_erases_old_answers_by_itself():
     """Guards against an age that is told to the program, and that nothing keeps to."""
-    shop = Landed("shop", "memory:", caller="everybody", keep_answers=timedelta(seconds=-60))
+    shop = Landed("shop", "memory:", caller="anonymous", response_ttl=timedelta(seconds=-60))
 
     def add(card: Card) -> None:
         card.added(1)
@@ -253,10 +253,10 @@ def test_a_server_erases_old_answers_by_itself():
     async def serve() -> None:
         async with shop.lifespan(), asyncio.timeout(60):
             while True:
-                await shop.do(add, key="1", card="x")
+                await shop.run(add, key="1", card="x")
 
-    shop.do_sync(add, key="1", card="x")
-    with pytest.raises(Refused, match="answer-erased"):
+    shop.run_sync(add, key="1", card="x")
+    with pytest.raises(Rejected, match="answer-erased"):
         asyncio.run(serve())
     assert shop.get_sync(Card, "x").cents == 1
     asyncio.run(shop.close())

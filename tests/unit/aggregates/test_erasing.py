@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from landed import Aggregate, Landed, Refused, connect, event
+from landed import Aggregate, Landed, Rejected, connect, event
 from landed.aggregates.snapshots import Snapshots
 from landed.cli.app import run
 from landed.log.rules import FeedRead
@@ -46,7 +46,7 @@ def test_an_aggregate_is_erased_with_its_states_and_answers_and_is_not_brought_b
         landed = Landed("shop", url)
         try:
             await landed.get(Customer, id)
-            return await landed.do(move, key=key, customer=id, email=email)
+            return await landed.run(move, key=key, customer=id, email=email)
         finally:
             await landed.close()
 
@@ -60,9 +60,9 @@ def test_an_aggregate_is_erased_with_its_states_and_answers_and_is_not_brought_b
     assert run([*erase, "--yes"]) == 0
     left = asyncio.run(_everything(url))
     assert (PERSON.encode() in left, b"bob@example.org" in left) == (False, True)
-    with pytest.raises(Refused, match="answered"):
+    with pytest.raises(Rejected, match="answered"):
         asyncio.run(in_new_process(0, "ann"))
-    with pytest.raises(Refused, match="deleted for good"):
+    with pytest.raises(Rejected, match="deleted for good"):
         asyncio.run(in_new_process(10, "ann"))
     assert run(erase) == 0
     assert "0 aggregates" in capsys.readouterr().out

@@ -28,7 +28,7 @@ def add(cart: Cart) -> int:
 async def test_aliased_fields_do_not_fall_back_to_their_defaults(tmp_path):
     url = f"sqlite:///{tmp_path}/log"
     landed = Landed("shop", url)
-    returned = await landed.do(add, key="1", cart="c")
+    returned = await landed.run(add, key="1", cart="c")
     await landed.close()
     restarted = Landed("shop", url)
     replayed = await restarted.get(Cart, "c")

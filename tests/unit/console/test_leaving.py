@@ -15,7 +15,7 @@ from landed.fastapi.body import RecordedBody
 async def test_who_leaves_while_a_button_is_pressed_is_no_error():
     """Guards against a traceback in the log for each connection that breaks."""
     background = cast("Any", SimpleNamespace(is_dev=False, sources=frozenset()))
-    console = Console("shop", background, login=lambda _request: "you", only=None)
+    console = Console("shop", background, auth=lambda _request: "you", only=None)
     sent: list[Any] = []
     scope = {
         "type": "http",

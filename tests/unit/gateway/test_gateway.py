@@ -14,10 +14,10 @@ PARTS = ("queue.js", "store.js", "sync.js", "tabs.js")
 
 
 def client() -> TestClient:
-    landed = Landed("shop", "memory:", caller="everybody")
+    landed = Landed("shop", "memory:", caller="anonymous")
     landed.browser_sync(key=lambda _user, name: name)
     app = FastAPI()
-    app.mount("/landed", landed.app())
+    app.mount("/landed", landed.asgi())
     return TestClient(app)
 
 
@@ -53,7 +53,7 @@ async def test_a_stream_holds_nothing_that_the_login_needed():
     landed = Landed("shop", "memory:", caller=user)
     landed.browser_sync(key=lambda _user, name: name)
     app = FastAPI()
-    app.mount("/landed", landed.app())
+    app.mount("/landed", landed.asgi())
     has_begun = asyncio.Event()
 
     async def receive():

@@ -18,7 +18,7 @@ from landed import Aggregate, Landed, event
 from landed.idempotency.key_store import KeyStore
 from landed.shared.errors import ConfigurationError
 
-landed = Landed("shop", create_async_engine("sqlite+aiosqlite://"), caller="everybody")
+landed = Landed("shop", create_async_engine("sqlite+aiosqlite://"), caller="anonymous")
 
 
 async def no_session() -> None: ...
@@ -182,7 +182,7 @@ async def test_a_program_does_not_start_while_a_router_makes_a_stream_of_the_ans
     shop = Landed(
         "shop",
         create_async_engine(f"sqlite+aiosqlite:///{tmp_path}/shop.sqlite"),
-        caller="everybody",
+        caller="anonymous",
     )
     router, app = APIRouter(default_response_class=StreamingResponse), FastAPI()
 
@@ -202,7 +202,7 @@ async def test_a_program_does_not_start_while_a_router_makes_a_stream_of_the_ans
 async def test_a_program_does_not_start_while_a_route_calls_the_bare_function(tmp_path):
     """Guards against a route that was added without a decorator, past the protection."""
     engine = create_async_engine(f"sqlite+aiosqlite:///{tmp_path}/shop.sqlite")
-    shop = Landed("shop", async_sessionmaker(engine), caller="everybody")
+    shop = Landed("shop", async_sessionmaker(engine), caller="anonymous")
     router, app = APIRouter(), FastAPI()
 
     async def add(db: Annotated[AsyncSession, Depends(list)]) -> None: ...

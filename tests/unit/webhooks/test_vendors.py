@@ -14,6 +14,8 @@ from landed.webhooks.vendors import (
     CloudEvents,
     GitHub,
     Paystack,
+    Provider,
+    ProviderEvent,
     SendGrid,
     Shopify,
     Slack,
@@ -22,8 +24,6 @@ from landed.webhooks.vendors import (
     Stripe,
     Svix,
     Twilio,
-    Vendor,
-    VendorEvent,
     Webhook,
     Zendesk,
 )
@@ -71,7 +71,7 @@ SENDGRID_BODY = (
 )
 
 
-def loaded(vendor: Vendor, **environ: str) -> Vendor:
+def loaded(vendor: Provider, **environ: str) -> Provider:
     vendor.load(environ)
     return vendor
 
@@ -283,11 +283,11 @@ def test_two_functions_make_a_vendor():
     )
     assert isinstance(acme.verify({"x-token": ["right"]}, b"1", 0), Verified)
     assert isinstance(acme.verify({"x-token": ["wrong"]}, b"1", 0), RejectedDelivery)
-    assert acme.read({}, b"1") == (VendorEvent("1", "note"),)
+    assert acme.read({}, b"1") == (ProviderEvent("1", "note"),)
     several = Webhook(
-        "a", verify=lambda h, b: True, read=lambda h, b: [VendorEvent(i, "x") for i in "ab"]
+        "a", verify=lambda h, b: True, read=lambda h, b: [ProviderEvent(i, "x") for i in "ab"]
     )
-    assert several.read({}, b"") == (VendorEvent("a", "x"), VendorEvent("b", "x"))
+    assert several.read({}, b"") == (ProviderEvent("a", "x"), ProviderEvent("b", "x"))
 
 
 @pytest.mark.parametrize("kind", VENDORS)
@@ -308,7 +308,7 @@ def test_a_delivery_that_is_no_event_is_returned_with_its_bytes_and_an_error(kin
             Stripe(OLD),
             {"content-type": "application/json; charset=utf-8"},
             b'{"id": "evt_1MqqbKLt4dXK03v5qaIbiNCC", "type": "customer.subscription.updated", "data": {"object": {"id": "sub_1"}}}',
-            VendorEvent("evt_1MqqbKLt4dXK03v5qaIbiNCC", "customer.subscription.updated"),
+            ProviderEvent("evt_1MqqbKLt4dXK03v5qaIbiNCC", "customer.subscription.updated"),
         ),
         (
             GitHub(OLD),
@@ -318,7 +318,7 @@ def test_a_delivery_that_is_no_event_is_returned_with_its_bytes_and_an_error(kin
                 "x-github-hook-id": "292430182",
             },
             b'{"action": "opened", "issue": {"number": 7}, "repository": {"full_name": "acme/shop"}}',
-            VendorEvent("72d3162e-cc78-11e3-81ab-4c9367dc0958", "issues", about="acme/shop#7"),
+            ProviderEvent("72d3162e-cc78-11e3-81ab-4c9367dc0958", "issues", about="acme/shop#7"),
         ),
         (
             Shopify(OLD),
@@ -328,7 +328,7 @@ def test_a_delivery_that_is_no_event_is_returned_with_its_bytes_and_an_error(kin
                 "x-shopify-event-id": "98880550-7158-44d4-b7cd-2c97c8a091b5",
             },
             b'{"id": 820982911946154508, "name": "#1001", "total_price": "409.94"}',
-            VendorEvent(
+            ProviderEvent(
                 "98880550-7158-44d4-b7cd-2c97c8a091b5",
                 "orders/create",
                 "shopify/orders/create",
@@ -339,13 +339,13 @@ def test_a_delivery_that_is_no_event_is_returned_with_its_bytes_and_an_error(kin
             Square(OLD),
             {"square-version": "2026-01-22"},
             b'{"merchant_id": "M1", "type": "payment.updated", "event_id": "6a8f5f28-54a1", "data": {"type": "payment", "id": "P1", "object": {"payment": {"id": "P1", "order_id": "O1"}}}}',
-            VendorEvent("6a8f5f28-54a1", "payment.updated", about="O1", version="2026-01-22"),
+            ProviderEvent("6a8f5f28-54a1", "payment.updated", about="O1", version="2026-01-22"),
         ),
         (
             Paystack(OLD),
             {},
             b'{"event": "charge.success", "data": {"id": 302961, "reference": "qTPrJoy9Bx"}}',
-            VendorEvent(
+            ProviderEvent(
                 "b74a4df8ad709d2ca74926614e9744318d924904bd17123db3e2b15c497735fe",
                 "charge.success",
                 about="qTPrJoy9Bx",
@@ -355,13 +355,13 @@ def test_a_delivery_that_is_no_event_is_returned_with_its_bytes_and_an_error(kin
             Zendesk(OLD),
             {"x-zendesk-webhook-invocation-id": "01F1KRFQ6BG29CNWFR60NK5FNY"},
             b'{"type": "zen:event-type:user.active_changed", "id": "2b24ef10-19d4", "detail": {"id": "65"}, "event": {"current": false}}',
-            VendorEvent("2b24ef10-19d4", "zen:event-type:user.active_changed"),
+            ProviderEvent("2b24ef10-19d4", "zen:event-type:user.active_changed"),
         ),
         (
             SendGrid(SENDGRID_KEY),
             {},
             SENDGRID_BODY,
-            VendorEvent(
+            ProviderEvent(
                 "ZHJvcC0xMDk5NDkxOS1MUnpYbF9OSFN0T0doUTRrb2ZTbV9BLTA",
                 "dropped",
                 occurred_us=1600112492_000_000,

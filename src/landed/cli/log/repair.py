@@ -77,7 +77,7 @@ def lower_sequence(
     A client that once wrote an absurdly high sequence on an aggregate cannot write there any more. This
     lowers the highest sequence that the log remembers of it.
 
-    Refused below a sequence that can still be read. Sequences of trimmed or deleted events become free
+    Rejected below a sequence that can still be read. Sequences of trimmed or deleted events become free
     again: be sure that they are not sent again.
 
     Example: landed log lower-sequence log.db --key ORG/TYPE/ID --client-id

@@ -72,7 +72,7 @@ def remove_handler(
 def encrypt(app: AppOption = None, database: DatabaseOption = None) -> Answer:
     """Encrypt stored payloads with the newest key.
 
-    The newest key is the application's first one, or the first of LANDED_PAYLOAD_KEYS. The application may keep
+    The newest key is the application's first one, or the first of LANDED_ENCRYPTION_KEYS. The application may keep
     running. You can interrupt this command and run it again. Remove an old key once nothing needs it.
 
     Example: landed admin encrypt --app shop:landed

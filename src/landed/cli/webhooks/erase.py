@@ -107,7 +107,7 @@ def _in_database(
     from landed.effects.database.migrations import version
     from landed.effects.database.session import overwrite_erased
     from landed.idempotency.key_store import name_of, scope_of
-    from landed.idempotency.status import answers_about, erase_answers
+    from landed.idempotency.status import answers_about, purge_responses
     from landed.idempotency.tables import TABLES
     from landed.shared.mentions import reference_pattern
     from landed.webhooks.operations.explain import stories
@@ -136,7 +136,7 @@ def _in_database(
     if erasing is not None:
         found |= db.act(forget, action, what, kept, **erasing).after
         now_us = time.time_ns() // 1_000
-        found["answers"] = db.transact(lambda conn: erase_answers(conn, given, now_us=now_us))
+        found["answers"] = db.transact(lambda conn: purge_responses(conn, given, now_us=now_us))
         if not overwrite_erased(db.engine):
             remarks.append(STILL_IN_FILE)
     else:

@@ -33,7 +33,7 @@ def _explain(
 
     Example: landed explain order/77 --database sqlite:///app.db
     """
-    from landed.effects.errors import ActionRefusedError
+    from landed.effects.errors import ActionRejectedError
     from landed.webhooks.operations import looking
     from landed.webhooks.operations.explain import stories
     from landed.webhooks.operations.lookup import subjects_named
@@ -43,7 +43,7 @@ def _explain(
 
     found = db.read(told)
     if not found:
-        raise ActionRefusedError(
+        raise ActionRejectedError(
             f"nothing here is known as {what}: give a key as order/77, a vendor's event id, or an id"
         )
     db.act(looking.note_stories, action, {story.id: story.kind for story in found})

@@ -63,7 +63,7 @@ def receive(
     _refuse_open_address(address, is_trusted=insecure)
     app = load_app(target)
     note = _quiet(log_to(log_format, SystemClock(), is_verbose=verbose), is_verbose=verbose)
-    asyncio.run(_receive(app, address, note, is_grouping=group, is_migrating=not no_migrate))
+    asyncio.run(_receive(app, address, note, is_grouping=group, auto_migrate=not no_migrate))
 
 
 async def _receive(
@@ -72,14 +72,14 @@ async def _receive(
     note: EventCallback,
     *,
     is_grouping: bool,
-    is_migrating: bool,
+    auto_migrate: bool,
 ) -> None:
     from landed.webhooks.receiving import Receiver, WebhookApp
 
     background = app.background
     background.load(os.environ, calls_apis=False)
     try:
-        await background.off_loop(partial(background.prepare, is_migrating=is_migrating))
+        await background.off_loop(partial(background.prepare, auto_migrate=auto_migrate))
         core = app.ledger
         receiver = Receiver(
             core.engine, core.ledger_context, core.registry, note=note, is_grouping=is_grouping

@@ -255,13 +255,13 @@ def report(
 
 def _go(db: OpenedDatabase, id: UUID) -> Answer:
     """Do a run here until it ends or is paused."""
-    from landed.effects.errors import ActionRefusedError
+    from landed.effects.errors import ActionRejectedError
     from landed.webhooks.records import runs
     from landed.webhooks.replays.backfill import go
 
     row = db.read(lambda conn: runs.load(conn, id))
     if row["namespace"] not in db.registry.producers:
-        raise ActionRefusedError(f"producer {row['namespace']} is not declared any more")
+        raise ActionRejectedError(f"producer {row['namespace']} is not declared any more")
     assert db.app is not None, "it has a registry"
     if row["state"] in ("approved", "paused", "running"):
         measure(db, row, "before")

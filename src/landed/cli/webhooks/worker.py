@@ -37,7 +37,7 @@ class WorkOptions(NamedTuple):
     is_once: bool
     grace_s: float
     as_json: bool
-    is_migrating: bool
+    auto_migrate: bool
     admin: str | None = None
 
 
@@ -101,7 +101,7 @@ def worker(
         is_once=once,
         grace_s=grace,
         as_json=as_json,
-        is_migrating=not no_migrate,
+        auto_migrate=not no_migrate,
         admin=admin,
     )
     with suppress(asyncio.CancelledError):  # by a second signal
@@ -116,7 +116,7 @@ async def _work(app: Landed, options: WorkOptions, note: EventCallback) -> None:
     ending = _Ending(options.grace_s)
     try:
         background = app.background
-        await background.off_loop(partial(background.prepare, is_migrating=options.is_migrating))
+        await background.off_loop(partial(background.prepare, auto_migrate=options.auto_migrate))
         core = app.ledger
         context = WorkerContext(
             engine=core.engine,

@@ -27,7 +27,7 @@ def prepare(
     engine: Engine,
     ledger_context: LedgerContext,
     *,
-    is_migrating: bool = True,
+    auto_migrate: bool = True,
     is_relaxed: bool = False,
 ) -> None:
     """Make a database ready for a ledger, or refuse to start on it.
@@ -37,7 +37,7 @@ def prepare(
 
     Args:
         engine: of the records.
-        is_migrating: apply what is missing; else only check (``landed migrate`` is run apart).
+        auto_migrate: apply what is missing; else only check (``landed migrate`` is run apart).
         is_relaxed: accept a database that may lose acknowledged commits.
 
     Raises:
@@ -45,7 +45,7 @@ def prepare(
         StorageForeignError: tables of another version.
         StorageError: the database failed.
     """
-    if is_migrating:
+    if auto_migrate:
         migrate(engine)
     transact(engine, lambda conn: _check(ledger_context.on(conn), is_relaxed=is_relaxed))
 

@@ -28,7 +28,7 @@ from landed.effects.declaring.limits import Limits
 from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import Json
 
-RESERVED = {"after": "how long it waits first", "wait_s": "how long its answer is waited for"}
+RESERVED = {"after": "how long it waits first", "wait": "how long its answer is waited for"}
 """The keywords that ``later`` and ``now`` take for themselves."""
 _SESSIONS = (Session, AsyncSession, scoped_session, async_scoped_session)
 _UNSET = "$unset"

@@ -6,7 +6,7 @@ from sqlalchemy import update
 
 from landed.effects.database.session import LedgerConnection
 from landed.effects.database.tables import effects as effect_rows
-from landed.effects.errors import NotReplaceableError, PreviousStillOpenError
+from landed.effects.errors import EffectInProgressError, NotReplaceableError
 from landed.effects.queue import reviews, schedule
 from landed.effects.records import effects, settle
 from landed.effects.records.effect_view import EffectView, moved, view, view_by_key
@@ -35,7 +35,7 @@ def replace(
     """Cancel an effect and enqueue another in its place, so that at most one of them is executed.
 
     Raises:
-        PreviousStillOpenError: The old effect is being sent, or its outcome is unknown.
+        EffectInProgressError: The old effect is being sent, or its outcome is unknown.
         NotReplaceableError: It does not exist, was executed, or already has another replacement.
         PayloadMismatchError: The new key is in use with other arguments.
     """
@@ -59,7 +59,7 @@ def replace(
             f"{prefix} it was, or may have been, executed. To execute another one, omit replaces=."
         )
     if old.state not in (*TERMINAL, *_WAITING, EffectState.PARKED):
-        raise PreviousStillOpenError(
+        raise EffectInProgressError(
             f"{prefix} it is {old.state.value} and may have been executed. Wait for its result."
         )
     settle.cancel(db, recipient, name, old_key)

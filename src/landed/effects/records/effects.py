@@ -32,7 +32,7 @@ from landed.effects.database.statements import (
     StatementParts,
 )
 from landed.effects.database.tables import effect_causes, effects
-from landed.effects.errors import ActionRefusedError, PayloadMismatchError, PreviousStillOpenError
+from landed.effects.errors import ActionRejectedError, EffectInProgressError, PayloadMismatchError
 from landed.effects.queue import schedule
 from landed.effects.records import orders, origins
 from landed.effects.records.effect_view import EffectView, view, view_by_identity
@@ -165,14 +165,14 @@ def revise(db: LedgerConnection, previous: UUID, intent: EffectRequest) -> Effec
     """Record a changed intention as an effect of its own, linked to the one before.
 
     Raises:
-        PreviousStillOpenError: the one before may still act.
+        EffectInProgressError: the one before may still act.
     """
     before = view(db.conn, previous)
     if before is None:
-        raise ActionRefusedError(f"there is no effect {previous} to revise")
+        raise ActionRejectedError(f"there is no effect {previous} to revise")
     never_begun = before.state is EffectState.PENDING and before.attempt_no == 0
     if before.state not in TERMINAL and not never_begun:
-        raise PreviousStillOpenError(
+        raise EffectInProgressError(
             f"effect {before.effect_key!r} is {before.state}: it may still act; settle, seal or "
             "cancel it first"
         )
@@ -196,12 +196,12 @@ def repeat(db: LedgerConnection, refused: EffectView, cause: Cause) -> EffectRef
     It has a new idempotency key, since under the old one the recipient may give its old answer again.
 
     Raises:
-        ActionRefusedError: it was not refused, or cannot be done again as it was.
+        ActionRejectedError: it was not refused, or cannot be done again as it was.
     """
     if refused.state is not EffectState.REFUSED or refused.superseded_by is not None:
-        raise ActionRefusedError("only what was refused, and not done again since, is done again")
+        raise ActionRejectedError("only what was refused, and not done again since, is done again")
     if refused.payload is None or refused.effect_key is None or refused.order_key is not None:
-        raise ActionRefusedError(
+        raise ActionRejectedError(
             "its content is erased, or what came after it in its order went on: ask for it anew, under "
             "another key"
         )

@@ -50,7 +50,7 @@ class Attempt:
         is_key_read: The function read ``api.key``.
         is_read_outage: The function ended because a read through ``api`` met an outage.
         error: A description of the exception that the function raised.
-        claim: The outcome that the function stated by raising ``Refused`` or ``NotSentError``.
+        claim: The outcome that the function stated by raising ``Rejected`` or ``NotSentError``.
         is_claim_indirect: The claim was raised while handling another exception, or after another
             request, so it may not be about the response to the write.
         unrecorded: What the exception or the returned response of another client says.

@@ -25,7 +25,7 @@ from landed.effects.sending.sdk_errors import (
     omit_result,
 )
 from landed.shared.errors import NotSentError
-from landed.shared.refused import Refused
+from landed.shared.refused import Rejected
 
 _LOG: Final = logging.getLogger("landed")
 
@@ -99,9 +99,9 @@ def _to_builtins(value: Any) -> Any:
 def _read_claim(error: BaseException | None) -> AttemptAnswer | None:
     if isinstance(error, NotSentError):
         return NotSent(told(error))
-    if not isinstance(error, Refused):
+    if not isinstance(error, Rejected):
         return None
-    if error.try_again:
+    if error.retryable:
         return NotExecuted(code=error.code)
     return RefusedByRecipient(error.document(), error.code)
 

@@ -238,7 +238,7 @@ class Tx:
         """Record a changed intention under a key of its own, linked to the one before.
 
         Raises:
-            PreviousStillOpenError: the one before may still act; settle, seal or cancel it first.
+            EffectInProgressError: the one before may still act; settle, seal or cancel it first.
         """
         before = previous.effect_id if isinstance(previous, EffectRef) else previous
         intent = self._intent(effect_type, key, payload, order, not_after, correlation)

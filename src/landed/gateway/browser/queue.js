@@ -35,13 +35,13 @@ export class NotSavedError extends Error {}
 /**
  * Opens the queue of one user on this device.
  * @param {object} [options]
- * @param {string | number} [options.user] who is logged in, as the server's `caller` names them; nothing where it says "everybody"
+ * @param {string | number} [options.user] who is logged in, as the server's `caller` names them; nothing where it says "anonymous"
  * @param {string} [options.url] the gateway; where this module came from unless said
  * @param {typeof globalThis.fetch} [options.fetch] to add a token, or credentials for another origin
  * @param {(refusal: Status["refused"][number]) => "drop" | void | Promise<"drop" | void>} [options.onRefused] a definite no; it stands still until it is dropped or allowed
  * @param {(what: {name: string, landed: number[], renumbered: number[], refused: object | null}) => void} [options.onRecovered] this device was restored or copied, and is put right
  */
-export async function openQueue({ user = "everybody", url = new URL(".", import.meta.url).href, fetch = globalThis.fetch.bind(globalThis), onRefused, onRecovered } = {}) {
+export async function openQueue({ user = "anonymous", url = new URL(".", import.meta.url).href, fetch = globalThis.fetch.bind(globalThis), onRefused, onRecovered } = {}) {
   if (!globalThis.isSecureContext) throw new NotSavedError("a queue needs https, or localhost");
   const queue = new Queue(String(user), url, fetch, { onRefused, onRecovered });
   await queue.start();

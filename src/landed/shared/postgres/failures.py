@@ -31,9 +31,9 @@ class FailureKind(Enum):
     NOT_SENT = "not sent"
     """No server took it, or the connection broke before the COMMIT: nothing was kept. Try again."""
     BUSY = "busy"
-    """Refused for now: nothing was kept, and the same again may pass."""
+    """Rejected for now: nothing was kept, and the same again may pass."""
     REFUSED = "refused"
-    """Refused: nothing was kept, and the same again will fail until the database is changed."""
+    """Rejected: nothing was kept, and the same again will fail until the database is changed."""
     UNKNOWN = "unknown"
     """It may have been committed. Only a look tells."""
 

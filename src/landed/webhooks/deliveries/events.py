@@ -65,7 +65,7 @@ class Verified:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RejectedDelivery:
-    """Refused before receipt: no record but a count, no payload kept."""
+    """Rejected before receipt: no record but a count, no payload kept."""
 
     status: int
     reason: str

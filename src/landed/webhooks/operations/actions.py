@@ -16,7 +16,7 @@ from sqlalchemy import Connection, RowMapping, select
 
 from landed.effects.database.session import LedgerConnection, insert_into
 from landed.effects.database.tables import actions
-from landed.effects.errors import ActionRefusedError, RetryTransactionError
+from landed.effects.errors import ActionRejectedError, RetryTransactionError
 from landed.effects.queue import reviews, stopped_queues
 from landed.webhooks.deliveries.producers import Producer
 from landed.webhooks.operations import rebuild
@@ -58,18 +58,18 @@ def perform(
         work: does it, and says what was before and what is after.
 
     Raises:
-        ActionRefusedError: who or why is missing, the id belongs to another act, or ``work`` says
+        ActionRejectedError: who or why is missing, the id belongs to another act, or ``work`` says
             which state it found and what would make it possible.
         RetryTransactionError: the same act ran at the same time; run the transaction again.
     """
     if not action.reason.strip() or not action.actor.strip():
-        raise ActionRefusedError("say who and why: both are kept with every action")
+        raise ActionRejectedError("say who and why: both are kept with every action")
     known = find_same(db.conn, action.action_id, verb, subject)
     if known is not None:
         return ActionResult(json.loads(known["before"]), json.loads(known["after"]), is_repeat=True)
     try:
         before, after = work()
-    except ActionRefusedError:
+    except ActionRejectedError:
         if find(db.conn, action.action_id) is not None:
             # The same act was committed while this one waited: run again, and find it done.
             raise _at_the_same_time(action) from None
@@ -107,11 +107,11 @@ def find_same(conn: Connection, action_id: UUID, verb: str, subject: str) -> Row
     """The same act as it was written down.
 
     Raises:
-        ActionRefusedError: the id belongs to another act, whose answer is no answer to this one.
+        ActionRejectedError: the id belongs to another act, whose answer is no answer to this one.
     """
     known = find(conn, action_id)
     if known is not None and (known["verb"], known["subject"]) != (verb, subject):
-        raise ActionRefusedError(
+        raise ActionRejectedError(
             f"action {action_id} was {known['verb']} of {known['subject']}; give this one "
             "an id of its own"
         )
@@ -152,13 +152,13 @@ def release_previewed(
     """``quarantine.release_all``: release exactly the set that was looked at, or nothing (rule H43).
 
     Raises:
-        ActionRefusedError: the set changed since its preview, or one of it is still not acceptable.
+        ActionRejectedError: the set changed since its preview, or one of it is still not acceptable.
     """
 
     def work() -> tuple[Facts, Facts]:
         found = quarantine.preview(db.conn, producer.namespace, reason=reason)
         if found.digest != digest:
-            raise ActionRefusedError(
+            raise ActionRejectedError(
                 f"the set changed since it was looked at: it has {len(found.receipt_ids)} events now; "
                 "look at it again"
             )
@@ -188,7 +188,7 @@ def resume_queue(db: LedgerConnection, action: Action, queue: str) -> ActionResu
     def work() -> tuple[Facts, Facts]:
         why = stopped_queues.why_stopped(db.conn, queue)
         if not stopped_queues.resume(db.conn, queue):
-            raise ActionRefusedError(f"cannot resume {queue}: it is not stopped")
+            raise ActionRejectedError(f"cannot resume {queue}: it is not stopped")
         reviews.close_subject(db, subject_id=queue, by=action.actor, note=action.reason)
         return {"stopped_because": why}, {"stopped_because": None}
 
@@ -201,7 +201,7 @@ def resume_run(db: LedgerConnection, action: Action, run_id: UUID) -> ActionResu
     def work() -> tuple[Facts, Facts]:
         run = runs.load(db.conn, run_id)
         if run["state"] != "paused":
-            raise ActionRefusedError(
+            raise ActionRejectedError(
                 f"cannot resume: run {run_id} is {run['state']}; only a paused run is resumed"
             )
         runs.start(db, run_id)

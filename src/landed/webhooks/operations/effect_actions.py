@@ -11,7 +11,7 @@ from sqlalchemy import Connection, insert
 
 from landed.effects.database.session import LedgerConnection
 from landed.effects.database.tables import reconciliations
-from landed.effects.errors import ActionRefusedError
+from landed.effects.errors import ActionRejectedError
 from landed.effects.queue import reviews, schedule
 from landed.effects.records import effects, settle
 from landed.effects.records.effect_view import EffectView, moved, view
@@ -197,7 +197,7 @@ def decide_by_hand(
         approved_by: a second person, where the installation asks for one; not the actor.
     """
     if approved_by is not None and approved_by == action.actor:
-        raise ActionRefusedError("the second person must be another one")
+        raise ActionRejectedError("the second person must be another one")
 
     def work(effect: EffectView) -> tuple[Facts, Facts]:
         if not evidence.strip():
@@ -241,7 +241,7 @@ def _act(
     def on_effect() -> tuple[Facts, Facts]:
         effect = view(db.conn, target.effect_id)
         if effect is None:
-            raise ActionRefusedError(f"there is no effect {target.effect_id}")
+            raise ActionRejectedError(f"there is no effect {target.effect_id}")
         return work(effect)
 
     return perform(db, action, verb, f"{EFFECT}/{target.effect_id}", on_effect)
@@ -249,7 +249,7 @@ def _act(
 
 def _move(conn: Connection, effect: EffectView, to: EffectState, values: dict[str, object]) -> None:
     if not moved(conn, effect, to, values):
-        raise ActionRefusedError(
+        raise ActionRejectedError(
             f"effect {effect.effect_id} was {effect.state.value} and has moved meanwhile: look again"
         )
 
@@ -257,7 +257,7 @@ def _move(conn: Connection, effect: EffectView, to: EffectState, values: dict[st
 def _flag(conn: Connection, effect: EffectView, **values: object) -> None:
     """Change what is not the state, guarded like a move."""
     if not moved(conn, effect, effect.state, values):
-        raise ActionRefusedError(
+        raise ActionRejectedError(
             f"effect {effect.effect_id} was {effect.state.value} and has moved meanwhile: look again"
         )
 
@@ -308,5 +308,5 @@ def _states(effect: EffectView, to: EffectState) -> tuple[Facts, Facts]:
     return {"state": effect.state.value}, {"state": to.value}
 
 
-def _refused(effect: EffectView, verb: str, possible: str) -> ActionRefusedError:
-    return ActionRefusedError(f"cannot {verb}: it is {effect.state.value}; {possible}")
+def _refused(effect: EffectView, verb: str, possible: str) -> ActionRejectedError:
+    return ActionRejectedError(f"cannot {verb}: it is {effect.state.value}; {possible}")

@@ -59,7 +59,7 @@ class AdmittedDelivery(NamedTuple):
 
 
 class RefusedDelivery(NamedTuple):
-    """Refused before receipt. ``namespace``: the sender whose endpoint it is; None where several have it."""
+    """Rejected before receipt. ``namespace``: the sender whose endpoint it is; None where several have it."""
 
     rejected: RejectedDelivery
     namespace: str | None = None

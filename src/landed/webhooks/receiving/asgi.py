@@ -20,7 +20,7 @@ from landed.webhooks.receiving.parsing import Headers
 from landed.webhooks.receiving.problems import problem
 from landed.webhooks.receiving.receive import Acknowledged, DeliveryAnswer, Receiver, word_of
 from landed.webhooks.receiving.well_known import describe
-from landed.webhooks.vendors import Vendor
+from landed.webhooks.vendors import Provider
 
 AsgiMessage = MutableMapping[str, Any]
 Receive = Callable[[], Awaitable[AsgiMessage]]
@@ -266,13 +266,13 @@ def respond(intake: Receiver, endpoint: str, answer: DeliveryAnswer) -> HttpResp
     return acknowledged(answer, _vendor_at(intake, endpoint))
 
 
-def _vendor_at(intake: Receiver, endpoint: str) -> Vendor | None:
+def _vendor_at(intake: Receiver, endpoint: str) -> Provider | None:
     sender = intake.registry.producers[intake.endpoints[endpoint][0]].authentication
-    return sender if isinstance(sender, Vendor) else None
+    return sender if isinstance(sender, Provider) else None
 
 
 def acknowledged(
-    answer: Acknowledged, vendor: Vendor | None = None
+    answer: Acknowledged, vendor: Provider | None = None
 ) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
     """202: durably held. Of a single event its receipt and disposition are headers as well.
 

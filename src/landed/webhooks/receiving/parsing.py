@@ -16,8 +16,8 @@ from landed.webhooks.deliveries.classify import fingerprint_data
 from landed.webhooks.deliveries.events import DeliveredEvent, IdentityRule, RejectedDelivery
 from landed.webhooks.deliveries.producers import Producer
 from landed.webhooks.deliveries.signatures import StandardScheme
-from landed.webhooks.vendors import Vendor
-from landed.webhooks.vendors.vendor import VendorEvent, unparseable
+from landed.webhooks.vendors import Provider
+from landed.webhooks.vendors.vendor import ProviderEvent, unparseable
 
 Headers = Mapping[str, Sequence[str]]
 """By lower-case name, every line of each."""
@@ -33,7 +33,7 @@ def read_events(
 
     An identity is a claim within the producer's own namespace and nowhere else (rule H3).
     """
-    if isinstance(producer.authentication, Vendor):
+    if isinstance(producer.authentication, Provider):
         return read_vendor_events(producer.authentication, headers, body)
     encoding = headers.get("content-encoding", ())
     if any(line.strip().lower() not in ("", "identity") for line in encoding):
@@ -90,11 +90,13 @@ def _cloudevents(
     return cloudevents.read(headers, body, depth_max=producer.depth_max)
 
 
-def read_vendor_events(vendor: Vendor, headers: Headers, body: bytes) -> tuple[DeliveredEvent, ...]:
+def read_vendor_events(
+    vendor: Provider, headers: Headers, body: bytes
+) -> tuple[DeliveredEvent, ...]:
     """Parse an authentic delivery. Bytes that are not an event are returned with a ``parse_error`` (rule H45)."""
     content_type = next(map(storable, headers.get("content-type", ())), None)
 
-    def delivered(event: VendorEvent) -> DeliveredEvent:
+    def delivered(event: ProviderEvent) -> DeliveredEvent:
         data = body if event.data is None else event.data
         found = DeliveredEvent(
             source=event.source or vendor.name,

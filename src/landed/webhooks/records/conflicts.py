@@ -10,7 +10,7 @@ from sqlalchemy import insert, select
 
 from landed.effects.database.session import LedgerConnection
 from landed.effects.database.tables import payloads, receipt_conflicts, receipts
-from landed.effects.errors import ActionRefusedError
+from landed.effects.errors import ActionRejectedError
 from landed.webhooks.deliveries.classify import AcceptedEvent
 from landed.webhooks.deliveries.producers import Producer
 from landed.webhooks.records.quarantine import reclassify, stored_event
@@ -33,7 +33,7 @@ def accept(db: LedgerConnection, receipt_id: UUID, *, producer: Producer, routes
     It has the id of the first, so effects that were asked for under the same keys are not done again.
 
     Raises:
-        ActionRefusedError: its content was not kept, or the declarations of today refuse it.
+        ActionRejectedError: its content was not kept, or the declarations of today refuse it.
     """
     first = (
         db.conn.execute(
@@ -51,7 +51,7 @@ def accept(db: LedgerConnection, receipt_id: UUID, *, producer: Producer, routes
         .limit(1)
     ).one()
     if second.body is None or first["event_id"] is None:
-        raise ActionRefusedError("the second content was not kept, so it cannot be handled")
+        raise ActionRejectedError("the second content was not kept, so it cannot be handled")
     body = bytes(second.body)
     values: dict[str, Any] = {name: value for name, value in first.items() if name not in _OWN}
     own_id = db.new_id()
@@ -70,7 +70,7 @@ def accept(db: LedgerConnection, receipt_id: UUID, *, producer: Producer, routes
     event = replace(stored_event(first, body), schema_version=second.schema_version)
     (arrival,) = route(db.conn, [reclassify(first, event, producer, routes)])
     if not isinstance(arrival.disposition, AcceptedEvent):
-        raise ActionRefusedError(f"the second content cannot be handled: {arrival.disposition}")
+        raise ActionRejectedError(f"the second content cannot be handled: {arrival.disposition}")
     db.conn.execute(insert(receipts).values(values))
     restore_payload(db.conn, own_id, arrival)
     enqueue(db, [(own_id, arrival)], take_positions(db, [(own_id, arrival)]))

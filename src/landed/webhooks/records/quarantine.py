@@ -11,7 +11,7 @@ from sqlalchemy import Connection, RowMapping, select, update
 from landed.effects.database.receiving_time import ingest_us
 from landed.effects.database.session import LedgerConnection
 from landed.effects.database.tables import payloads, quarantine, receipts
-from landed.effects.errors import ActionRefusedError, TooOldError
+from landed.effects.errors import ActionRejectedError, TooOldError
 from landed.shared.fingerprint import digest_parts
 from landed.webhooks.deliveries.classify import (
     IgnoredEvent,
@@ -121,7 +121,7 @@ def release(
     is found, as always.
 
     Raises:
-        ActionRefusedError: it is decided, unknown, erased, or still not acceptable.
+        ActionRejectedError: it is decided, unknown, erased, or still not acceptable.
         TooOldError: it is older than its producer's replay floor.
     """
     row = (
@@ -154,7 +154,7 @@ def release(
         # A delivery that parses now is stored as new events, which may be quarantined on their own.
         is_new_event = was_unparseable and arrival.event.parse_error is None
         if isinstance(found, QuarantinedEvent) and not is_new_event:
-            raise ActionRefusedError(
+            raise ActionRejectedError(
                 f"it is still not acceptable: {found.reason.value}: {found.detail}"
             )
     if not close_quarantine(db, receipt_id, to="released", by=by, why=why, run_id=run_id):
@@ -175,7 +175,7 @@ def reject(db: LedgerConnection, receipt_id: UUID, *, by: str, why: str) -> None
     """Decide that an event is never handled. Its repeats stay duplicates.
 
     Raises:
-        ActionRefusedError: it is decided already, or was never set aside.
+        ActionRejectedError: it is decided already, or was never set aside.
     """
     if not close_quarantine(db, receipt_id, to="rejected", by=by, why=why):
         raise _not_open(db.conn, receipt_id, "reject")
@@ -227,12 +227,12 @@ def _settle(db: LedgerConnection, receipt_id: UUID, *, disposition: str, reason:
     )
 
 
-def _not_open(conn: Connection, receipt_id: UUID, verb: str) -> ActionRefusedError:
+def _not_open(conn: Connection, receipt_id: UUID, verb: str) -> ActionRejectedError:
     found = find(conn, receipt_id)
     if found is None:
-        return ActionRefusedError(f"cannot {verb}: no event {receipt_id} was set aside")
+        return ActionRejectedError(f"cannot {verb}: no event {receipt_id} was set aside")
     if found["decision"] == "open":
-        return ActionRefusedError(f"cannot {verb}: the payload of {receipt_id} was erased")
-    return ActionRefusedError(
+        return ActionRejectedError(f"cannot {verb}: the payload of {receipt_id} was erased")
+    return ActionRejectedError(
         f"cannot {verb}: it was {found['decision']} by {found['decided_by']}; a decision stands"
     )

@@ -39,7 +39,7 @@ from landed.effects.database.tables import (
     reviews,
 )
 from landed.effects.database.tables.sending import ERASABLE_MESSAGES
-from landed.effects.errors import ActionRefusedError
+from landed.effects.errors import ActionRejectedError
 from landed.effects.queue.reviews import IS_OPEN
 from landed.effects.rules.states import TERMINAL
 from landed.shared.fingerprint import canonical_json, digest_parts, fingerprint_json
@@ -154,7 +154,7 @@ def erase(db: LedgerConnection, *, namespace: str, subject: str) -> tuple[list[U
     Returns the receipts and the effects that were erased.
 
     Raises:
-        ActionRefusedError: something of it is still open; the message says what.
+        ActionRejectedError: something of it is still open; the message says what.
     """
     found = db.conn.execute(
         select(receipts.c.receipt_id, receipts.c.settled_at, receipts.c.disposition).where(
@@ -163,7 +163,7 @@ def erase(db: LedgerConnection, *, namespace: str, subject: str) -> tuple[list[U
     ).all()
     waiting = [row.receipt_id for row in found if row.settled_at is None]
     if waiting:
-        raise ActionRefusedError(
+        raise ActionRejectedError(
             f"{len(waiting)} events of it are not settled, the first is {waiting[0]}: finish or "
             "reject them, then erase"
         )
@@ -189,16 +189,16 @@ def raise_floor(conn: Connection, producer: Producer, floor_us: int) -> None:
     """Raise a producer's replay floor, which alone allows digests to go.
 
     Raises:
-        ActionRefusedError: its events carry no signed time, or the floor would sink.
+        ActionRejectedError: its events carry no signed time, or the floor would sink.
     """
     if not producer.has_signed_event_time:
-        raise ActionRefusedError(
+        raise ActionRejectedError(
             f"{producer.namespace} signs no event time: old events could not be told from new ones, "
             "so their digests stay"
         )
     known = replay_floor(conn, producer.namespace)
     if known is not None and floor_us < known:
-        raise ActionRefusedError(
+        raise ActionRejectedError(
             f"the replay floor of {producer.namespace} is {known} and never sinks"
         )
     metadata.write(conn, f"replay_floor/{producer.namespace}", str(floor_us))

@@ -16,7 +16,7 @@ from sqlalchemy import Connection, RowMapping, insert, select, update
 
 from landed.effects.database.session import LedgerConnection, is_postgres
 from landed.effects.database.tables import runs
-from landed.effects.errors import ActionRefusedError, ApprovalMissingError, CeilingReachedError
+from landed.effects.errors import ActionRejectedError, ApprovalMissingError, CeilingReachedError
 from landed.shared.fingerprint import Json, canonical_json, fingerprint_raw
 from landed.webhooks.records.receipts import Conflicting, ReceiptResult, SeenBefore
 
@@ -82,7 +82,7 @@ class RunPlan:
 def create(db: LedgerConnection, plan: RunPlan, *, by: str, why: str) -> UUID:
     """Write down a run as a draft. It does nothing before it is approved."""
     if plan.kind not in (BACKFILL, REPROCESS, AGAIN):
-        raise ActionRefusedError(f"a run is {BACKFILL}, {REPROCESS} or {AGAIN}, not {plan.kind!r}")
+        raise ActionRejectedError(f"a run is {BACKFILL}, {REPROCESS} or {AGAIN}, not {plan.kind!r}")
     run_id = db.new_id()
     at = db.now
     db.conn.execute(
@@ -104,7 +104,7 @@ def approve(db: LedgerConnection, run_id: UUID, *, by: str, plan_digest: bytes) 
 
     Raises:
         ApprovalMissingError: the plan is another one, or its requester may not approve it.
-        ActionRefusedError: it is not a draft.
+        ActionRejectedError: it is not a draft.
     """
     run = load(db.conn, run_id)
     if run["plan_digest"] != plan_digest:
@@ -123,7 +123,7 @@ def start(db: LedgerConnection, run_id: UUID) -> None:
 
     Raises:
         ApprovalMissingError: it is not approved.
-        ActionRefusedError: it is over.
+        ActionRejectedError: it is over.
     """
     if load(db.conn, run_id)["state"] == "draft":
         raise ApprovalMissingError(f"run {run_id} is a draft: it must be approved first")
@@ -197,11 +197,11 @@ def load(conn: Connection, run_id: UUID) -> RowMapping:
     """One run as it stands.
 
     Raises:
-        ActionRefusedError: there is none.
+        ActionRejectedError: there is none.
     """
     row = conn.execute(select(runs).where(runs.c.run_id == run_id)).mappings().first()
     if row is None:
-        raise ActionRefusedError(f"there is no run {run_id}")
+        raise ActionRejectedError(f"there is no run {run_id}")
     return row
 
 
@@ -271,7 +271,7 @@ def count_items(
 
     Raises:
         CeilingReachedError: roll back, then pause the run.
-        ActionRefusedError: the run does not run, or another worker moved its cursor.
+        ActionRejectedError: the run does not run, or another worker moved its cursor.
     """
     tally = tally_of(taken)
     counted = db.conn.execute(
@@ -297,7 +297,7 @@ def count_items(
         )
     ).first()
     if counted is None:
-        raise ActionRefusedError(f"run {run_id} does not run, or its cursor is not {cursor_from}")
+        raise ActionRejectedError(f"run {run_id} does not run, or its cursor is not {cursor_from}")
     receipts_made = counted.accepted + counted.ignored + counted.quarantined
     for name, done, most in (
         ("events", cursor_to, counted.events_max),
@@ -355,11 +355,11 @@ def _change(
         raise _refused(db.conn, run_id, verb)
 
 
-def _refused(conn: Connection, run_id: UUID, verb: str) -> ActionRefusedError:
-    return ActionRefusedError(f"run {run_id} is {load(conn, run_id)['state']}: it cannot {verb}")
+def _refused(conn: Connection, run_id: UUID, verb: str) -> ActionRejectedError:
+    return ActionRejectedError(f"run {run_id} is {load(conn, run_id)['state']}: it cannot {verb}")
 
 
 def _stated(why: str) -> str:
     if not why.strip():
-        raise ActionRefusedError("say why: a reason is kept with every run")
+        raise ActionRejectedError("say why: a reason is kept with every run")
     return why

@@ -18,7 +18,7 @@ from sqlalchemy import Engine, RowMapping, func, select
 
 from landed.effects.database.session import LedgerConnection, LedgerContext, transact
 from landed.effects.database.tables import effects, outbox, schedule
-from landed.effects.errors import ActionRefusedError, CeilingReachedError, TooOldError
+from landed.effects.errors import ActionRejectedError, CeilingReachedError, TooOldError
 from landed.effects.records.deadlines import IS_IN_DOUBT
 from landed.effects.records.origins import LIVE, origin_of
 from landed.effects.rules.states import EffectState
@@ -39,7 +39,7 @@ from landed.webhooks.records.receipts import (
 )
 from landed.webhooks.replays.again import HandledEvents, queue_again
 from landed.webhooks.replays.sources import DeliveryFile, ReceiptList, StoredDelivery
-from landed.webhooks.vendors import Vendor
+from landed.webhooks.vendors import Provider
 
 T = TypeVar("T")
 RunSource = DeliveryFile | ReceiptList | HandledEvents
@@ -107,14 +107,14 @@ async def go(
     Raises:
         ConfigurationError: the source's secret is missing.
         ApprovalMissingError: it is not approved.
-        ActionRefusedError: it is over.
+        ActionRejectedError: it is over.
         StorageError: the database failed; started again it goes on where it was.
     """
     verifier = await asyncio.to_thread(run_context.verifier)
     if isinstance(source, DeliveryFile):
         run = await asyncio.to_thread(_load, run_context, run_id)
         producer = run_context.registry.producers.get(run["namespace"])
-        if producer is not None and isinstance(producer.authentication, Vendor):
+        if producer is not None and isinstance(producer.authentication, Provider):
             producer.authentication.load(
                 os.environ
             )  # a missing secret must not leave the run "running"
@@ -122,7 +122,7 @@ async def go(
     def start(db: LedgerConnection) -> None:
         try:
             runs.start(db, run_id)
-        except ActionRefusedError:
+        except ActionRejectedError:
             if runs.load(db.conn, run_id)["state"] != "completed":
                 raise  # else a worker completed it since the approval
 
@@ -164,7 +164,7 @@ def step(
         _take(run_context, run_id, todo, cursor)
     except CeilingReachedError:
         _take_singly(run_context, run_id, todo, cursor)
-    except ActionRefusedError:
+    except ActionRejectedError:
         run_context.note("run.overtaken", {"run": str(run_id)})
     run = _load(run_context, run_id)
     return RunProgress(int(run["cursor"]), source.total, run["state"], run["paused_because"])
@@ -240,7 +240,7 @@ def _release(
         )
     except TooOldError as e:
         return [], [RejectedDelivery(status=400, reason="beyond-retention", detail=str(e))]
-    except ActionRefusedError:
+    except ActionRejectedError:
         found = quarantine.find(db.conn, receipt_id)
         if found is not None and found["decision"] == "open":
             return [KeptReceipt(receipt_id, "quarantined")], []
@@ -287,7 +287,7 @@ def _take_singly(run_context: RunContext, run_id: UUID, todo: Sequence[Todo], cu
                 )
             )
             return
-        except ActionRefusedError:
+        except ActionRejectedError:
             return
 
 

@@ -9,7 +9,7 @@ from sqlalchemy import select
 
 from landed.effects.database.session import LedgerConnection, read
 from landed.effects.database.tables import receipts
-from landed.effects.errors import ActionRefusedError
+from landed.effects.errors import ActionRejectedError
 from landed.webhooks.operations.actions import Action, Facts, perform
 from landed.webhooks.records import runs
 from landed.webhooks.replays.again import HandledEvents
@@ -21,7 +21,7 @@ async def foresee(run_context: RunContext, receipt_id: UUID) -> Foreseen:
     """Say what handling it again would do: by doing it, and keeping nothing.
 
     Raises:
-        ActionRefusedError: there is no such event, or its content is not kept any more.
+        ActionRejectedError: there is no such event, or its content is not kept any more.
     """
     plan, source = await asyncio.to_thread(_planned, run_context, receipt_id)
     return await DryRun(run_context, plan).run(source)
@@ -31,7 +31,7 @@ async def again(run_context: RunContext, action: Action, receipt_id: UUID) -> No
     """Hand it to its functions again. A repeat of the same act changes nothing.
 
     Raises:
-        ActionRefusedError: there is no such event, or its content is not kept any more.
+        ActionRejectedError: there is no such event, or its content is not kept any more.
     """
     plan, source = await asyncio.to_thread(_planned, run_context, receipt_id)
 
@@ -54,7 +54,7 @@ def _planned(run_context: RunContext, receipt_id: UUID) -> tuple[runs.RunPlan, H
     mine = query.where(receipts.c.receipt_id == receipt_id)
     row = read(run_context.engine, lambda conn: conn.execute(mine).first())
     if row is None:
-        raise ActionRefusedError("There is no such event.")
+        raise ActionRejectedError("There is no such event.")
     since_us = (receipt_id.int >> 80) * 1000  # an id of version 7 begins with its millisecond
     plan = runs.RunPlan(
         kind=runs.AGAIN,
@@ -70,5 +70,5 @@ def _planned(run_context: RunContext, receipt_id: UUID) -> tuple[runs.RunPlan, H
     newest = run_context.ledger_context.new_id()
     source = HandledEvents(run_context.engine, plan.namespace, plan.selection, not_after=newest)
     if not source.total:
-        raise ActionRefusedError("It was not handled, or its content is not kept any more.")
+        raise ActionRejectedError("It was not handled, or its content is not kept any more.")
     return plan, source

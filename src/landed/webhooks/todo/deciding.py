@@ -16,7 +16,7 @@ from sqlalchemy import Connection, RowMapping, select
 from landed.effects.database.session import LedgerConnection, is_postgres
 from landed.effects.database.tables import actions, receipts, reviews
 from landed.effects.database.tables import outbox as outbox_rows
-from landed.effects.errors import ActionRefusedError
+from landed.effects.errors import ActionRejectedError
 from landed.effects.queue import outbox
 from landed.effects.queue.reviews import IS_OPEN, close_subjects, regroup, work_again
 from landed.effects.records import contracts
@@ -67,7 +67,7 @@ class Press:
     """The decision is rejected if the incident has another number of subjects."""
 
 
-class ReasonMissingError(ActionRefusedError):
+class ReasonMissingError(ActionRejectedError):
     """The decision lacks a reason, or does not meet the approval rule."""
 
 
@@ -89,7 +89,7 @@ def decide(
 
     Raises:
         ReasonMissingError: nothing was done.
-        ActionRefusedError: another person was faster, or it cannot be done; the text says why.
+        ActionRejectedError: another person was faster, or it cannot be done; the text says why.
         RetryTransactionError: the same press ran at the same time; run the transaction again.
     """
     action_id = _action_id(press.who, press.key)
@@ -101,18 +101,18 @@ def decide(
     todo = Todo(db, elsewhere)
     entry = todo.one(id)
     if entry is None or press.do not in {way["do"] for way in entry["ways"]}:
-        raise ActionRefusedError(_overtaken(todo, id, press))
+        raise ActionRejectedError(_overtaken(todo, id, press))
     way = next(way for way in entry["ways"] if way["do"] == press.do)
     if way.get("ask") and len(press.why) < WHY_CHARS_MIN:
         raise ReasonMissingError("Say why, in a few words: it is kept with your name")
     _check_approval(press, is_needed=bool(way.get("needs_approver")))
     if press.expected_count not in (None, entry["count"]):
-        raise ActionRefusedError(
+        raise ActionRejectedError(
             f"The incident has {entry['count']} subjects now, not {press.expected_count}. Review it again."
         )
     chosen = _chosen(_of_subject(db.conn, rows, press.subject), press)
     if rows and not chosen:  # all of it runs again already
-        raise ActionRefusedError(_overtaken(todo, id, press))
+        raise ActionRejectedError(_overtaken(todo, id, press))
     action = Action(action_id=action_id, actor=press.who, reason=press.why or DID[press.do])
     after: dict[str, Any] = {}
 
@@ -303,7 +303,7 @@ class _Acting:
     def _target(self, effect: EffectView) -> EffectToChange:
         contract = contracts.load(self._db.conn, effect.contract_digest)
         if contract is None or self._registry is None:
-            raise ActionRefusedError(
+            raise ActionRejectedError(
                 "this needs the program's declarations as well, whose functions hear how it ended: say "
                 "--app MODULE:APP"
             )
@@ -333,7 +333,7 @@ class _Acting:
                 release_quarantine(
                     self._db, self._part(str(id)), id, producer=producer, routes=routes
                 )
-            except ActionRefusedError as e:
+            except ActionRejectedError as e:
                 errors.append(e)
         if errors and len(errors) == len(ids):
             raise errors[0]
@@ -344,7 +344,7 @@ class _Acting:
         ).scalar_one()
         producer = None if self._registry is None else self._registry.producers.get(namespace)
         if producer is None or self._registry is None:
-            raise ActionRefusedError(
+            raise ActionRejectedError(
                 f"this needs the program that handles {namespace}: say --app MODULE:APP"
             )
         return producer, self._registry.routes(namespace)

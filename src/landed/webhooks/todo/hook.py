@@ -1,4 +1,4 @@
-"""``@landed.on_todo``: a function of the program that hears when something needs a person."""
+"""``@landed.on_incident``: a function of the program that hears when something needs a person."""
 
 from __future__ import annotations
 

@@ -50,7 +50,7 @@ class Elsewhere(Protocol):
         """What there is now."""
 
     def decide(self, id: str, do: str, why: str) -> None:
-        """Do what a person says; raises ActionRefusedError where it has ended."""
+        """Do what a person says; raises ActionRejectedError where it has ended."""
 
 
 def other_entries(conn: Connection, now_us: int) -> list[OtherEntry]:

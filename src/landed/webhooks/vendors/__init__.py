@@ -8,7 +8,7 @@ from typing import Final
 from landed.webhooks.vendors.payments import Paystack, Shopify, Square, Stripe
 from landed.webhooks.vendors.services import GitHub, SendGrid, Slack, Twilio, Zendesk
 from landed.webhooks.vendors.standards import CloudEvents, StandardWebhooks, Svix, Webhook
-from landed.webhooks.vendors.vendor import Vendor, VendorEvent
+from landed.webhooks.vendors.vendor import Provider, ProviderEvent
 
 _COMPANIES: Final = (Paystack, Shopify, Square, Stripe, GitHub, SendGrid, Slack, Twilio, Zendesk)
 _WRITTEN: Final = {vendor.name: vendor.__name__ for vendor in _COMPANIES}
@@ -23,6 +23,8 @@ __all__ = [
     "CloudEvents",
     "GitHub",
     "Paystack",
+    "Provider",
+    "ProviderEvent",
     "SendGrid",
     "Shopify",
     "Slack",
@@ -31,8 +33,6 @@ __all__ = [
     "Stripe",
     "Svix",
     "Twilio",
-    "Vendor",
-    "VendorEvent",
     "Webhook",
     "Zendesk",
     "written",

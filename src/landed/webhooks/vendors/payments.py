@@ -9,10 +9,10 @@ from landed.effects.sending.stripe_api import StripeApi
 from landed.shared.signing_key import SigningKey
 from landed.webhooks.deliveries.producers import CHANGING_MEMBERS
 from landed.webhooks.deliveries.signatures import Authentication, HmacScheme
-from landed.webhooks.vendors.vendor import Headers, Vendor, VendorEvent
+from landed.webhooks.vendors.vendor import Headers, Provider, ProviderEvent
 
 
-class Stripe(Vendor):
+class Stripe(Provider):
     """Events are known by their ``id``."""
 
     name = "stripe"
@@ -36,7 +36,7 @@ class Stripe(Vendor):
         return HmacScheme(keys=keys, header="stripe-signature")
 
 
-class Square(Vendor):
+class Square(Provider):
     """Events are known by their ``event_id``. The secret is the subscription's signature key.
 
     Square signs the address that it sends to and no time: a captured delivery can come again, and is
@@ -63,7 +63,7 @@ class Square(Vendor):
         )
 
 
-class Paystack(Vendor):
+class Paystack(Provider):
     """The secret is the one of its API, ``sk_live_…``.
 
     Paystack signs no time and gives events no id: the body identifies an event, so two deliveries of
@@ -86,7 +86,7 @@ class Paystack(Vendor):
         )
 
 
-class Shopify(Vendor):
+class Shopify(Provider):
     """Shopify signs the body only: a captured delivery can be sent again under another id."""
 
     name = "shopify"
@@ -104,7 +104,7 @@ class Shopify(Vendor):
     )
     abouts = ("{name}",)
 
-    def _identify(self, headers: Headers, data: bytes, document: Any) -> VendorEvent:
+    def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:
         # One action of a merchant triggers several topics with the same event id.
         event = super()._identify(headers, data, document)
         return event._replace(source=f"{self.name}/{event.type[:200]}")

@@ -13,10 +13,10 @@ from landed.shared.signing_key import SigningKey
 from landed.webhooks.deliveries import signatures
 from landed.webhooks.deliveries.events import QUERY, RejectedDelivery, Verified
 from landed.webhooks.deliveries.signatures import Authentication, HmacScheme
-from landed.webhooks.vendors.vendor import Headers, Vendor, VendorEvent, digest, form, text
+from landed.webhooks.vendors.vendor import Headers, Provider, ProviderEvent, digest, form, text
 
 
-class GitHub(Vendor):
+class GitHub(Provider):
     """GitHub signs the body only: a captured delivery can be sent again under another id."""
 
     name = "github"
@@ -48,7 +48,7 @@ class GitHub(Vendor):
         )
 
 
-class Slack(Vendor):
+class Slack(Provider):
     """Events, clicks and commands; all may have one address. The secret is the application's signing secret.
 
     Types are Slack's: ``app_mention``, ``block_actions``; of a command its name, ``/deploy``. Clicks and
@@ -78,11 +78,11 @@ class Slack(Vendor):
             joiner=b":",
         )
 
-    def _event(self, data: bytes, document: Any) -> VendorEvent:
+    def _event(self, data: bytes, document: Any) -> ProviderEvent:
         if "event_id" in document:
-            return VendorEvent(text(document["event_id"]), text(document["event"]["type"]))
+            return ProviderEvent(text(document["event_id"]), text(document["event"]["type"]))
         # Also a notice of Slack's own, such as app_rate_limited.
-        return VendorEvent(
+        return ProviderEvent(
             digest(data), text(document["command" if "command" in document else "type"])
         )
 
@@ -96,7 +96,7 @@ class Slack(Vendor):
         return {}, json.dumps(made).encode()
 
 
-class Twilio(Vendor):
+class Twilio(Provider):
     """Messages and calls; the secret is the account's auth token.
 
     Types are made of the status: ``message.received``, ``message.delivered``, ``call.completed``. Twilio
@@ -161,17 +161,17 @@ class Twilio(Vendor):
             return body  # no form, so no signature fits
         return "".join(name + value for name, value in sorted(set(fields))).encode()
 
-    def _identify(self, headers: Headers, data: bytes, document: Any) -> VendorEvent:
+    def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:
         if _is_json(data):
-            return VendorEvent(text(document["id"]), text(document["type"]))
+            return ProviderEvent(text(document["id"]), text(document["type"]))
         if not document:
             raise ValueError("a form has fields")
         # What the signature covers, not the bytes: those can be put in another order by anybody.
         id = digest("".join(headers.get(QUERY, ())[:1]).encode() + self._signed(data))
         for field, about in _TWILIO_STATUS.items():
             if field in document:
-                return VendorEvent(id, f"{about}.{document[field]}")
-        return VendorEvent(id, document.get("EventType") or "other")
+                return ProviderEvent(id, f"{about}.{document[field]}")
+        return ProviderEvent(id, document.get("EventType") or "other")
 
     def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
         about, _, status = type.partition(".")
@@ -190,7 +190,7 @@ _TWILIO_STATUS: Final = {
 """Which field says what happened, the more special one first."""
 
 
-class Zendesk(Vendor):
+class Zendesk(Provider):
     """Events are known by their ``id``; types begin with ``zen:event-type:``.
 
     What a trigger or an automation sends is written in Zendesk: give its JSON an ``id``, such as
@@ -213,7 +213,7 @@ class Zendesk(Vendor):
         )
 
 
-class SendGrid(Vendor):
+class SendGrid(Provider):
     """Many events in one delivery, each known by its ``sg_event_id``: each is handled on its own.
 
     The secret is the verification key of the signed event webhook. It is a public one, so a test that

@@ -13,8 +13,8 @@ from landed.webhooks.deliveries.events import RejectedDelivery, Verified
 from landed.webhooks.deliveries.signatures import Authentication
 from landed.webhooks.vendors.vendor import (
     Headers,
-    Vendor,
-    VendorEvent,
+    Provider,
+    ProviderEvent,
     line,
     members,
     text,
@@ -24,16 +24,16 @@ from landed.webhooks.vendors.vendor import (
 _TYPE_FIELDS: Final = ("type", "event_type", "eventType")
 
 
-class StandardWebhooks(Vendor):
+class StandardWebhooks(Provider):
     """A sender that follows standardwebhooks.com, such as Svix. The secret has the form ``whsec_…``.
 
     Args:
-        secret: See ``Vendor``.
+        secret: See ``Provider``.
         type_field: The top-level field that holds the event type. By default, the first of ``type``,
             ``event_type`` and ``eventType`` that the body has.
-        about: See ``Vendor``.
-        name: See ``Vendor``.
-        headers: See ``Vendor``.
+        about: See ``Provider``.
+        name: See ``Provider``.
+        headers: See ``Provider``.
     """
 
     name = "webhooks"
@@ -64,11 +64,11 @@ class StandardWebhooks(Vendor):
     def _split(self, body: bytes) -> tuple[bytes, ...]:
         return (body,)
 
-    def _identify(self, headers: Headers, data: bytes, document: Any) -> VendorEvent:  # noqa: ARG002
+    def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:  # noqa: ARG002
         field = next((name for name in self._type_fields if name in document), None)
         if field is None:
             raise ValueError(f"the body has no field {self._type_fields[0]!r}; set type_field=")
-        return VendorEvent(line(_standard(headers), "webhook-id"), text(document[field]))
+        return ProviderEvent(line(_standard(headers), "webhook-id"), text(document[field]))
 
     def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
         return {}, json.dumps({**document, "id": id, self._type_fields[0]: type}).encode()
@@ -81,13 +81,13 @@ class CloudEvents(StandardWebhooks):
     """A sender of CloudEvents 1.0, singly or in batches, signed as Standard Webhooks.
 
     Args:
-        secret: See ``Vendor``.
+        secret: See ``Provider``.
         binary: Also accept binary mode. Its ``ce-`` headers are not signed, so a captured delivery can be sent
             again with another id or type for five minutes. Without this option such a delivery is quarantined.
         origins: The values of ``WebHook-Request-Origin`` for which the validation handshake succeeds.
-        about: See ``Vendor``. By default, the event's ``subject``.
-        name: See ``Vendor``.
-        headers: See ``Vendor``.
+        about: See ``Provider``. By default, the event's ``subject``.
+        name: See ``Provider``.
+        headers: See ``Provider``.
     """
 
     name = "cloudevents"
@@ -107,7 +107,7 @@ class CloudEvents(StandardWebhooks):
         self._accepts_binary = binary
         self.origins = frozenset([origins] if isinstance(origins, str) else origins)
 
-    def read(self, headers: Headers, body: bytes) -> tuple[VendorEvent, ...]:
+    def read(self, headers: Headers, body: bytes) -> tuple[ProviderEvent, ...]:
         if not cloudevents.is_binary(headers):
             return super().read(headers, body)
         try:
@@ -137,14 +137,14 @@ class CloudEvents(StandardWebhooks):
     def _split(self, body: bytes) -> tuple[bytes, ...]:
         return members(body)
 
-    def _events(self, headers: Headers, data: bytes) -> Sequence[VendorEvent]:  # noqa: ARG002
+    def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:  # noqa: ARG002
         found = cloudevents.read({"content-type": [cloudevents.STRUCTURED]}, data)
         if isinstance(found, RejectedDelivery):
             raise ValueError(found.detail)  # noqa: TRY004
         (event,) = found
         about = self.about_of(self.document(data)) if self._abouts else None
         return [
-            VendorEvent(
+            ProviderEvent(
                 event.id,
                 event.type,
                 source=event.source,
@@ -161,14 +161,14 @@ class CloudEvents(StandardWebhooks):
         return {"content-type": cloudevents.STRUCTURED}, json.dumps(event).encode()
 
 
-class Webhook(Vendor):
+class Webhook(Provider):
     """Any other sender, defined by two functions of the headers (by lower-case name) and the raw body.
 
     Args:
         name: The source's name. It must not change after deployment.
         verify: Returns ``True`` if the delivery is authentic. Any other value rejects it with status 401.
         read: Returns the event's id and type, both taken from data that ``verify`` covers. For a batch it returns
-            a list of ``VendorEvent``, each with its own ``data``. If it raises, the delivery is quarantined.
+            a list of ``ProviderEvent``, each with its own ``data``. If it raises, the delivery is quarantined.
         headers: Names of the request headers to store and to pass to handlers. Include those that ``read`` uses,
             so that a quarantined delivery can be parsed again.
     """
@@ -178,7 +178,7 @@ class Webhook(Vendor):
         name: str,
         *,
         verify: Callable[[Mapping[str, str], bytes], bool],
-        read: Callable[[Mapping[str, str], bytes], tuple[str, str] | list[VendorEvent]],
+        read: Callable[[Mapping[str, str], bytes], tuple[str, str] | list[ProviderEvent]],
         headers: Sequence[str] = (),
     ) -> None:
         super().__init__(name=name, headers=headers)
@@ -211,13 +211,13 @@ class Webhook(Vendor):
     def _split(self, body: bytes) -> tuple[bytes, ...]:
         return (body,)
 
-    def _events(self, headers: Headers, data: bytes) -> Sequence[VendorEvent]:
+    def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:
         found = self._read(_joined(headers), data)
-        events = found if isinstance(found, list) else [VendorEvent(*found)]
+        events = found if isinstance(found, list) else [ProviderEvent(*found)]
         return [self._checked(event, data) for event in events]
 
     @staticmethod
-    def _checked(event: VendorEvent, body: bytes) -> VendorEvent:
+    def _checked(event: ProviderEvent, body: bytes) -> ProviderEvent:
         try:
             return event._replace(id=text(event.id), type=text(event.type))
         except ValueError as e:

@@ -30,7 +30,7 @@ Headers = Mapping[str, Sequence[str]]
 """By lower-case name, every line of each."""
 
 
-class VendorEvent(NamedTuple):
+class ProviderEvent(NamedTuple):
     """One event of a delivery."""
 
     id: str
@@ -51,7 +51,7 @@ class VendorEvent(NamedTuple):
     """Why ``data`` could not be parsed as an event."""
 
 
-class Vendor:
+class Provider:
     """A sender of webhooks.
 
     Args:
@@ -185,13 +185,13 @@ class Vendor:
             is_stale_approved=is_stale_approved,
         )
 
-    def read(self, headers: Headers, body: bytes) -> tuple[VendorEvent, ...]:
+    def read(self, headers: Headers, body: bytes) -> tuple[ProviderEvent, ...]:
         """Parse an authentic delivery into events. Parts that cannot be parsed have an ``error``."""
         try:
             parts = self._split(body)
         except (ValueError, RecursionError) as e:
             return (unparseable(body, e),)
-        events: list[VendorEvent] = []
+        events: list[ProviderEvent] = []
         for part in parts:
             try:
                 events += self._events(headers, part)
@@ -291,7 +291,7 @@ class Vendor:
         """Split a batch into its members."""
         return (body,) if self.id_headers else members(body)
 
-    def _events(self, headers: Headers, data: bytes) -> Sequence[VendorEvent]:
+    def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:
         """Parse one member of a delivery."""
         document = self.document(data)
         event = self._identify(headers, data, document)
@@ -308,17 +308,17 @@ class Vendor:
             )
         ]
 
-    def _identify(self, headers: Headers, data: bytes, document: Any) -> VendorEvent:
+    def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:
         """Return an event's id and type."""
         if not self.id_headers:
             return self._event(data, document)
         found = [name for name in self.id_headers if name in headers] or self.id_headers
-        return VendorEvent(line(headers, found[0]), line(headers, self.type_header))
+        return ProviderEvent(line(headers, found[0]), line(headers, self.type_header))
 
-    def _event(self, data: bytes, document: Any) -> VendorEvent:
+    def _event(self, data: bytes, document: Any) -> ProviderEvent:
         """Read one event by its own part of the body."""
         id = text(document[self.id_member]) if self.id_member else digest(self._signed(data))
-        return VendorEvent(id, text(document[self.type_member]))
+        return ProviderEvent(id, text(document[self.type_member]))
 
     def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
         """An event as the vendor would send it: the headers that are not signed, and the body."""
@@ -329,12 +329,12 @@ class Vendor:
         return {}, json.dumps({**document, **named}).encode()
 
 
-def unparseable(data: bytes, error: Exception | str) -> VendorEvent:
+def unparseable(data: bytes, error: Exception | str) -> ProviderEvent:
     """Wrap authentic bytes that are not an event. Their digest identifies a redelivery."""
     if isinstance(error, KeyError):
         error = f"The field or header {error} is missing."
     why = error if isinstance(error, str) else f"{type(error).__name__}: {error}"
-    return VendorEvent(digest(data), "", source="unparseable", data=data, error=why[:500])
+    return ProviderEvent(digest(data), "", source="unparseable", data=data, error=why[:500])
 
 
 def _checked_name(name: str) -> str:

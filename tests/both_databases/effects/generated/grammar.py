@@ -121,7 +121,7 @@ import contextlib, smtplib
 import boto3, botocore.config, django.conf, httpx, requests, stripe
 from django.core.mail import get_connection, send_mail
 
-from landed import Refused
+from landed import Rejected
 from tests.both_databases.effects.generated.worker import begin, create_landed, provider
 
 django.conf.settings.configure()
@@ -161,14 +161,14 @@ def write_function(case: Case, port: int, *, timeout_s: float) -> str:
     handler = {
         "swallow": "result = None",
         "wrap": "raise RuntimeError('the call failed') from e",
-        "refuse": "raise Refused('failed')",
-        "try again": "raise Refused('later', try_again=True) from None",
+        "refuse": "raise Rejected('failed')",
+        "try again": "raise Rejected('later', retryable=True) from None",
     }.get(case.errors)
     if handler:
         body = f"try:\n{indent(body, '    ')}\nexcept Exception as e:\n    {handler}"
     lines.append(body)
     if "error in 200" in case.faults:
-        lines.append("if 'error' in result.json():\n    raise Refused('declined')")
+        lines.append("if 'error' in result.json():\n    raise Rejected('declined')")
     if case.after == "bug":
         lines.append("{}['receipt']")
     # Only a returned response shows Landed a status that `raise_for_status` lets pass.

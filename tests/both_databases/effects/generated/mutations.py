@@ -56,7 +56,7 @@ MUTATIONS = {
         "    if seen is None:\n        return Send(attempt.claim or NotSent())",
         lambda c: not c.is_recorded and c.after == "bug",
     ),
-    "row 4: Refused hides a lost response": Mutation(
+    "row 4: Rejected hides a lost response": Mutation(
         "outranks a claim\n        return seen",
         "outranks a claim\n        return Send(attempt.claim) if attempt.claim else seen",
         lambda c: not c.is_recorded and c.errors in ("refuse", "try again") and "lost" in c.faults,

@@ -108,7 +108,7 @@ async def run(application: dict[str, Any], to_cancel: set[str]) -> dict[str, str
         return sum(state not in ENDED for state in states.values())
 
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(200))
-    transport = httpx.ASGITransport(landed.app(login=lambda _: "operator"))
+    transport = httpx.ASGITransport(landed.asgi(auth=lambda _: "operator"))
     console = httpx.AsyncClient(transport=transport, base_url="http://console")
     async with landed.lifespan():
         await asyncio.to_thread(enqueue)

@@ -198,7 +198,7 @@ async def test_caches_are_bounded_also_while_some_write_always_waits_for_a_looku
     def arrive() -> None:
         number = len(pending) + 100
         target = key(0 if is_one_aggregate else number)
-        # Refused, so that nothing stays for being in flight.
+        # Rejected, so that nothing stays for being in flight.
         pending.append(ask(writer, Write(UUID(int=number), (part(target, 1, at=7),))))
 
     def lookup_begins() -> None:
