@@ -57,7 +57,7 @@ def steps(plan: Plan) -> int:
 def run(plan: Plan, report: Report) -> None:
     """Measure, and add to the report."""
     seconds = 0.3 if plan.is_quick else 0.8
-    serve = [sys.executable, "-m", "landed", "serve", "--listen", "127.0.0.1:0"]
+    serve = [sys.executable, "-m", "landed", "log", "serve", "--listen", "127.0.0.1:0"]
     serve += ["--log-format", "none", "--engine", f"sqlite:///{plan.folder}/loop-served.sqlite"]
     with asyncio.Runner() as runner, calm_collector(), started(serve) as process:
         for place in (

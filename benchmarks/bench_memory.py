@@ -1,4 +1,4 @@
-"""(e) The memory of a real ``landed serve`` while it takes one new aggregate after the other.
+"""(e) The memory of a real ``landed log serve`` while it takes one new aggregate after the other.
 
 Resident memory as the operating system counts it, shared libraries and the mapped index of the
 write-ahead log included. The caches have their default bounds.
@@ -29,7 +29,7 @@ def steps(plan: Plan) -> int:
 
 def run(plan: Plan, report: Report) -> None:
     """Measure, and add to the report."""
-    serve = [sys.executable, "-m", "landed", "serve", "--listen", "127.0.0.1:0"]
+    serve = [sys.executable, "-m", "landed", "log", "serve", "--listen", "127.0.0.1:0"]
     serve += ["--log-format", "none", "--engine", f"sqlite:///{plan.folder}/memory.sqlite"]
     with started(serve) as process:
         empty = _resident_mb(process)
@@ -43,7 +43,7 @@ def run(plan: Plan, report: Report) -> None:
 def _figure(subject: str, size: float, more: float) -> Figure:
     return Figure(
         bench="memory",
-        subject=f"landed serve, {subject}",
+        subject=f"landed log serve, {subject}",
         rounds=(size,),
         unit="MB",
         measured=f"{size:,.0f} MB",

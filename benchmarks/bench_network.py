@@ -127,7 +127,7 @@ def _add(
 
 @contextmanager
 def _serving(folder: Path, name: str, *flags: str) -> Iterator[Process]:
-    serve = [sys.executable, "-m", "landed", "serve", "--listen", "127.0.0.1:0"]
+    serve = [sys.executable, "-m", "landed", "log", "serve", "--listen", "127.0.0.1:0"]
     serve += ["--log-format", "none", "--engine", f"sqlite:///{folder}/network-{name}.sqlite"]
     with started([*serve, *flags]) as process:
         yield process

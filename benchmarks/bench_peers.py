@@ -3,7 +3,7 @@
 ``eventsourcing`` on SQLite: one event a transaction, inserted under a unique (aggregate, version), by
 as many threads as serve it best. UmaDB: one event a call, appended on the condition that nobody wrote
 to its aggregate since, by 32 threads of one process against its own server; beside it 32 tasks of one
-process, against ``landed serve`` and with the file in that process. Ours judge version and sequence of every write.
+process, against ``landed log serve`` and with the file in that process. Ours judge version and sequence of every write.
 
 One that is not installed is not measured: pip install 'landed[bench]'.
 """
@@ -165,7 +165,7 @@ async def waves_rate(engine: Any, aggregates: Aggregates, in_flight: int, waves:
 def _beside_umadb(plan: Plan, report: Report) -> None:
     report.doing("peers: UmaDB")
     writes = 640 if plan.is_quick else 6_400
-    serve = [sys.executable, "-m", "landed", "serve", "--listen", "127.0.0.1:0"]
+    serve = [sys.executable, "-m", "landed", "log", "serve", "--listen", "127.0.0.1:0"]
     serve += ["--log-format", "none", "--engine", f"sqlite:///{plan.folder}/writers.sqlite"]
     with ExitStack() as stack:
         port = stack.enter_context(started(serve)).port

@@ -332,7 +332,7 @@ def run(plan: Plan, report: Report) -> None:
         processes = {}
         for loop in LOOPS:
             engine = f"sqlite:///{plan.folder}/server-{loop}.sqlite"
-            serve = [sys.executable, "-m", "landed", "serve", "--listen", "127.0.0.1:0"]
+            serve = [sys.executable, "-m", "landed", "log", "serve", "--listen", "127.0.0.1:0"]
             serve += ["--loop", loop, "--log-format", "none", "--engine", engine]
             echoing = [sys.executable, "-m", "benchmarks.bench_server", "--echo", loop]
             processes["echo", loop] = stack.enter_context(started(echoing))

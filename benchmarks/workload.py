@@ -55,7 +55,7 @@ class NewAggregates(Aggregates):
 
 @contextmanager
 def calm_collector() -> Iterator[None]:
-    """Collect as seldom as ``landed serve`` does, for both sides of a ratio alike."""
+    """Collect as seldom as ``landed log serve`` does, for both sides of a ratio alike."""
     thresholds = gc.get_threshold()
     gc.collect()
     gc.freeze()

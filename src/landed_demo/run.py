@@ -148,7 +148,7 @@ def _fleet(folder: Path, note: EventCallback) -> tuple[Child, list[Child]]:
     server = Child(
         "log",
         lambda port: landed(
-            "serve", "--listen", f"{HOST}:{port}", "--engine", f"sqlite:///{log_file}"
+            "log", "serve", "--listen", f"{HOST}:{port}", "--engine", f"sqlite:///{log_file}"
         ),
         ready="landed: listening on",
         folder=folder,

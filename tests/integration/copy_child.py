@@ -27,7 +27,7 @@ def main() -> None:
             os.kill(os.getpid(), signal.SIGKILL)
 
     copy._Steps.add = counted  # type: ignore[method-assign]
-    sys.exit(run(["copy", *sys.argv[2:]]))
+    sys.exit(run(["log", "copy", *sys.argv[2:]]))
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""A real ``landed serve`` in a process of its own, to be stopped or killed."""
+"""A real ``landed log serve`` in a process of its own, to be stopped or killed."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class Serving:
         self._errors = tempfile.TemporaryFile("a+")  # noqa: SIM115  # closed at the end of the block
         self.process = forked.Popen(
             [
-                *(sys.executable, "-m", "landed", "serve", "--engine", engine),
+                *(sys.executable, "-m", "landed", "log", "serve", "--engine", engine),
                 *("--listen", listen, *flags),
             ],
             stdout=subprocess.PIPE,

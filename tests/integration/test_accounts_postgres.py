@@ -138,7 +138,7 @@ async def test_sessions_that_are_killed_under_load_double_and_lose_nothing(
 
 async def test_a_rebuild_under_running_replicas_changes_no_answer(fleet: Fleet, base: Base) -> None:
     account = uuid4()
-    rebuild = ("projection", "rebuild", "--database", base.url, "--json")
+    rebuild = ("log", "projection", "rebuild", "--database", base.url, "--json")
     async with httpx.AsyncClient(timeout=20) as http:
         first = await deposit(http, fleet.replicas[0], account, 50, "k")
         done = await asyncio.to_thread(run_to_end, *rebuild)

@@ -1,4 +1,4 @@
-"""``landed copy``: a whole log goes from engine to engine, and nothing that can be noticed is lost."""
+"""``landed log copy``: a whole log goes from engine to engine, and nothing that can be noticed is lost."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ async def look(url: str) -> dict[str, Any]:
 
 
 def copy(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str, str]:
-    code = door.run(["copy", *arguments])
+    code = door.run(["log", "copy", *arguments])
     out, err = capsys.readouterr()
     return code, out, err
 

@@ -118,7 +118,7 @@ def rounds(folder: Path, count: int, seed: int) -> None:
             clients.add(run_and_kill(store, serving.port, promised, saves=saves, seed=seeded))
             audit_store(store, promised)
         url = f"landed://127.0.0.1:{serving.port}"
-        done = run_to_end("offline", "sync", str(store), "--log", url, "--json")
+        done = run_to_end("log", "queue", "sync", str(store), "--log", url, "--json")
         assert done.returncode == 0, done.stderr
         serving.stop()
     (client,) = clients
@@ -142,11 +142,11 @@ async def test_of_two_processes_only_one_sends(tmp_path: Path) -> None:
     async with await AsyncQueue.open(store) as queue:
         for number in range(3):
             await queue.enqueue(key, 1, f"{number}".encode())
-        sync = ("offline", "sync", str(store), "--log", f"sqlite:///{log}")
+        sync = ("log", "queue", "sync", str(store), "--log", f"sqlite:///{log}")
         second = await asyncio.to_thread(run_to_end, *sync)
         assert second.returncode == 1
         assert "in use by pid" in second.stderr
-        shown = await asyncio.to_thread(run_to_end, "offline", "status", str(store))
+        shown = await asyncio.to_thread(run_to_end, "log", "queue", "status", str(store))
         assert "3 queued" in shown.stdout
         async with await connect(f"sqlite:///{log}") as opened:
             assert (await queue.sync(opened)).landed == 3

@@ -1,4 +1,4 @@
-"""``landed serve`` and ``landed.connect`` on PostgreSQL."""
+"""``landed log serve`` and ``landed.connect`` on PostgreSQL."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ async def test_two_servers_and_an_embedded_log_share_one_log(postgres_place: Log
 
 
 def test_a_server_that_cannot_begin_says_why_in_one_line(postgres_place: LogDatabase) -> None:
-    ended = run_to_end("serve", "--engine", postgres_place.url(database="nowhere"))
+    ended = run_to_end("log", "serve", "--engine", postgres_place.url(database="nowhere"))
     assert ended.returncode == 1
     assert "does not exist" in ended.stderr.splitlines()[-1]
     assert "Traceback" not in ended.stderr

@@ -19,7 +19,7 @@ from tests.unit.log.server.peer import write
 
 def new_key(path: Path, name: str) -> str:
     """Run the command of the guide; returns what it says to the caller."""
-    made = run_to_end("key", name, "--client-id", "any")
+    made = run_to_end("log", "keygen", name, "--client-id", "any")
     with path.open("a") as callers:
         callers.write(made.stdout)
     return made.stderr.strip().partition("=")[2]
@@ -28,14 +28,14 @@ def new_key(path: Path, name: str) -> str:
 @pytest.mark.parametrize(
     ("flags", "words"),
     [
-        ([], "say who may connect"),
+        ([], "Add --callers"),
         (["--callers", "callers.toml"], "--callers needs --tls-cert and --tls-key"),
-        (["--tls-cert", "cert.pem"], "belong together"),
+        (["--tls-cert", "cert.pem"], "must be used together"),
         (["--tls-client-ca", "ca.pem"], "needs --tls-cert"),
     ],
 )
 def test_a_server_that_anybody_could_use_does_not_start(flags: list[str], words: str) -> None:
-    left = run_to_end("serve", "--engine", "memory:", "--listen", "0.0.0.0:0", *flags)
+    left = run_to_end("log", "serve", "--engine", "memory:", "--listen", "0.0.0.0:0", *flags)
     assert left.returncode == 2
     assert words in left.stderr
     assert "Traceback" not in left.stderr

@@ -1,4 +1,4 @@
-"""``landed serve`` as a process: its knobs, its signals, its one-line reasons, its operator's port."""
+"""``landed log serve`` as a process: its knobs, its signals, its one-line reasons, its operator's port."""
 
 import asyncio
 import json
@@ -113,7 +113,7 @@ async def test_a_stop_answers_what_was_received_and_a_restart_goes_on(tmp_path):
 def test_a_port_in_use_is_one_line_and_exit_code_1():
     with Serving("memory:") as serving:
         address = f"127.0.0.1:{serving.port}"
-        ended = run_to_end("serve", "--engine", "memory:", "--listen", address)
+        ended = run_to_end("log", "serve", "--engine", "memory:", "--listen", address)
         assert (1, "") == (ended.returncode, ended.stdout)
         assert f"landed: cannot listen on {address}: address already in use\n" == ended.stderr
 
@@ -121,7 +121,9 @@ def test_a_port_in_use_is_one_line_and_exit_code_1():
 def test_a_file_in_use_is_one_line_and_exit_code_1(tmp_path):
     path = tmp_path / "log.db"
     with Serving(f"sqlite:///{path}") as serving:
-        ended = run_to_end("serve", "--engine", f"sqlite:///{path}", "--listen", "127.0.0.1:0")
+        ended = run_to_end(
+            "log", "serve", "--engine", f"sqlite:///{path}", "--listen", "127.0.0.1:0"
+        )
         assert (1, "") == (ended.returncode, ended.stdout)
         assert str(serving.process.pid) in ended.stderr
         assert 1 == ended.stderr.count("\n")

@@ -1,4 +1,4 @@
-"""The published Rust client against ``landed serve``: built by cargo, and skipped where there is none."""
+"""The published Rust client against ``landed log serve``: built by cargo, and skipped where there is none."""
 
 from __future__ import annotations
 

@@ -1,14 +1,14 @@
 """The list of subcommands, and what all of them have in common.
 
 Exit codes: 0 done, 1 failed, 2 used wrongly; 130 interrupted. A user's mistake is one line, never a
-traceback. Deployment settings can also be set in the environment; see ``FROM_ENVIRONMENT``.
+traceback. Only deployment settings have an ``envvar``. Confirmations, approvals and the actor are never
+read from the environment, where a leftover variable would apply to every later command.
 """
 
 from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Iterable
 from importlib import import_module
 from typing import Any, Final
 
@@ -31,8 +31,6 @@ COMMANDS: Final = {
         "dev": ("dev", "Run your program on this machine, without accounts or secrets."),
         "receive": ("webhooks.receive", "Receive webhooks, and keep each event once."),
         "worker": ("webhooks.worker", "Run handlers, jobs and effects."),
-        "serve": ("log.serve", "Serve an event log on a port."),
-        "key": ("log.key", "Make a key for a caller of landed serve."),
         "accounts": ("demo.accounts", "Serve the example of an account service."),
         "migrate": ("webhooks.migrate", "Create or update the tables in a database."),
     },
@@ -52,11 +50,9 @@ COMMANDS: Final = {
         "doctor": ("webhooks.doctor", "Check a database and its settings."),
         "version": ("version", "Print the version."),
     },
-    "Log files": {
-        "log": ("log.entries", "Read, write and watch a log; back up and repair its file."),
-        "copy": ("log.copy", "Copy a whole log to another engine."),
-        "projection": ("log.projection", "Rebuild stored states from the log."),
-        "offline": ("log.offline", "A device's queue: look at it, send it, repair it."),
+    "Event log": {
+        # The repair module adds the last commands to the group.
+        "log": ("log.repair", "Serve, read, copy and repair an event log."),
     },
     "Test": {
         "explore": (
@@ -68,19 +64,6 @@ COMMANDS: Final = {
 }
 """Every command by its section of the list: the module that holds it, and its line. A command is loaded
 when it is asked for: to load them all takes longer than to run most of them."""
-
-_LOGGING: Final = ("--log-format", "--verbose")
-FROM_ENVIRONMENT: Final = {
-    "serve": (
-        *("--engine", "--listen", "--advertise", "--callers", "--admin", "--set", "--loop"),
-        *("--tls-cert", "--tls-key", "--tls-client-ca", *_LOGGING),
-    ),
-    "receive": ("--listen", *_LOGGING),
-    "worker": ("--queues", "--concurrency", "--admin", *_LOGGING),
-    "accounts": ("--listen", "--verbose"),
-}
-"""The deployment settings of each server. Confirmations, approvals and the name of the actor are never
-read from the environment, where a leftover variable would apply to every later command."""
 
 _BY_NAME: Final = {name: entry for section in COMMANDS.values() for name, entry in section.items()}
 
@@ -105,9 +88,7 @@ class Commands(TyperGroup):
         else:
             holder.command(cmd_name)(found)
         group: Any = typer.main.get_command(holder)
-        command = group.commands[cmd_name]
-        read_environment(command, FROM_ENVIRONMENT.get(cmd_name, ()))
-        return command
+        return group.commands[cmd_name]
 
     def format_commands(self, ctx: Any, formatter: Any) -> None:  # noqa: ARG002
         """Write the list from the table, its second column aligned through all sections."""
@@ -166,17 +147,6 @@ def run(arguments: list[str]) -> int:
         return _failed(how, EXIT_MISUSED)
     except KeyboardInterrupt:
         return EXIT_INTERRUPTED
-
-
-def read_environment(command: Any, flags: Iterable[str]) -> None:
-    """Let these options of a command be set as ``LANDED_<OPTION>``: ``--tls-key`` as ``LANDED_TLS_KEY``.
-
-    ``command`` is ``Any`` because its class differs between the releases of typer.
-    """
-    for parameter in command.params:
-        if (flag := parameter.opts[0]) in flags:
-            parameter.envvar = "LANDED_" + flag.lstrip("-").replace("-", "_").upper()
-            parameter.show_envvar = True
 
 
 def _shown(message: str, arguments: list[str]) -> str:

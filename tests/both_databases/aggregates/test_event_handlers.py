@@ -299,7 +299,7 @@ async def test_events_written_after_a_restore_are_handled(ledger_db, tmp_path):
         await cards.do(redeem, "c", 0)
     async with recording(ledger_db) as cards:
         await cards.do(redeem, "c", 1)
-    assert await asyncio.to_thread(run, ["copy", log, backup]) == 0
+    assert await asyncio.to_thread(run, ["log", "copy", log, backup]) == 0
     async with recording(ledger_db) as cards:
         await cards.do(redeem, "c", 2)
         await cards.work_until(2)

@@ -249,7 +249,7 @@ async def test_a_running_replica_notices_that_its_server_was_restored(url, tmp_p
     restored = f"sqlite:///{tmp_path}/restored.sqlite"
     async with started(url) as landed:
         await landed.run(change, key=1, card="c", cents=100)
-    assert await asyncio.to_thread(run, ["copy", url, restored]) == 0
+    assert await asyncio.to_thread(run, ["log", "copy", url, restored]) == 0
     async with AsyncExitStack() as stack:
         async with _served(url) as (address, port):
             survivor = await stack.enter_async_context(started(address))

@@ -37,7 +37,7 @@ class Layout(NamedTuple):
     """Where the log lives, and where folded states live."""
 
     log: str
-    """``sqlite``: with ``landed serve``. ``postgres``: every replica writes it itself."""
+    """``sqlite``: with ``landed log serve``. ``postgres``: every replica writes it itself."""
     projection: str
     """``memory`` or ``postgres``."""
 

@@ -40,7 +40,9 @@ async def test_a_log_is_moved_to_jetstream_and_back(
     feed = await old.entries()
     await old.close()
 
-    assert run(["copy", f"sqlite:///{tmp_path}/old.db", f"{there}&file={tmp_path}/1.db"]) == 0
+    assert (
+        run(["log", "copy", f"sqlite:///{tmp_path}/old.db", f"{there}&file={tmp_path}/1.db"]) == 0
+    )
     first = await writing(store_on(nats_cluster, name, tmp_path / "1.db"))
     assert await first.entries() == feed
     assert await first.land(write(key(), 4)) == 4
@@ -50,12 +52,16 @@ async def test_a_log_is_moved_to_jetstream_and_back(
     feed = await second.entries()
     await second.close()
 
-    assert run(["copy", f"{there}&file={tmp_path}/3.db", f"sqlite:///{tmp_path}/new.db"]) == 0
+    assert (
+        run(["log", "copy", f"{there}&file={tmp_path}/3.db", f"sqlite:///{tmp_path}/new.db"]) == 0
+    )
     new = await on_sqlite(tmp_path / "new.db")
     assert await new.entries() == feed
     await new.close()
     capsys.readouterr()
-    assert run(["copy", f"sqlite:///{tmp_path}/new.db", f"{there}&file={tmp_path}/4.db"]) == 2
+    assert (
+        run(["log", "copy", f"sqlite:///{tmp_path}/new.db", f"{there}&file={tmp_path}/4.db"]) == 2
+    )
     assert "nothing is copied over a log" in capsys.readouterr().err
 
 

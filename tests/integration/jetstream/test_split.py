@@ -73,7 +73,16 @@ class Machines(Cluster):
 
     def _start(self, at: int) -> None:
         address = self.address(at)
-        words = ("serve", "--engine", self.engine(at), "--listen", address, "--advertise", address)
+        words = (
+            "log",
+            "serve",
+            "--engine",
+            self.engine(at),
+            "--listen",
+            address,
+            "--advertise",
+            address,
+        )
         process = subprocess.Popen(
             self.command(at, *words, "--insecure", "--log-format", "none"),
             stdout=subprocess.PIPE,

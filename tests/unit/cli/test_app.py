@@ -3,7 +3,6 @@
 import json
 import subprocess
 import sys
-from typing import Annotated
 
 import pytest
 import typer
@@ -27,10 +26,7 @@ def scratch(monkeypatch):
 
     class Late:
         def main(self, **options):
-            command = typer.main.get_command(app)
-            for subcommand in command.commands.values():
-                cli.read_environment(subcommand, ("--page-size", "--set"))
-            return command.main(**options)
+            return typer.main.get_command(app).main(**options)
 
     monkeypatch.setattr(cli, "app", Late())
     return app
@@ -77,7 +73,12 @@ def test_the_list_of_commands_and_the_package_load_nothing_heavy():
 
 
 def test_wrong_usage_is_exit_code_2(capsys):
-    for arguments in (["nonsense"], ["serve"], ["serve", "--engine"], ["serve", "--nonsense"]):
+    for arguments in (
+        ["nonsense"],
+        ["log", "serve"],
+        ["log", "serve", "--engine"],
+        ["log", "serve", "--nonsense"],
+    ):
         code, out, err = run(capsys, *arguments)
         assert (2, "") == (code, out)
         assert err.splitlines()[-1].startswith("Error: ")
@@ -104,26 +105,23 @@ def test_only_deployment_settings_are_read_from_the_environment():
     read = {one.opts[0] for command in commands for one in options_of(command) if one.envvar}
     assert read == {
         *("--engine", "--listen", "--port", "--advertise", "--admin"),
-        *("--callers", "--tls-cert", "--tls-key", "--tls-client-ca", "--set", "--loop"),
-        *("--queues", "--concurrency", "--log-format", "--verbose"),
+        *("--callers", "--tls-cert", "--tls-key", "--tls-client-ca", "--set"),
+        *("--queues", "--concurrency", "--log-format"),
     }
 
 
-def test_a_flag_wins_over_the_environment_and_the_environment_over_the_default(
-    capsys, scratch, monkeypatch
-):
-    @scratch.command()
-    def show(
-        page_size: Annotated[int, typer.Option("--page-size")] = 10,
-        settings: Annotated[list[str] | None, typer.Option("--set")] = None,
-    ) -> None:
-        typer.echo(f"{page_size} {settings or []}")
+def test_a_flag_wins_over_the_environment_and_the_environment_over_the_default(monkeypatch):
+    serve = cli.app.get_command(None, "log").commands["serve"]
 
-    assert (0, "10 []\n", "") == run(capsys, "show")
-    monkeypatch.setenv("LANDED_PAGE_SIZE", "20")
+    def parse(*arguments):
+        params = serve.make_context("serve", ["--engine", "memory:", *arguments]).params
+        return params["listen"], list(params["settings"] or ())
+
+    assert parse() == ("127.0.0.1:10000", [])
+    monkeypatch.setenv("LANDED_LISTEN", "127.0.0.1:1")
     monkeypatch.setenv("LANDED_SET", "a=1 b=2")
-    assert (0, "20 ['a=1', 'b=2']\n", "") == run(capsys, "show")
-    assert (0, "30 ['c=3']\n", "") == run(capsys, "show", "--page-size", "30", "--set", "c=3")
+    assert parse() == ("127.0.0.1:1", ["a=1", "b=2"])
+    assert parse("--listen", "127.0.0.1:2", "--set", "c=3") == ("127.0.0.1:2", ["c=3"])
 
 
 @pytest.mark.parametrize("port", ["65536", "-1", "http"])

@@ -13,7 +13,7 @@ ALL = dict(commands(cli.app))
 
 
 @pytest.mark.parametrize(
-    "group", [(), *sorted({path[:1] for path in ALL if len(path) > 1})], ids=str
+    "group", [(), *sorted({path[:-1] for path in ALL if len(path) > 1})], ids=str
 )
 def test_a_list_of_commands_says_of_each_in_one_whole_line_what_it_does(capsys, group):
     """Guards against lines that a terminal of 80 columns cuts short or wraps."""

@@ -23,12 +23,19 @@ def test_without_extras_every_command_works_or_names_the_extra_in_one_sentence()
     assert len(ended) > 35
     for name, (code, said) in ended.items():
         # These three look for an address of another machine, or for a server, and there is none.
-        assert code in (0, 2) or name in ("serve", "log list", "log watch"), (name, code)
+        assert code in (0, 2) or name in ("log serve", "log list", "log watch"), (name, code)
         if code:
             assert said.splitlines()[-1].startswith(("landed: ", "Error: ")), (name, said)
     needing = {name for name, (_, said) in ended.items() if "pip install" in said}
     assert {"demo", "accounts", "worker", "doctor"} <= needing
-    assert not needing & {"conform", "copy", "explore", "serve", "version", "offline status"}
+    assert not needing & {
+        "conform",
+        "log copy",
+        "explore",
+        "log serve",
+        "version",
+        "log queue status",
+    }
 
 
 def test_the_first_programs_run_with_what_the_readme_installs():

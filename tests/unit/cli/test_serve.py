@@ -1,4 +1,4 @@
-"""What ``landed serve`` takes, and what it refuses before it opens anything."""
+"""What ``landed log serve`` takes, and what it refuses before it opens anything."""
 
 import asyncio
 import ctypes
@@ -61,7 +61,7 @@ def test_what_is_no_address_is_said(text):
 @pytest.mark.parametrize("flag", ["--listen", "--admin"])
 @pytest.mark.parametrize("address", ["0.0.0.0:0", "[::]:0", "10.0.0.1:0", "example.org:0"])
 def test_beyond_loopback_it_listens_only_if_told_aloud(capsys, flag, address):
-    code = door.run(["serve", "--engine", "memory:", flag, address])
+    code = door.run(["log", "serve", "--engine", "memory:", flag, address])
     assert 2 == code
     err = capsys.readouterr().err
     assert "--insecure" in err
@@ -86,7 +86,7 @@ def test_beyond_loopback_it_listens_only_if_told_aloud(capsys, flag, address):
     ],
 )
 def test_what_cannot_work_is_said_and_is_exit_code_2(capsys, arguments, says):
-    assert 2 == door.run(["serve", "--listen", "127.0.0.1:0", *arguments])
+    assert 2 == door.run(["log", "serve", "--listen", "127.0.0.1:0", *arguments])
     out, err = capsys.readouterr()
     assert "" == out
     assert says in err
@@ -206,16 +206,16 @@ async def test_a_commit_in_doubt_ends_the_process_with_a_reason(monkeypatch, cap
     async with dial(int(first.removeprefix("landed: listening on 127.0.0.1:"))) as peer:
         with pytest.raises(EOFError):
             await peer.ask(write(1))
-    with pytest.raises(StorageError, match="unknown what it wrote"):
+    with pytest.raises(StorageError, match="outcome of that commit is unknown"):
         await serving
 
 
 _THREADS_THAT_ALLOCATE = """
 import ctypes, threading
-from landed.cli.log.serve import _one_heap
+from landed.cli.log.serve import _tune_allocator
 
 libc = ctypes.CDLL(None)
-_one_heap()
+_tune_allocator()
 threads = [threading.Thread(target=libc.malloc, args=(100_000,)) for _ in range(8)]
 for thread in threads:
     thread.start()
@@ -240,14 +240,14 @@ def test_the_threads_of_a_server_share_one_heap():
 
 def test_the_lines_of_a_key_are_read_whatever_its_caller_is_called(tmp_path, capsys):
     """Guards against a callers' file that a command of ours has made unreadable."""
-    assert door.run(["key", 'the "new" till']) == 0
+    assert door.run(["log", "keygen", 'the "new" till']) == 0
     path = tmp_path / "callers.toml"
     path.write_text(capsys.readouterr().out)
     Access(path)
-    assert door.run(["key", "till", "--client-id", "seven"]) == 2
+    assert door.run(["log", "keygen", "till", "--client-id", "seven"]) == 2
     out, err = capsys.readouterr()
     assert out == ""
-    assert "--client-id is a UUID" in err
+    assert "--client-id must be a UUID" in err
 
 
 async def test_a_certificate_is_renewed_although_the_callers_make_no_sense(tmp_path, monkeypatch):
@@ -259,9 +259,9 @@ async def test_a_certificate_is_renewed_although_the_callers_make_no_sense(tmp_p
     loaded = asyncio.Event()
     monkeypatch.setattr("landed.shared.tls.load_certificate", lambda *_: loaded.set())
     notes = []
-    guard = cli_serve.Guard(callers, certificate, certificate)
+    guard = cli_serve.SecurityFiles(callers, certificate, certificate)
     following = asyncio.create_task(
-        cli_serve._follow_files(
+        cli_serve._watch_files(
             guard, None, Access(callers), object(), lambda name, _: notes.append(name)
         )
     )
@@ -280,5 +280,5 @@ def test_callers_with_certificates_need_an_authority_when_the_server_starts(tmp_
     callers.write_text("[till]\ncertificate = 'till'\nclient_id = 'any'\n")
     listen = f"unix:{tmp_path}/log"
     flags = ["--engine", "memory:", "--listen", listen, "--callers", str(callers)]
-    assert door.run(["serve", *flags]) == 2
+    assert door.run(["log", "serve", *flags]) == 2
     assert "--tls-client-ca" in capsys.readouterr().err

@@ -83,10 +83,10 @@ def test_an_address_that_is_refused_is_told_without_its_password(opener: str, ad
 @pytest.mark.parametrize(
     "command",
     [
-        ("copy", "{}", "sqlite:///nowhere"),
-        ("serve", "{}"),
-        ("serve", "--engine", "{}"),
-        ("serve", "--engine={}"),
+        ("log", "copy", "{}", "sqlite:///nowhere"),
+        ("log", "serve", "{}"),
+        ("log", "serve", "--engine", "{}"),
+        ("log", "serve", "--engine={}"),
         ("migrate", "--database", "{}x:"),
         ("accounts", "--projection", "{}"),
         ("accounts", "--port", "{}"),

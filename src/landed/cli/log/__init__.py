@@ -1,1 +1,1 @@
-"""Commands about event logs and offline queues."""
+"""The ``landed log`` commands, for event logs and device queues."""

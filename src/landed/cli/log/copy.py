@@ -1,4 +1,4 @@
-"""``landed copy``: move a whole log to another engine."""
+"""The ``landed log copy`` command."""
 
 from __future__ import annotations
 
@@ -21,40 +21,42 @@ if TYPE_CHECKING:
 _SQLITE: Final = "sqlite:///"
 _POSTGRES: Final = ("postgresql://", "postgres://")
 _JETSTREAM: Final = "nats:"
-_HOW: Final = (
-    "a log is copied from and to sqlite:///path, postgresql://user@host/database and "
+_URL_FORMS: Final = (
+    "The log URL must be sqlite:///path, postgresql://user@host/database or "
     "nats://a,b,c/name?file=path"
 )
 
 
 def copy(
-    source: Annotated[str, typer.Argument(metavar="FROM", help="The log to copy.")],
-    target: Annotated[str, typer.Argument(metavar="TO", help="The copy; must not exist yet.")],
+    source: Annotated[str, typer.Argument(metavar="FROM", help="URL of the log to copy.")],
+    target: Annotated[
+        str, typer.Argument(metavar="TO", help="URL of the new log. It must not exist yet.")
+    ],
     as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,
 ) -> None:
-    """Copy a whole log to another engine, compare both sides in full, and only then open it.
+    """Copy a log to another storage engine and verify the copy.
 
-    Everything keeps its numbers: versions, events, client ids, sequences, times, trims, deletes, and the
-    order of the feed. The copy is the same log with a higher restore epoch, so projections compute their
-    states again. FROM is not changed. Stop its writers first: a file that is in use is
-    refused, and writers on PostgreSQL are told busy until the copy is done; what is written to FROM
-    after that is not in the copy.
+    The copy can be opened only after both sides have been compared in full. It keeps all versions,
+    events, client ids, sequences, timestamps, trims, deletes and the feed order. Its restore epoch
+    is higher, so projections are recomputed.
 
-    After a kill or an error run the same command again: it continues. Leaves with 1 if the
-    two sides differ.
+    FROM is not changed. Stop its writers first. A SQLite file that is in use is rejected, and
+    PostgreSQL writers get a busy response during the copy. Later writes to FROM are not copied.
 
-    Example: landed copy sqlite:///log.db postgresql://app@db/shop
+    If the command is interrupted, run it again to resume. Exits with 1 if the two sides differ.
 
-    And back: landed copy postgresql://app@db/shop sqlite:////var/lib/shop/log.db
+    Example: landed log copy sqlite:///log.db postgresql://app@db/shop
+
+    To copy back: landed log copy postgresql://app@db/shop sqlite:////var/lib/shop/log.db
     """
     from landed.log.storage.copy import copy_log
 
     if source == target:
-        raise ConfigurationError("FROM and TO are the same")
+        raise ConfigurationError("FROM and TO are the same log. Choose another target.")
     with ExitStack() as open_now:
         original = open_now.enter_context(_source(source))
         copy_of_it = open_now.enter_context(_target(target))
-        with _watched() as progress:
+        with _progress_bar() as progress:
             copied = copy_log(original, copy_of_it, progress=progress)
     _print(copied, target, as_json=as_json)
     if copied.differences:
@@ -118,13 +120,13 @@ def _target(url: str) -> Iterator[CopyTarget]:
 
 
 def _path(url: str) -> str:
-    """The file of a URL; empty where it names none."""
+    """Return the file path of a SQLite URL, or an empty string for other URLs."""
     if not url.startswith(_SQLITE):
         return ""
     path, _, query = url.removeprefix(_SQLITE).partition("?")
     if query or not path:
         raise ConfigurationError(
-            f"a log on SQLite is named by its file, sqlite:///path: {redacted(url)!r}"
+            f"A SQLite log URL must be sqlite:///path, without options. Got {redacted(url)!r}."
         )
     return unquote(path)
 
@@ -140,15 +142,15 @@ def _dsn(url: str) -> Dsn:
 
     for scheme in _POSTGRES:
         if url.startswith(scheme):
-            # Options of the engine are accepted and ignored.
+            # Engine options do not affect a copy, so the server's URL can be reused.
             own = ("accept_data_loss", "prepare")
             return parse_dsn(SCHEME + url.removeprefix(scheme), own=own)
-    raise ConfigurationError(f"{_HOW}: {redacted(url)!r}")
+    raise ConfigurationError(f"{_URL_FORMS}. Got {redacted(url)!r}.")
 
 
 @contextmanager
-def _watched() -> Iterator[CopyProgress]:
-    """A bar on standard error, if that is a terminal."""
+def _progress_bar() -> Iterator[CopyProgress]:
+    """Show a progress bar on standard error if it is a terminal."""
     from rich.console import Console
     from rich.progress import Progress as Bar
 
@@ -177,12 +179,12 @@ def _print(copied: Copied, target: str, *, as_json: bool) -> None:
         f"{copied.entries} entries, {copied.aggregates} aggregates, {copied.sequences} sequences"
     )
     if identity is None:
-        typer.echo(f"{counts}: the two sides differ, and {target} was not made a log")
+        typer.echo(f"{counts}: the two sides differ, so {target} cannot be opened as a log")
         return
     if copied.resumed_after:
         typer.echo(f"continued after position {copied.resumed_after}")
     typer.echo(f"{counts}: the same on both sides, digest {copied.digest}")
     typer.echo(
         f"log {identity.log_id} at restore epoch {identity.restore_epoch}, up to position "
-        f"{copied.position}; what FROM takes from now on is not in it"
+        f"{copied.position}. Later writes to FROM are not in the copy."
     )

@@ -1,4 +1,4 @@
-"""``landed log read`` and its like: what is in any log, in process or behind a server."""
+"""The ``landed log`` group, and its commands that read and write an embedded or remote log."""
 
 from __future__ import annotations
 
@@ -11,7 +11,11 @@ from uuid import UUID, uuid4
 
 import typer
 
-from landed.cli.log.repair import log
+from landed.cli.log.copy import copy
+from landed.cli.log.key import keygen
+from landed.cli.log.offline import queue
+from landed.cli.log.projection import projection
+from landed.cli.log.serve import serve
 from landed.cli.operator import Answer, command, key_of
 
 if TYPE_CHECKING:
@@ -20,15 +24,35 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_Url = Annotated[str, typer.Argument(metavar="URL", help="sqlite:///log.db, landed://host:port …")]
-_Key = Annotated[str, typer.Argument(metavar="ORG/TYPE/ID", help="The aggregate: three UUIDs.")]
+log = typer.Typer()
+log.command()(serve)
+log.command()(keygen)
+log.command()(copy)
+log.add_typer(
+    projection, name="projection", help="Rebuild stored states from the log.", no_args_is_help=True
+)
+log.add_typer(
+    queue, name="queue", help="Inspect, sync and repair a device queue.", no_args_is_help=True
+)
+
+_Url = Annotated[
+    str,
+    typer.Argument(metavar="URL", help="The log, such as sqlite:///log.db or landed://host:port."),
+]
+_Key = Annotated[
+    str, typer.Argument(metavar="ORG/TYPE/ID", help="The aggregate key, as three UUIDs.")
+]
 _Writer = Annotated[
     UUID | None,
-    typer.Option("--client-id", help="The client id to write as; a new one by default."),
+    typer.Option("--client-id", help="Client id to write as. Defaults to a random id."),
 ]
 _Expected = Annotated[
     int | None,
-    typer.Option("--expect", metavar="VERSION", help="Refuse unless it has this version; 0: none."),
+    typer.Option(
+        "--expect",
+        metavar="VERSION",
+        help="Fail unless the aggregate has this version. 0 means that it must not exist.",
+    ),
 ]
 
 
@@ -36,9 +60,11 @@ _Expected = Annotated[
 def read(
     url: _Url,
     key: _Key,
-    first: Annotated[int, typer.Option("--from", metavar="VERSION", help="Begin there.")] = 1,
+    first: Annotated[
+        int, typer.Option("--from", metavar="VERSION", help="First version to print.")
+    ] = 1,
 ) -> Answer:
-    """Print what happened to one aggregate, the eldest first.
+    """Print the events of an aggregate, oldest first.
 
     Example: landed log read sqlite:///log.db ORG/TYPE/ID --from 10
     """
@@ -49,13 +75,15 @@ def read(
     async def batches(log: Log) -> list[Batch]:
         return [batch async for batch in log.read_all(wanted)]
 
-    found = [_told(batch) for batch in _with(url, batches)]
-    return Answer(found, [_line(told) for told in found])
+    found = [_describe(batch) for batch in _run_on_log(url, batches)]
+    return Answer(found, [_line(document) for document in found])
 
 
 @command(log, name="list")
 def list_(url: _Url) -> Answer:
-    """Print every aggregate with its newest version. Takes as long as reading the whole feed.
+    """Print every aggregate with its latest version.
+
+    This reads the whole feed, which can take long on a large log.
 
     Example: landed log list landed://127.0.0.1:10000
     """
@@ -63,7 +91,7 @@ def list_(url: _Url) -> Answer:
     async def aggregates(log: Log) -> dict[str, int]:
         return {str(key): version async for key, version in log.aggregates()}
 
-    newest = _with(url, aggregates)
+    newest = _run_on_log(url, aggregates)
     return Answer(newest, [f"{key}  version {version}" for key, version in newest.items()])
 
 
@@ -71,36 +99,42 @@ def list_(url: _Url) -> Answer:
 def watch(
     url: _Url,
     after: Annotated[
-        int, typer.Option("--after", metavar="POSITION", help="Go on behind this position.")
+        int, typer.Option("--after", metavar="POSITION", help="Start after this feed position.")
     ] = 0,
-    as_json: Annotated[bool, typer.Option("--json", help="A JSON document a line.")] = False,
+    as_json: Annotated[
+        bool, typer.Option("--json", help="Print one JSON document per line.")
+    ] = False,
 ) -> None:
-    """Print every change as it comes, until Ctrl-C.
+    """Print changes as they are written, until Ctrl-C.
 
-    The number before each line is its position: --after goes on behind it.
+    Each line starts with its feed position. Pass it to --after to resume from there.
 
     Example: landed log watch landed://127.0.0.1:10000 --after 1000
     """
 
     def show(entry: FeedEntry) -> None:
-        told = {} if entry.batch is None else _told(entry.batch)
-        told |= {"position": entry.position, "key": str(entry.key), "kind": entry.kind.name.lower()}
+        document = {} if entry.batch is None else _describe(entry.batch)
+        document |= {
+            "position": entry.position,
+            "key": str(entry.key),
+            "kind": entry.kind.name.lower(),
+        }
         if as_json:
-            typer.echo(json.dumps(told, ensure_ascii=False))
+            typer.echo(json.dumps(document, ensure_ascii=False))
         elif entry.batch is None:
-            typer.echo(f"{entry.position}  {entry.key}  {told['kind']}")
+            typer.echo(f"{entry.position}  {entry.key}  {document['kind']}")
         else:
-            typer.echo(f"{entry.position}  {entry.key}  {_line(told)}")
+            typer.echo(f"{entry.position}  {entry.key}  {_line(document)}")
 
-    _with(url, lambda log: _follow(log, after, show))
+    _run_on_log(url, lambda log: _follow(log, after, show))
 
 
 @command(log)
 def append(
     url: _Url,
     key: _Key,
-    value: Annotated[str, typer.Argument(help="The event, as text.")],
-    event_type: Annotated[int, typer.Option("--type", min=1, help="The event's type.")] = 1,
+    value: Annotated[str, typer.Argument(help="The event payload, as a string.")],
+    event_type: Annotated[int, typer.Option("--type", min=1, help="The event type number.")] = 1,
     expect: _Expected = None,
     client_id: _Writer = None,
 ) -> Answer:
@@ -118,7 +152,7 @@ def append(
         expected_version=expect,
         enforce_sequence=False,
     )
-    (version,) = _with(url, lambda log: log.write(write)).versions
+    (version,) = _run_on_log(url, lambda log: log.write(write)).versions
     return Answer({"version": version}, [f"version {version}"])
 
 
@@ -127,11 +161,11 @@ def trim(
     url: _Url,
     key: _Key,
     keep_from: Annotated[
-        int, typer.Option("--keep-from", metavar="VERSION", min=1, help="The first to stay.")
+        int, typer.Option("--keep-from", metavar="VERSION", min=1, help="First version to keep.")
     ],
     client_id: _Writer = None,
 ) -> Answer:
-    """Drop what happened to an aggregate before a version.
+    """Remove an aggregate's events before a version.
 
     Example: landed log trim sqlite:///log.db ORG/TYPE/ID --keep-from 100
     """
@@ -139,7 +173,7 @@ def trim(
     from landed.shared.ids import ClientId
 
     wanted = Trim(key_of(key), keep_from, ClientId(client_id or uuid4()))
-    _with(url, lambda log: log.trim(wanted))
+    _run_on_log(url, lambda log: log.trim(wanted))
     return Answer({"first": keep_from}, [f"begins at version {keep_from} now"])
 
 
@@ -147,13 +181,15 @@ def trim(
 def delete(
     url: _Url,
     key: _Key,
-    expect: Annotated[int, typer.Option("--expect", metavar="VERSION", help="Its version now.")],
+    expect: Annotated[
+        int, typer.Option("--expect", metavar="VERSION", help="Current version of the aggregate.")
+    ],
     allow_recreate: Annotated[
-        bool, typer.Option("--allow-recreate", help="Its name may be used again.")
+        bool, typer.Option("--allow-recreate", help="Allow the aggregate key to be used again.")
     ] = False,
     client_id: _Writer = None,
 ) -> Answer:
-    """Delete an aggregate with all that happened to it.
+    """Delete an aggregate and all its events.
 
     Example: landed log delete sqlite:///log.db ORG/TYPE/ID --expect 12
     """
@@ -162,23 +198,23 @@ def delete(
 
     part = DeletePart(key_of(key), expect, allow_recreate, allow_continuation=allow_recreate)
     wanted = Delete(ClientId(client_id or uuid4()), (part,))
-    _with(url, lambda log: log.delete(wanted))
+    _run_on_log(url, lambda log: log.delete(wanted))
     return Answer({"deleted": key}, ["deleted"])
 
 
-def _with(url: str, ask: Callable[[Log], Awaitable[T]]) -> T:
-    """Ask an opened log one thing."""
+def _run_on_log(url: str, operation: Callable[[Log], Awaitable[T]]) -> T:
+    """Connect to a log, run one operation on it, and return the result."""
     from landed import connect
 
-    async def asked() -> T:
+    async def run() -> T:
         async with await connect(url) as log:
-            return await ask(log)
+            return await operation(log)
 
-    return asyncio.run(asked())
+    return asyncio.run(run())
 
 
 async def _follow(log: Log, after: int, take: Callable[[FeedEntry], None]) -> None:
-    """Go through the feed, on and on."""
+    """Pass each feed entry to ``take`` until cancelled."""
     from landed.log.rules import FeedRead
 
     while True:
@@ -188,8 +224,11 @@ async def _follow(log: Log, after: int, take: Callable[[FeedEntry], None]) -> No
         after = page.next_after
 
 
-def _told(batch: Batch) -> dict[str, Any]:
-    """A batch for people and programs. A value that is no JSON is shown as text, else as hexadecimal."""
+def _describe(batch: Batch) -> dict[str, Any]:
+    """Return a batch as a JSON document.
+
+    Payloads that are not JSON appear as text or hexadecimal.
+    """
     at = datetime.fromtimestamp(batch.server_ms / 1000, UTC).isoformat(timespec="milliseconds")
     events = [{"type": event.type_major, "value": _value(event.value)} for event in batch.events]
     return {"version": batch.version, "at": at, "client_id": str(batch.client_id), "events": events}
@@ -209,6 +248,8 @@ def _value(value: bytes) -> Any:
         return value.hex()
 
 
-def _line(told: dict[str, Any]) -> str:
-    events = "; ".join(json.dumps(event["value"], ensure_ascii=False) for event in told["events"])
-    return f"{told['version']}  {told['at']}  {events}"
+def _line(document: dict[str, Any]) -> str:
+    events = "; ".join(
+        json.dumps(event["value"], ensure_ascii=False) for event in document["events"]
+    )
+    return f"{document['version']}  {document['at']}  {events}"

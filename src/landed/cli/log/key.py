@@ -1,4 +1,4 @@
-"""``landed key``: a secret for one caller of ``landed serve``, and the lines that let it in."""
+"""The ``landed log keygen`` command."""
 
 from __future__ import annotations
 
@@ -12,19 +12,21 @@ from uuid import UUID
 import typer
 
 
-def key(
-    name: Annotated[str, typer.Argument(help="What the caller is called in logs.")],
+def keygen(
+    name: Annotated[str, typer.Argument(help="Name of the caller, as shown in server logs.")],
     program: Annotated[
         str | None,
         typer.Option(
             "--program",
             metavar="NAME",
-            help="The name given to Landed(…): the caller reads and writes what is this program's.",
+            help="Restrict the caller to the data of the application with this Landed(…) name.",
         ),
     ] = None,
     client_id: Annotated[
         str | None,
-        typer.Option("--client-id", metavar="UUID", help="It writes as this client and no other."),
+        typer.Option(
+            "--client-id", metavar="UUID", help="The only client id that the caller may write as."
+        ),
     ] = None,
     public_key: Annotated[
         Path | None,
@@ -33,17 +35,17 @@ def key(
             metavar="FILE",
             exists=True,
             dir_okay=False,
-            help="Let in who has this RSA key, in PEM, instead of making a new one.",
+            help="Authorize this RSA key (PEM) instead of generating an API key.",
         ),
     ] = None,
-    read_only: Annotated[bool, typer.Option("--read-only", help="It may only read.")] = False,
+    read_only: Annotated[bool, typer.Option("--read-only", help="Allow reads only.")] = False,
 ) -> None:
-    """Make a key for a caller of landed serve.
+    """Generate an API key for a caller of the log server.
 
-    The key goes to standard error and is shown once; the lines for the callers' file go to standard output,
-    so that >> callers.toml takes them.
+    The key is printed once, to standard error. The entry for the callers file is printed to
+    standard output, so you can append it with >> callers.toml.
 
-    Example: landed key till-1 --program shop
+    Example: landed log keygen till-1 --program shop
     """
     from landed.aggregates.key_records import Names
     from landed.log.protocol.key_pair import KeyPair
@@ -58,7 +60,7 @@ def key(
             writes_as = ANYBODY if client_id == ANYBODY else str(UUID(client_id))
     except ValueError:
         raise ConfigurationError(
-            f"--client-id is a UUID, or '{ANYBODY}' for a gateway: {client_id!r}"
+            f"--client-id must be a UUID, or '{ANYBODY}' for a gateway. Got {client_id!r}."
         ) from None
 
     secret = secrets.token_bytes(KEY_BYTES)

@@ -1,4 +1,4 @@
-"""``landed offline``: look at a device's queue, send it, and the few things a person decides."""
+"""The ``landed log queue`` commands, which inspect, sync and repair a device queue."""
 
 from __future__ import annotations
 
@@ -12,19 +12,21 @@ from landed.cli.operator import Answer, command, key_of
 if TYPE_CHECKING:
     from landed.offline import AsyncQueue, Status, Synced
 
-offline = typer.Typer()
+queue = typer.Typer()
 
-_Store = Annotated[Path, typer.Argument(help="The queue's file.", metavar="STORE")]
-_Log = Annotated[str, typer.Option("--log", help="The log: landed://host:port, or sqlite:///path.")]
+_Store = Annotated[Path, typer.Argument(help="Path of the queue file.", metavar="STORE")]
+_Log = Annotated[
+    str, typer.Option("--log", help="URL of the log: landed://host:port or sqlite:///path.")
+]
 
 
-@command(offline)
+@command(queue)
 def status(store: _Store) -> Answer:
-    """Show what is queued, and what is blocked and why.
+    """Show queued events and blocked aggregates.
 
-    Works while the application has the queue open.
+    This works while the application has the queue open.
 
-    Example: landed offline status notes.db
+    Example: landed log queue status notes.db
     """
     from landed.offline import status_of
 
@@ -40,19 +42,20 @@ def status(store: _Store) -> Answer:
     return Answer(_status_fields(found), lines)
 
 
-@command(offline)
+@command(queue)
 def sync(
     store: _Store,
     log: _Log,
     timeout: Annotated[
-        float, typer.Option(min=0, help="Seconds to keep trying; 0 for ever.")
+        float, typer.Option(min=0, help="Seconds to keep retrying. 0 means no limit.")
     ] = 60.0,
 ) -> Answer:
-    """Send what is queued, in order. Stopping it at any moment loses and doubles nothing.
+    """Send the queued events to the log, in order.
 
-    Exits with 1 if anything is left.
+    Interrupting the command never loses or duplicates an event. Exits with 1 if events remain
+    queued.
 
-    Example: landed offline sync notes.db --log landed://log.example:10000
+    Example: landed log queue sync notes.db --log landed://log.example:10000
     """
     from rich.console import Console
     from rich.progress import Progress
@@ -70,8 +73,8 @@ def sync(
             elif name == "offline.held":
                 bar.update(task, description=f"waiting: {fields['reason'][:60]}")
 
-        async def send(queue: AsyncQueue, opened: Any) -> Synced:
-            return await queue.sync(opened, timeout_s=timeout or None)
+        async def send(device: AsyncQueue, opened: Any) -> Synced:
+            return await device.sync(opened, timeout_s=timeout or None)
 
         synced: Synced = _with_queue(store, log, send, note=note)
     lines = [f"{synced.landed} landed, {synced.left} left", *map(_blocked_line, synced.blocked)]
@@ -82,7 +85,7 @@ def sync(
         )
         lines += [f"number {old} is {new} now" for old, new in synced.recovered.renumbered]
     if not synced.is_in_time:
-        lines.append(f"the time was up; last trouble: {synced.last_trouble or 'none'}")
+        lines.append(f"timed out; last error: {synced.last_trouble or 'none'}")
     document = {
         "landed": synced.landed,
         "left": synced.left,
@@ -94,39 +97,41 @@ def sync(
     return Answer(document, lines, is_good=not synced.left)
 
 
-@command(offline)
+@command(queue)
 def abandon(
     store: _Store,
-    number: Annotated[int, typer.Option(help="The event's number.")],
-    reason: Annotated[str, typer.Option(help="Why. Kept with the event.")],
+    number: Annotated[int, typer.Option(help="Sequence number of the event.")],
+    reason: Annotated[str, typer.Option(help="Reason, stored with the event.")],
 ) -> Answer:
-    """Give up one queued event; later ones are sent. Not undone.
+    """Permanently abandon a queued event.
 
-    Example: landed offline abandon notes.db --number 17 --reason "the form no longer exists"
+    The event is not sent again, and the events after it can be sent.
+
+    Example: landed log queue abandon notes.db --number 17 --reason "the form no longer exists"
     """
     from landed.offline import DeviceQueue
 
-    _insist_on(store)
-    with DeviceQueue.open(store) as queue:
-        queue.abandon(number, reason)
+    _require_file(store)
+    with DeviceQueue.open(store) as device:
+        device.abandon(number, reason)
     return Answer({"abandoned": number}, [f"number {number} is abandoned"])
 
 
-@command(offline)
+@command(queue)
 def unblock(
     store: _Store,
-    key: Annotated[str, typer.Option(help="The aggregate: org/type/id, three UUIDs.")],
+    key: Annotated[str, typer.Option(help="The aggregate key: ORG/TYPE/ID, as three UUIDs.")],
 ) -> Answer:
-    """Try a blocked aggregate again at the next sync.
+    """Retry a blocked aggregate at the next sync.
 
-    Example: landed offline unblock notes.db --key ORG/TYPE/ID
+    Example: landed log queue unblock notes.db --key ORG/TYPE/ID
     """
     from landed.offline import DeviceQueue
 
     aggregate = key_of(key)
-    _insist_on(store)
-    with DeviceQueue.open(store) as queue:
-        was_blocked = queue.unblock(aggregate)
+    _require_file(store)
+    with DeviceQueue.open(store) as device:
+        was_blocked = device.unblock(aggregate)
     line = "will be tried again" if was_blocked else "it was not blocked"
     return Answer({"key": key, "was_blocked": was_blocked}, [line])
 
@@ -137,21 +142,21 @@ def _with_queue(store: Path, url: str, work: Any, **options: Any) -> Any:
     from landed.log.connect import connect
     from landed.offline import AsyncQueue
 
-    _insist_on(store)
+    _require_file(store)
 
     async def run() -> Any:
-        async with await AsyncQueue.open(store, **options) as queue, await connect(url) as log:
-            return await work(queue, log)
+        async with await AsyncQueue.open(store, **options) as device, await connect(url) as log:
+            return await work(device, log)
 
     return asyncio.run(run())
 
 
-def _insist_on(store: Path) -> None:
-    """A mistyped path must not make a new, empty queue with an identity of its own."""
+def _require_file(store: Path) -> None:
+    """Reject a missing file, so that a mistyped path does not create a new queue."""
     from landed.shared.errors import ConfigurationError
 
     if not store.is_file():
-        raise ConfigurationError(f"there is no queue at {store}")
+        raise ConfigurationError(f"There is no queue at {store}. Check the path.")
 
 
 def _status_fields(found: Status) -> dict[str, object]:

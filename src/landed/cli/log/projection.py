@@ -1,4 +1,4 @@
-"""``landed projection``: rebuild states that are kept in PostgreSQL."""
+"""The ``landed log projection`` commands, for projections stored in PostgreSQL."""
 
 from __future__ import annotations
 
@@ -16,18 +16,18 @@ def rebuild(
     database: Annotated[
         str, typer.Option("--database", metavar="URL", help="postgresql://user@host/database")
     ],
-    name: Annotated[str, typer.Option("--name", help="Of the projection.")] = "accounts",
+    name: Annotated[str, typer.Option("--name", help="Name of the projection.")] = "accounts",
 ) -> Answer:
-    """Compute all states from the log again.
+    """Recompute all states from the log.
 
-    Safe while replicas run; answers are found again. Needed after a log was restored from a backup
-    without `landed log restored`, or when events mean something else than before. Another log under the
-    same name is noticed without this.
+    This is safe while replicas are running, and stored responses are recovered too. Run it after
+    restoring a log without `landed log restored`, or after changing how events are applied. A
+    different log under the same name is detected automatically.
 
-    Example: landed projection rebuild --database postgresql://app@db/app --name accounts
+    Example: landed log projection rebuild --database postgresql://app@db/app --name accounts
     """
-    from landed.aggregates.projections.postgres import rebuild as begin_anew
+    from landed.aggregates.projections.postgres import rebuild as rebuild_projection
 
-    folds = begin_anew(database, name)
-    line = f"{name}: {folds} projection(s) start again; states are computed when they are next read"
+    folds = rebuild_projection(database, name)
+    line = f"{name}: reset {folds} projection(s). Each state is recomputed when it is next read."
     return Answer({"projection": name, "folds": folds}, [line])

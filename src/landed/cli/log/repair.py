@@ -1,4 +1,4 @@
-"""``landed log``: back up a log file, check it, and the few things an operator may change in it."""
+"""The ``landed log`` commands that back up, verify and repair a SQLite log file."""
 
 from __future__ import annotations
 
@@ -8,17 +8,18 @@ from uuid import UUID
 
 import typer
 
+from landed.cli.log.entries import log
 from landed.cli.operator import Answer, ByOption, actor_of, command, key_of
 
-log = typer.Typer()
-
-_Log = Annotated[Path, typer.Argument(help="The log file.", metavar="PATH")]
-_Reason = Annotated[str, typer.Option(help="Why. Kept with the log.")]
+_Log = Annotated[Path, typer.Argument(help="Path of the log file.", metavar="PATH")]
+_Reason = Annotated[str, typer.Option(help="Reason, stored in the log's repair history.")]
 
 
 @command(log)
 def verify(path: _Log) -> Answer:
-    """Check every entry and every index. Exits with 1 if anything is damaged.
+    """Check all entries and indexes of a log file.
+
+    Exits with 1 if anything is damaged.
 
     Example: landed log verify log.db
     """
@@ -48,12 +49,15 @@ def verify(path: _Log) -> Answer:
 @command(log)
 def backup(
     path: _Log,
-    target: Annotated[Path, typer.Argument(metavar="TO", help="The copy; nothing yet.")],
+    target: Annotated[
+        Path, typer.Argument(metavar="TO", help="Path of the backup. It must not exist yet.")
+    ],
 ) -> Answer:
-    """Copy a file while it is in use, as it is at one moment.
+    """Make a consistent backup of a file that is in use.
 
-    Writers do not wait. Works for an offline queue or a ledger on SQLite as well. Do not use `cp`:
-    the newest writes are in a second file. After putting a log back: landed log restored PATH.
+    Writers are not blocked. This also works for a device queue or an application's SQLite database.
+    Do not use `cp`, which misses the latest writes in the WAL file. After restoring a log, run
+    landed log restored PATH.
 
     Example: landed log backup log.db /backups/monday.db
     """
@@ -66,19 +70,21 @@ def backup(
 @command(log)
 def lower_sequence(
     path: _Log,
-    key: Annotated[str, typer.Option(help="The aggregate: org/type/id, three UUIDs.")],
+    key: Annotated[str, typer.Option(help="The aggregate key: ORG/TYPE/ID, as three UUIDs.")],
     client_id: Annotated[UUID, typer.Option(help="The client id whose sequence is wrong.")],
-    to: Annotated[int, typer.Option(min=0, help="The new highest sequence; 0: it never wrote.")],
+    to: Annotated[
+        int, typer.Option(min=0, help="New highest sequence. 0 means that the client never wrote.")
+    ],
     reason: _Reason,
     by: ByOption = None,
 ) -> Answer:
-    """Correct a sequence that is far too high.
+    """Lower a client's highest sequence on an aggregate.
 
-    A client that once wrote an absurdly high sequence on an aggregate cannot write there any more. This
-    lowers the highest sequence that the log remembers of it.
+    A client that wrote a far too high sequence by mistake can no longer write to that aggregate.
+    This command lowers the highest sequence that the log has recorded for the client.
 
-    Rejected below a sequence that can still be read. Sequences of trimmed or deleted events become free
-    again: be sure that they are not sent again.
+    The value cannot be below the sequence of a stored event. Sequences of trimmed or deleted events
+    become usable again, so make sure that those events are not resent.
 
     Example: landed log lower-sequence log.db --key ORG/TYPE/ID --client-id
     5b0c64f7-6a0b-4b1f-9d55-5f3f5d1f4f0e --to 41 --reason "a test sent 2^60"
@@ -101,7 +107,9 @@ def lower_sequence(
 
 @command(log)
 def restored(path: _Log, reason: _Reason, by: ByOption = None) -> Answer:
-    """Tell projections that the file was restored from a backup.
+    """Mark a log file as restored from a backup.
+
+    This raises the restore epoch, so that projections are recomputed.
 
     Example: landed log restored log.db --reason "the disk failed, backup of Monday"
     """
@@ -116,7 +124,7 @@ def restored(path: _Log, reason: _Reason, by: ByOption = None) -> Answer:
 
 @command(log)
 def repairs(path: _Log) -> Answer:
-    """List what operators changed in the file, and why.
+    """List the repairs that operators made to a log file.
 
     Example: landed log repairs log.db
     """

@@ -1,4 +1,4 @@
-"""``landed serve``: a log on a port."""
+"""The ``landed log serve`` command."""
 
 from __future__ import annotations
 
@@ -28,25 +28,25 @@ if TYPE_CHECKING:
     from landed.shared.instrumentation import EventCallback
 
 FILES_EVERY_S: Final = 1.0
-"""How often it looks for a renewed certificate or another list of callers."""
+"""Interval between checks for a changed certificate or callers file."""
 DEFAULT_LISTEN: Final = "127.0.0.1:10000"
 _HEAP_OPTIONS: Final = ((-8, 1), (-3, 1 << 20), (-1, 4 << 20))
 """M_ARENA_MAX, M_MMAP_THRESHOLD and M_TRIM_THRESHOLD of ``mallopt``: one heap; blocks of 1 MiB or more
 are returned to the system when they are freed; up to 4 MiB of free memory is kept."""
 _SPARE_DESCRIPTORS: Final = 128
-"""For the store's files, the log, the operator's port and the interpreter."""
+"""File descriptors reserved for storage files, logging, the admin port and the interpreter."""
 
 
 class LoopChoice(StrEnum):
-    """Which event loop serves."""
+    """The event loop implementation that the server runs on."""
 
     AUTO = "auto"
     ASYNCIO = "asyncio"
     UVLOOP = "uvloop"
 
 
-class Guard(NamedTuple):
-    """The files that say who may connect, and how."""
+class SecurityFiles(NamedTuple):
+    """Paths of the callers file and the TLS files."""
 
     callers: Path | None = None
     certificate: Path | None = None
@@ -54,23 +54,23 @@ class Guard(NamedTuple):
     client_ca: Path | None = None
 
     @property
-    def is_closed(self) -> bool:
-        """Nobody unknown gets in, and nobody on the way can listen."""
+    def is_secure(self) -> bool:
+        """Whether the server both authenticates callers and encrypts connections."""
         return self.callers is not None and self.certificate is not None
 
 
 class ServeOptions(NamedTuple):
-    """What one server was asked to do."""
+    """Parsed options of ``landed log serve``."""
 
     listen: ListenAddress
     engine: str
     extra: Mapping[str, str]
-    """Options of the engine, besides those of its URL."""
+    """Engine options in addition to those in its URL."""
     admin: ListenAddress | None
     limits: Limits
     log_format: LogFormat
     is_verbose: bool
-    guard: Guard = Guard()
+    security: SecurityFiles = SecurityFiles()
 
 
 def serve(
@@ -79,85 +79,132 @@ def serve(
         str,
         typer.Option(
             "--engine",
+            envvar="LANDED_ENGINE",
             metavar="URL",
-            help="memory:, sqlite:///path/to/file, postgresql://user@host/database or "
+            help="Storage: memory:, sqlite:///path/to/file, postgresql://user@host/database or "
             "nats://a,b,c/name?file=path",
         ),
     ],
     listen: Annotated[
         str,
         typer.Option(
-            "--listen", metavar="HOST:PORT", help="Port 0 picks one. Or unix:/path/to/socket."
+            "--listen",
+            envvar="LANDED_LISTEN",
+            metavar="HOST:PORT",
+            help="Address to listen on, or unix:/path/to/socket. Port 0 picks a free port.",
         ),
     ] = DEFAULT_LISTEN,
     advertise: Annotated[
         str | None,
-        typer.Option("--advertise", metavar="HOST:PORT", help="JetStream: how clients reach it."),
+        typer.Option(
+            "--advertise",
+            envvar="LANDED_ADVERTISE",
+            metavar="HOST:PORT",
+            help="JetStream only: the address at which clients reach this node.",
+        ),
     ] = None,
     callers: Annotated[
         Path | None,
-        typer.Option("--callers", metavar="FILE", help="Who may connect; see landed key."),
+        typer.Option(
+            "--callers",
+            envvar="LANDED_CALLERS",
+            metavar="FILE",
+            help="TOML file that lists the allowed callers. See landed log keygen.",
+        ),
     ] = None,
     tls_cert: Annotated[
         Path | None,
-        typer.Option("--tls-cert", metavar="FILE", help="The server's certificate, in PEM."),
+        typer.Option(
+            "--tls-cert",
+            envvar="LANDED_TLS_CERT",
+            metavar="FILE",
+            help="Server certificate in PEM format.",
+        ),
     ] = None,
     tls_key: Annotated[
-        Path | None, typer.Option("--tls-key", metavar="FILE", help="The certificate's key.")
+        Path | None,
+        typer.Option(
+            "--tls-key",
+            envvar="LANDED_TLS_KEY",
+            metavar="FILE",
+            help="Private key of the server certificate.",
+        ),
     ] = None,
     tls_client_ca: Annotated[
         Path | None,
         typer.Option(
             "--tls-client-ca",
+            envvar="LANDED_TLS_CLIENT_CA",
             metavar="FILE",
-            help="Clients must show a certificate of this authority.",
+            help="Require client certificates signed by this certificate authority.",
         ),
     ] = None,
     admin: Annotated[
         str | None,
-        typer.Option("--admin", metavar="HOST:PORT", help="Serve /metrics, /healthz and /readyz."),
+        typer.Option(
+            "--admin",
+            envvar="LANDED_ADMIN",
+            metavar="HOST:PORT",
+            help="Serve /metrics, /healthz and /readyz on this address.",
+        ),
     ] = None,
     insecure: Annotated[
         bool,
         typer.Option(
             "--insecure",
-            help="Listen beyond loopback without --callers or TLS: the network itself is trusted.",
+            help=(
+                "Allow a non-loopback address without --callers or TLS. For trusted networks only."
+            ),
         ),
     ] = False,
     settings: Annotated[
         list[str] | None,
-        typer.Option("--set", metavar="LIMIT=VALUE", help="Change a limit; may be repeated."),
+        typer.Option(
+            "--set",
+            envvar="LANDED_SET",
+            metavar="LIMIT=VALUE",
+            help="Override a limit. Can be repeated.",
+        ),
     ] = None,
     accept_data_loss: Annotated[
         bool,
         typer.Option(
             "--accept-data-loss",
-            help="PostgreSQL, JetStream: serve although the servers' settings may lose acknowledged writes.",
+            help=(
+                "PostgreSQL and JetStream: start even if their settings can lose acknowledged "
+                "writes."
+            ),
         ),
     ] = False,
     loop: Annotated[
-        LoopChoice, typer.Option("--loop", help="auto: uvloop where it is installed.")
+        LoopChoice, typer.Option("--loop", help="Event loop. auto uses uvloop if it is installed.")
     ] = LoopChoice.AUTO,
     log_format: Annotated[
-        LogFormat, typer.Option("--log-format", help="Form of the log on standard error.")
+        LogFormat,
+        typer.Option(
+            "--log-format",
+            envvar="LANDED_LOG_FORMAT",
+            help="Format of the log lines on standard error.",
+        ),
     ] = LogFormat.TEXT,
-    verbose: Annotated[bool, typer.Option("--verbose", help="Log every flush as well.")] = False,
+    verbose: Annotated[bool, typer.Option("--verbose", help="Also log every commit.")] = False,
 ) -> None:
-    """Serve a log on a port, until SIGTERM or Ctrl-C.
+    """Serve an event log until SIGTERM or Ctrl-C.
 
-    Then it accepts nothing more, answers the requests that it has received, and exits.
+    On shutdown, the server stops accepting connections and finishes the requests that it has
+    received.
 
-    Example: landed serve --engine sqlite:///log.db --admin 127.0.0.1:9000
+    Example: landed log serve --engine sqlite:///log.db --admin 127.0.0.1:9000
 
-    Beyond this machine it wants to know its callers, and encrypts:
-    landed serve --engine sqlite:///log.db --listen 0.0.0.0:10000 --callers callers.toml
+    A non-loopback address requires a callers file and TLS:
+    landed log serve --engine sqlite:///log.db --listen 0.0.0.0:10000 --callers callers.toml
     --tls-cert cert.pem --tls-key key.pem
     """
     from landed.log.limits import Limits, with_settings
 
     options = ServeOptions(
         listen=_parse_listen(listen),
-        guard=Guard(callers, tls_cert, tls_key, tls_client_ca),
+        security=SecurityFiles(callers, tls_cert, tls_key, tls_client_ca),
         engine=engine,
         extra=_engine_options(engine, advertise, accepts_data_loss=accept_data_loss),
         admin=None if admin is None else parse_address(admin, "--admin"),
@@ -165,10 +212,10 @@ def serve(
         log_format=log_format,
         is_verbose=verbose,
     )
-    _check_guard(options, insecure=insecure)
+    _check_security(options, insecure=insecure)
     _allow_descriptors(options.limits.connections_max + options.limits.handshakes_max)
-    _one_heap()
-    _collect_seldom()
+    _tune_allocator()
+    _tune_gc()
     run_on(loop, lambda: _serve(options))
 
 
@@ -176,7 +223,7 @@ def run_on(choice: LoopChoice, main: Callable[[], Coroutine[None, None, None]]) 
     """Run a coroutine on the chosen event loop.
 
     Raises:
-        ConfigurationError: uvloop was asked for and is not installed.
+        ConfigurationError: uvloop was requested but is not installed.
     """
     factory: Callable[[], asyncio.AbstractEventLoop] | None = None
     if choice is not LoopChoice.ASYNCIO:
@@ -187,7 +234,8 @@ def run_on(choice: LoopChoice, main: Callable[[], Coroutine[None, None, None]]) 
                 from landed.shared.errors import ConfigurationError
 
                 raise ConfigurationError(
-                    "uvloop is not installed: pip install 'landed[speed]', or --loop asyncio"
+                    "uvloop is not installed. Run pip install 'landed[speed]', or use "
+                    "--loop asyncio."
                 ) from None
         else:
             factory = uvloop.new_event_loop
@@ -196,7 +244,7 @@ def run_on(choice: LoopChoice, main: Callable[[], Coroutine[None, None, None]]) 
 
 
 async def _serve(options: ServeOptions) -> None:
-    """Open, listen, wait for the end, and close in the reverse order."""
+    """Open the engine, serve until shutdown, and close everything in reverse order."""
     from landed.cli.log_lines import log_to
     from landed.log.connect import open_engine
     from landed.log.server import serve as serve_engine
@@ -205,17 +253,17 @@ async def _serve(options: ServeOptions) -> None:
     from landed.shared.clock import SystemClock
     from landed.shared.errors import StorageError
 
-    ending = _ending_of_process()
+    ending = _shutdown_signal()
     clock = SystemClock()
     events = EventCounts(log_to(options.log_format, clock, is_verbose=options.is_verbose))
-    asyncio.get_running_loop().set_exception_handler(_logging_errors(events))
+    asyncio.get_running_loop().set_exception_handler(_make_exception_handler(events))
     async with AsyncExitStack() as stack:
         engine = await open_engine(
             options.engine, limits=options.limits, clock=clock, on_event=events, **options.extra
         )
         stack.push_async_callback(engine.close)
         host, port = options.listen
-        access, tls = _opened(options.guard)
+        access, tls = _load_security(options.security)
         server = await serve_engine(
             engine,
             host=host,
@@ -227,7 +275,7 @@ async def _serve(options: ServeOptions) -> None:
             tls=tls,
         )
         stack.push_async_callback(server.close)
-        following = asyncio.create_task(_follow_files(options.guard, server, access, tls, events))
+        following = asyncio.create_task(_watch_files(options.security, server, access, tls, events))
         stack.callback(following.cancel)
         operator = None
         if options.admin is not None:
@@ -235,7 +283,7 @@ async def _serve(options: ServeOptions) -> None:
             operator = await serve_admin(pages(server, events), host=host, port=port)
             stack.push_async_callback(operator.close)
             events("admin.listening", {"host": operator.host, "port": operator.port})
-            # Once more, so that it happens first and /readyz can say what is going on.
+            # Registered again so that the server closes first and /readyz reports the shutdown.
             stack.push_async_callback(server.close)
         typer.echo(f"landed: listening on {ListenAddress(server.host, server.port)}")
         if operator is not None:
@@ -245,16 +293,16 @@ async def _serve(options: ServeOptions) -> None:
         await _first_of(ending, server.wait_stopped())
     if engine.is_stopped:
         raise StorageError(
-            "the storage failed during a commit, and it is unknown what it wrote; "
-            "start again to see what landed",
+            "The storage failed during a commit, and the outcome of that commit is unknown. "
+            "Restart the server to recover what was committed.",
             is_outcome_known=False,
         )
 
 
-def _logging_errors(
+def _make_exception_handler(
     note: EventCallback,
 ) -> Callable[[asyncio.AbstractEventLoop, dict[str, Any]], None]:
-    """Log errors that no session handles, with their traceback."""
+    """Return an event loop exception handler that logs errors with their traceback."""
 
     def handle(_loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         error = context.get("exception")
@@ -270,15 +318,16 @@ def _engine_options(
     from landed.shared.errors import ConfigurationError
 
     options = {"accept_data_loss": "true"} if accepts_data_loss else {}
-    is_one_of_many = engine.startswith("nats:")
-    if is_one_of_many and advertise is None:
+    is_jetstream = engine.startswith("nats:")
+    if is_jetstream and advertise is None:
         raise ConfigurationError(
-            "say where clients reach this node when it writes: --advertise HOST:PORT"
+            "A JetStream log needs the address at which clients reach this node. Add "
+            "--advertise HOST:PORT."
         )
     if advertise is not None:
-        if not is_one_of_many:
+        if not is_jetstream:
             raise ConfigurationError(
-                "--advertise is for logs on JetStream, which have several nodes"
+                "--advertise is for logs on JetStream only. Remove the option."
             )
         options["advertise"] = str(parse_address(advertise, "--advertise"))
     return options
@@ -290,78 +339,85 @@ def _parse_listen(text: str) -> ListenAddress:
     return parse_address(text, "--listen")
 
 
-def _check_guard(options: ServeOptions, *, insecure: bool) -> None:
-    """Refuse to be reached by everybody, unless the user accepts the risk.
+def _check_security(options: ServeOptions, *, insecure: bool) -> None:
+    """Reject options that would expose the server without authentication or encryption.
 
     Raises:
-        ConfigurationError: with what to say instead.
+        ConfigurationError: The options are unsafe or incomplete. The message names the fix.
     """
     from landed.shared.errors import ConfigurationError
 
-    guard, listen, admin = options.guard, options.listen, options.admin
-    if (guard.certificate is None) != (guard.key is None):
-        raise ConfigurationError("--tls-cert and --tls-key belong together")
-    if guard.client_ca is not None and guard.certificate is None:
-        raise ConfigurationError("--tls-client-ca needs --tls-cert and --tls-key")
+    security, listen, admin = options.security, options.listen, options.admin
+    if (security.certificate is None) != (security.key is None):
+        raise ConfigurationError("--tls-cert and --tls-key must be used together.")
+    if security.client_ca is not None and security.certificate is None:
+        raise ConfigurationError("--tls-client-ca needs --tls-cert and --tls-key.")
     if insecure:
         return
     if admin is not None and not admin.is_local:
         raise ConfigurationError(
-            f"--admin {admin} can be reached from other machines, and asks nobody who he is. "
-            "Let it listen on 127.0.0.1, or say --insecure if the network itself is trusted"
+            f"--admin {admin} can be reached from other machines and has no authentication. "
+            "Listen on 127.0.0.1, or add --insecure if the network is trusted."
         )
-    if guard.callers is not None and guard.certificate is None and not listen.is_socket_file:
+    if security.callers is not None and security.certificate is None and not listen.is_socket_file:
         raise ConfigurationError(
-            "--callers needs --tls-cert and --tls-key: in the clear, keys could be read on the way"
+            "--callers needs --tls-cert and --tls-key, because API keys would be sent unencrypted."
         )
-    if not listen.is_local and not guard.is_closed:
+    if not listen.is_local and not security.is_secure:
         raise ConfigurationError(
-            f"{listen} can be reached from other machines: say who may connect (--callers; landed key "
-            "makes one) and encrypt (--tls-cert, --tls-key). Or listen on 127.0.0.1, or say --insecure if "
-            "the network itself is trusted"
+            f"{listen} can be reached from other machines. Add --callers (see landed log keygen), "
+            "--tls-cert and --tls-key. Alternatively, listen on 127.0.0.1, or add --insecure if "
+            "the network is trusted."
         )
 
 
-def _opened(guard: Guard) -> tuple[Access | None, SSLContext | None]:
+def _load_security(security: SecurityFiles) -> tuple[Access | None, SSLContext | None]:
     from landed.log.server.access import Access
     from landed.shared.errors import ConfigurationError
     from landed.shared.tls import server_context
 
-    access = None if guard.callers is None else Access(guard.callers)
-    if access is not None and access.needs_certificates and guard.client_ca is None:
+    access = None if security.callers is None else Access(security.callers)
+    if access is not None and access.needs_certificates and security.client_ca is None:
         raise ConfigurationError(
-            f"{guard.callers} knows callers by their certificates: say which authority vouches for them "
-            "(--tls-client-ca), or give them keys (landed key)"
+            f"{security.callers} identifies callers by certificate. Add --tls-client-ca with the "
+            "authority that signed them, or give them API keys (landed log keygen)."
         )
-    if guard.certificate is None or guard.key is None:
+    if security.certificate is None or security.key is None:
         return access, None
-    return access, server_context(guard.certificate, guard.key, client_ca=guard.client_ca)
+    return access, server_context(security.certificate, security.key, client_ca=security.client_ca)
 
 
-async def _follow_files(
-    guard: Guard, server: Server, access: Access | None, tls: SSLContext | None, note: EventCallback
+async def _watch_files(
+    security: SecurityFiles,
+    server: Server,
+    access: Access | None,
+    tls: SSLContext | None,
+    note: EventCallback,
 ) -> None:
-    """Take over what changes in the callers' file and the certificate, without a restart."""
+    """Reload the callers file and the certificate whenever they change."""
     from landed.shared.errors import ConfigurationError
     from landed.shared.tls import load_certificate
 
-    def take_callers() -> None:
+    def reload_callers() -> None:
         if access is not None:
             access.reload()
             server.end_unknown()
 
-    def take_certificate() -> None:
-        if tls is not None and guard.certificate and guard.key:
-            load_certificate(tls, guard.certificate, guard.key)
+    def reload_certificate() -> None:
+        if tls is not None and security.certificate and security.key:
+            load_certificate(tls, security.certificate, security.key)
 
-    files = [file for file in guard[:3] if file is not None]
+    files = [file for file in security[:3] if file is not None]
     known = [_changed_ns(file) for file in files]
     while files:
         await asyncio.sleep(FILES_EVERY_S)
         if (now := [_changed_ns(file) for file in files]) == known:
             continue
         known = now
-        for take in (take_callers, take_certificate):  # a fault in one does not hold up the other
+        for take in (
+            reload_callers,
+            reload_certificate,
+        ):  # an error in one must not block the other
             try:
                 take()
             except ConfigurationError as error:
@@ -374,11 +430,11 @@ def _changed_ns(file: Path) -> int:
     try:
         return file.stat().st_mtime_ns
     except OSError:
-        return 0  # gone for a moment, while another takes its place
+        return 0  # briefly missing while it is being replaced
 
 
 def _allow_descriptors(connections: int) -> None:
-    """Raise the soft limit of open files as far as the connections need it and we may."""
+    """Raise the soft limit of open files to fit the connections, up to the hard limit."""
     try:
         import resource
     except ImportError:
@@ -391,23 +447,21 @@ def _allow_descriptors(connections: int) -> None:
         resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
 
 
-def _collect_seldom() -> None:
-    """Look for cycles seldom: almost nothing here makes any.
+def _tune_gc() -> None:
+    """Run the cyclic garbage collector less often, since the server creates few cycles.
 
-    With Python's own thresholds the collector walks the requests of every flush several times and
-    the whole cache now and then, which was a quarter of the server's time and its longest pauses.
+    With the default thresholds, collection took a quarter of the server's time and caused its
+    longest pauses.
     """
     gc.collect()
     gc.freeze()
     gc.set_threshold(100_000, 20, 100)
 
 
-def _one_heap() -> None:
-    """Have the C library keep one heap and give large blocks back, where it is glibc.
+def _tune_allocator() -> None:
+    """Configure glibc to use a single heap and return large freed blocks to the system.
 
-    By itself it gives each thread a heap of its own and keeps more after each large block that was
-    freed: some 30 MB above what was in use, for copies of caches and for the pages of each
-    thread. Speed here does not depend on the allocator of the C library.
+    By default, glibc keeps a heap per thread, which held about 30 MB more than was in use.
     """
     set_option = getattr(ctypes.CDLL(None), "mallopt", None) if sys.platform == "linux" else None
     if set_option is not None:
@@ -415,8 +469,8 @@ def _one_heap() -> None:
             set_option(*option)
 
 
-def _ending_of_process() -> asyncio.Future[None]:
-    """Done when the process is told to end; the signal does nothing else."""
+def _shutdown_signal() -> asyncio.Future[None]:
+    """Return a future that completes on SIGTERM or SIGINT."""
     loop = asyncio.get_running_loop()
     ending: asyncio.Future[None] = loop.create_future()
 

@@ -27,7 +27,10 @@ def receive(
     target: AppArgument,
     *,
     listen: Annotated[
-        str, typer.Option("--listen", metavar="HOST:PORT", help="Port 0 picks one.")
+        str,
+        typer.Option(
+            "--listen", envvar="LANDED_LISTEN", metavar="HOST:PORT", help="Port 0 picks one."
+        ),
     ] = DEFAULT_LISTEN,
     insecure: Annotated[
         bool,
@@ -45,7 +48,10 @@ def receive(
         bool, typer.Option("--no-migrate", help="Do not apply missing migrations at startup.")
     ] = False,
     log_format: Annotated[
-        LogFormat, typer.Option("--log-format", help="Form of the log on standard error.")
+        LogFormat,
+        typer.Option(
+            "--log-format", envvar="LANDED_LOG_FORMAT", help="Form of the log on standard error."
+        ),
     ] = LogFormat.TEXT,
     verbose: Annotated[bool, typer.Option("--verbose", help="Log every delivery as well.")] = False,
 ) -> None:

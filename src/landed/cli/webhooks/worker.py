@@ -47,13 +47,15 @@ def worker(
     queues: Annotated[
         str | None,
         typer.Option(
+            envvar="LANDED_QUEUES",
             help="Only these, by comma: handle, publish, alert, effect, reconcile, rescue, replay, "
-            "housekeeping; effect:NAME is one recipient's."
+            "housekeeping; effect:NAME is one recipient's.",
         ),
     ] = None,
     concurrency: Annotated[
         int | None,
         typer.Option(
+            envvar="LANDED_CONCURRENCY",
             min=1,
             help="Slots for handlers and jobs without their own concurrency= (default 8; SQLite "
             "runs one at a time). Also caps the attempts per API, which Api(concurrency=) sets.",
@@ -69,11 +71,16 @@ def worker(
     admin: Annotated[
         str | None,
         typer.Option(
-            metavar="HOST:PORT", help="Answer /metrics and /healthz here; port 0 picks one."
+            envvar="LANDED_ADMIN",
+            metavar="HOST:PORT",
+            help="Answer /metrics and /healthz here; port 0 picks one.",
         ),
     ] = None,
     log_format: Annotated[
-        LogFormat, typer.Option("--log-format", help="Form of the log on standard error.")
+        LogFormat,
+        typer.Option(
+            "--log-format", envvar="LANDED_LOG_FORMAT", help="Form of the log on standard error."
+        ),
     ] = LogFormat.TEXT,
     verbose: Annotated[bool, typer.Option("--verbose", help="Log gauges as well.")] = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,

@@ -73,7 +73,7 @@ async def test_a_key_pair_is_known_by_its_public_half(tmp_path, capsys):
     """Guards against a caller that is let in for knowing what anybody may know."""
     mine, other = (new_key_pair(tmp_path / name) for name in ("mine.pem", "other.pem"))
     pair = KeyPair(mine.read_bytes())
-    assert door.run(["key", "till", "--public-key", str(mine)]) == 0
+    assert door.run(["log", "keygen", "till", "--public-key", str(mine)]) == 0
     (tmp_path / "callers.toml").write_text(capsys.readouterr().out)
     access = Access(tmp_path / "callers.toml")
     async with running(host=str(tmp_path / "log"), access=access) as scene:

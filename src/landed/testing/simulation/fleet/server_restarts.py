@@ -161,7 +161,7 @@ class RestartingServer:
             process = self._process
             assert process is not None
             await process.ended.wait()
-            if self._process is process:  # it stopped itself: `landed serve` exits then
+            if self._process is process:  # it stopped itself: `landed log serve` exits then
                 self._process = None
                 self._up.clear()
                 await process.close(0)
