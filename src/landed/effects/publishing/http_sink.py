@@ -1,4 +1,4 @@
-"""Webhooks out, after Standard Webhooks: the same id on every try, a fresh signature for each."""
+"""Outgoing Standard Webhooks. Each attempt has the same message id and a new signature."""
 
 from __future__ import annotations
 
@@ -7,6 +7,8 @@ import hashlib
 import hmac
 from typing import Final
 from urllib.parse import urlsplit
+
+import httpx
 
 from landed.effects.declaring.calls import parse_retry_after
 from landed.effects.publishing.sink import (
@@ -17,32 +19,34 @@ from landed.effects.publishing.sink import (
     OutgoingMessage,
     SendResult,
 )
+from landed.effects.sending.connections import (
+    BufferingTransport,
+    ConnectionPools,
+    ResponseTooLargeError,
+)
 from landed.shared.clock import Clock, SystemClock
 from landed.shared.errors import ConfigurationError
-from landed.shared.extras import install_hint
 from landed.shared.redaction import redacted
 from landed.shared.signing_key import SigningKey, check_secret
 
-try:
-    import httpx
-except ImportError:  # said when a sink is made
-    httpx = None  # type: ignore[assignment]
-
-ANSWER_BYTES_MAX: Final = 16 * 1024
-"""How much of an answer is read; none of it is needed."""
+_RESPONSE_BYTES_MAX: Final = 16 * 1024
+"""The body is read only so that the connection can be reused."""
 RETRY_AFTER_MAX_S: Final = 86_400.0
 _THROTTLING: Final = frozenset({429, 502, 503, 504})
 _THROTTLE_S: Final = 5.0
 
 
 class HttpSink:
-    """One URL. A 2xx answer proves the hand-off; 410 retires it; redirects are not followed.
+    """An HTTP endpoint. A 2xx response confirms delivery, and 410 pauses the outbox.
+
+    Redirects are not followed.
 
     Args:
-        url: where to, ``https://`` or ``http://``.
-        keys: signing keys; all that are valid sign, so that keys can be rotated. None: unsigned.
-        timeout_s: one try, from dialling to the answer.
-        clock: stamps tries and decides which keys are valid.
+        url: The endpoint's ``https://`` or ``http://`` URL.
+        keys: Signing keys. Every valid key signs, so keys can be rotated. Without keys, messages are
+            not signed.
+        timeout_s: The time limit in seconds for connecting, and for each read and write.
+        clock: The source of timestamps, which also determines the valid keys.
     """
 
     def __init__(
@@ -53,8 +57,6 @@ class HttpSink:
         timeout_s: float = 15.0,
         clock: Clock | None = None,
     ) -> None:
-        if httpx is None:
-            raise ConfigurationError(install_hint("httpx"))
         if urlsplit(url).scheme not in ("http", "https"):
             raise ConfigurationError(
                 f"An outbox URL must start with http:// or https://, not {redacted(url)!r}. "
@@ -64,19 +66,26 @@ class HttpSink:
             check_secret(key.standard_secret, f"HttpSink, key {key.id}: secret=")
         self._url = url
         self._keys = keys
-        self._timeout_s = timeout_s
         self._clock = SystemClock() if clock is None else clock
-        self._client: httpx.AsyncClient | None = None
+        self._pools = ConnectionPools()
+        self._client = httpx.AsyncClient(
+            transport=BufferingTransport(
+                self._pools, reuse=True, max_response_bytes=_RESPONSE_BYTES_MAX
+            ),
+            headers={"accept-encoding": "identity"},
+            timeout=timeout_s,
+            trust_env=False,
+        )
 
     async def send(self, message: OutgoingMessage) -> SendResult:
         """Send one message once."""
         body = message.cloudevent()
         headers = self._headers(message.message_id, body)
-        async with self._open().stream(
-            "POST", self._url, content=body, headers=headers
-        ) as response:
-            status = response.status_code
-            await _drain(response)
+        try:
+            response = await self._client.post(self._url, content=body, headers=headers)
+        except ResponseTooLargeError as e:
+            response = e.response
+        status = response.status_code
         if 200 <= status < 300:
             return Delivered({"status": status})
         if status == 410:
@@ -91,16 +100,8 @@ class HttpSink:
         return NotDelivered(f"HTTP {status}", wait)
 
     async def close(self) -> None:
-        if self._client is not None:
-            await self._client.aclose()
-            self._client = None
-
-    def _open(self) -> httpx.AsyncClient:
-        if self._client is None:
-            self._client = httpx.AsyncClient(
-                timeout=self._timeout_s, follow_redirects=False, trust_env=False
-            )
-        return self._client
+        """Close the connections. A later ``send`` opens new ones."""
+        await self._pools.aclose()
 
     def _headers(self, message_id: str, body: bytes) -> dict[str, str]:
         now_ms = self._clock.wall_ms()
@@ -122,12 +123,3 @@ class HttpSink:
         if signatures:
             headers["webhook-signature"] = " ".join(signatures)
         return headers
-
-
-async def _drain(response: httpx.Response) -> None:
-    """Read a little, so that the connection can be used again; the rest is not waited for."""
-    read = 0
-    async for chunk in response.aiter_raw():
-        read += len(chunk)
-        if read > ANSWER_BYTES_MAX:
-            break

@@ -7,9 +7,9 @@ import functools
 import inspect
 import threading
 from collections.abc import Callable, Coroutine, Iterator
-from contextlib import aclosing, closing, contextmanager
+from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 import httpx
 
@@ -17,17 +17,13 @@ from landed.effects.declaring.calls import Call, HostSlot
 from landed.effects.rules.answers import Ambiguous, AttemptAnswer, NotSent
 from landed.effects.rules.contract import Ambiguity
 from landed.effects.rules.outcome import EXECUTED, UNKNOWN, Send
-from landed.effects.sending.addresses import pin_public_address
 from landed.effects.sending.api import Api, told
-from landed.effects.sending.connections import NOT_SENT
+from landed.effects.sending.connections import NOT_SENT, BufferingTransport, read_body
 from landed.effects.sending.sdk_errors import classify_status
 from landed.shared.errors import LandedError
-from landed.shared.threads import on_thread
 
 if TYPE_CHECKING:
     from stripe import StripeClient
-
-_ENCODING_HEADERS: Final = ("content-encoding", "content-length")
 
 
 class BlockedWriteError(LandedError):
@@ -174,69 +170,37 @@ def _check_admitted(request: httpx.Request, *, is_admitted: bool) -> None:
         raise httpx.ConnectError(message, request=request)
 
 
-class _RecordingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
+class _RecordingTransport(BufferingTransport):
     """Records below the client, so that the requests of auth flows and redirects are seen too."""
 
     def __init__(self, recorder: Recorder) -> None:
-        self._recorder = recorder
-        self._api = api = recorder.api
-        self._fake: Any = api.transport
-        # A stale connection looks like a lost response, which only a deduplicating provider resolves.
-        # Pinned addresses would share a connection between host names.
-        self._reuse = recorder.call.contract.is_same_key_safe and not api.public_only
-        self._is_pinned = api.public_only and api.transport is None
+        self._recorder, api = recorder, recorder.api
+        super().__init__(
+            api.pools,
+            # A stale connection looks like a lost response, which only a deduplicating provider resolves.
+            reuse=recorder.call.contract.is_same_key_safe,
+            max_response_bytes=api.max_response_bytes,
+            public_only=api.public_only,
+            fake=api.transport,
+        )
 
     def handle_request(self, request: httpx.Request) -> httpx.Response:
         request.read()
         slot = self._recorder.slot_for(request)
         is_admitted = slot is None or slot.enter_sync(request.url.netloc.decode())
         with self._recorder.record(request, is_admitted=is_admitted) as finish:
-            sent = pin_public_address(request) if self._is_pinned else request
-            transport = self._fake or self._api.pools.get_sync(reuse=self._reuse)
-            body = bytearray()
-            with closing(transport.handle_request(sent)) as response:
-                for chunk in response.iter_bytes():
-                    self._append(body, chunk)
-            finish(response, bytes(body))
-        return _buffer_response(response, bytes(body))
+            response = super().handle_request(request)
+            finish(response, read_body(response))
+        return response
 
     async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
         await request.aread()
         slot = self._recorder.slot_for(request)
         is_admitted = slot is None or await slot.enter(request.url.netloc.decode())
         with self._recorder.record(request, is_admitted=is_admitted) as finish:
-            sent = request
-            if self._is_pinned:
-                sent = await on_thread(
-                    functools.partial(pin_public_address, request), name="landed dns"
-                )
-            transport = self._fake or self._api.pools.get_async(reuse=self._reuse)
-            body = bytearray()
-            async with aclosing(await transport.handle_async_request(sent)) as response:
-                async for chunk in response.aiter_bytes():
-                    self._append(body, chunk)
-            finish(response, bytes(body))
-        return _buffer_response(response, bytes(body))
-
-    def _append(self, body: bytearray, chunk: bytes) -> None:
-        body += chunk
-        if len(body) > self._api.max_response_bytes:
-            limit = self._api.max_response_bytes
-            raise httpx.DecodingError(f"the response is larger than max_response_bytes={limit}")
-
-
-def _buffer_response(response: httpx.Response, body: bytes) -> httpx.Response:
-    """Return a copy of a response with its decoded body."""
-    headers = response.headers.copy()
-    if "content-encoding" in headers:
-        for name in _ENCODING_HEADERS:
-            headers.pop(name, None)
-    return httpx.Response(
-        response.status_code,
-        headers=headers,
-        stream=httpx.ByteStream(body),
-        extensions=response.extensions,
-    )
+            response = await super().handle_async_request(request)
+            finish(response, read_body(response))
+        return response
 
 
 def _client_options(recorder: Recorder) -> dict[str, Any]:

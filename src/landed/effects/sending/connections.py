@@ -1,4 +1,4 @@
-"""HTTP connections for effects, and the errors that prove that a request was not sent."""
+"""The HTTP transport of effects and outboxes, and the errors that prove that a request was not sent."""
 
 from __future__ import annotations
 
@@ -7,9 +7,13 @@ import functools
 import os
 import ssl
 import threading
-from typing import Final
+from contextlib import aclosing, closing
+from typing import Any, Final
 
 import httpx
+
+from landed.effects.sending.addresses import pin_public_address
+from landed.shared.threads import on_thread
 
 NOT_SENT: Final = (
     httpx.ConnectError,  # DNS, a refused connection or the TLS handshake
@@ -73,3 +77,83 @@ class ConnectionPools:
             sync_pool.close()
         if async_pool is not None:
             await async_pool.aclose()
+
+
+class ResponseTooLargeError(httpx.DecodingError):
+    """A response body above the limit. The ``response`` attribute has the status and headers."""
+
+    def __init__(self, response: httpx.Response, limit: int) -> None:
+        super().__init__(f"the response is larger than max_response_bytes={limit}")
+        self.response = response
+
+
+class BufferingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
+    """A transport that sends a request once through shared pools, and reads the whole response.
+
+    Args:
+        pools: The connections. Closing this transport leaves them open.
+        reuse: Whether a connection may be kept for later requests.
+        max_response_bytes: The limit for a decoded body. Above it, ``ResponseTooLargeError`` is raised.
+        public_only: Connect only to public IP addresses.
+        fake: A transport that replaces the network.
+    """
+
+    def __init__(
+        self,
+        pools: ConnectionPools,
+        *,
+        reuse: bool,
+        max_response_bytes: int,
+        public_only: bool = False,
+        fake: Any = None,
+    ) -> None:
+        self._pools = pools
+        self._reuse = reuse and not public_only  # host names would share a pinned connection
+        self._limit = max_response_bytes
+        self._is_pinned = public_only and fake is None
+        self._fake = fake
+
+    def handle_request(self, request: httpx.Request) -> httpx.Response:
+        """Send the request and return the buffered response."""
+        sent = pin_public_address(request) if self._is_pinned else request
+        transport = self._fake or self._pools.get_sync(reuse=self._reuse)
+        body = bytearray()
+        with closing(transport.handle_request(sent)) as response:
+            for chunk in response.iter_bytes():
+                self._append(response, body, chunk)
+        return _copy_response(response, body)
+
+    async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
+        """Send the request and return the buffered response."""
+        if self._is_pinned:
+            pin = functools.partial(pin_public_address, request)
+            request = await on_thread(pin, name="landed dns")
+        transport = self._fake or self._pools.get_async(reuse=self._reuse)
+        body = bytearray()
+        async with aclosing(await transport.handle_async_request(request)) as response:
+            async for chunk in response.aiter_bytes():
+                self._append(response, body, chunk)
+        return _copy_response(response, body)
+
+    def _append(self, response: httpx.Response, body: bytearray, chunk: bytes) -> None:
+        body += chunk
+        if len(body) > self._limit:
+            raise ResponseTooLargeError(response, self._limit)
+
+
+def _copy_response(response: httpx.Response, decoded: bytearray) -> httpx.Response:
+    headers = response.headers.copy()
+    if headers.pop("content-encoding", None) is not None:
+        headers.pop("content-length", None)
+    return httpx.Response(
+        response.status_code,
+        headers=headers,
+        stream=httpx.ByteStream(bytes(decoded)),
+        extensions=response.extensions,
+    )
+
+
+def read_body(response: httpx.Response) -> bytes:
+    """Return the body of a ``BufferingTransport`` response, and leave it unread for the client."""
+    assert isinstance(response.stream, httpx.ByteStream)
+    return b"".join(response.stream)
