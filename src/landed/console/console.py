@@ -187,7 +187,7 @@ class Console:
         action = Action(action_id=uuid5(id, f"{who}/{key}"), actor=who, reason=why)
         try:
             if not why:
-                return 200, (await foresee(context, id))._asdict()
+                return 200, (await foresee(context, id)).to_json()
             await again(context, action, id)
         except ActionRejectedError as e:
             return 409, {"title": str(e)}

@@ -13,7 +13,7 @@ from landed.webhooks import ReceivedEvent
 from landed.webhooks.records import runs
 from landed.webhooks.replays.again import HandledEvents
 from landed.webhooks.replays.backfill import RunContext, go
-from landed.webhooks.replays.dry_run_again import DryRun, Foreseen
+from landed.webhooks.replays.dry_run import Preview, preview
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program, note
 from tests.support.async_drivers import ASYNC_DRIVERS
@@ -67,10 +67,10 @@ async def test_handled_events_go_once_more_through_the_corrected_function_and_ch
             kind=runs.AGAIN, label="t", namespace="stripe", source="handled", selection=selection
         )
         source = HandledEvents(ledger.engine, "stripe", selection, not_after=context.new_id())
-        assert await DryRun(run_context, plan).run(source) == Foreseen(2, (), ())
+        assert await preview(run_context, plan, source) == Preview({"events": 2}, (), ())
         said = "right"
-        foreseen = await DryRun(run_context, plan).run(source)
-        assert foreseen == Foreseen(2, ("tell/right-evt_1", "tell/right-evt_2"), ())
+        foreseen = await preview(run_context, plan, source)
+        assert foreseen == Preview({"events": 2}, ("tell/right-evt_1", "tell/right-evt_2"), ())
         assert len(program.notes()) == 2, "a dry run keeps nothing"
 
         def approved(conn: Connection) -> Any:

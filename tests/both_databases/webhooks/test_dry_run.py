@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 
 import pytest
@@ -60,8 +59,8 @@ async def test_a_dry_run_reports_effects_and_failures(ledger_db, driver, tmp_pat
             source="file",
             ceilings=runs.Ceilings(effects=9),
         )
-        found = await asyncio.to_thread(preview, context, plan, DeliveryFile(file))
-    assert found.effect_keys == ("acme.refund 1", "acme.refund 3")
+        found = await preview(context, plan, DeliveryFile(file))
+    assert found.effects == ("refund/1", "refund/3")
     assert found.failures == ("evt_2: stripe.handle/x: ValueError: no order 2",)
     with ledger_db.engine.connect() as conn:
         counts = [conn.scalar(select(func.count()).select_from(t)) for t in (receipts, effects)]

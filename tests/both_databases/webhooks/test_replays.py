@@ -332,7 +332,7 @@ def test_a_dry_run_says_what_the_run_then_does_and_leaves_no_row(shop: Shop):
     source = shop.source(*lines)
     with shop.db.engine.connect() as conn:
         rows_before = len(conn.execute(select(receipts.c.receipt_id)).all())
-    foreseen = preview(shop.run_context(), shop.plan(), source)
+    foreseen = asyncio.run(preview(shop.run_context(), shop.plan(), source))
     with shop.db.engine.connect() as conn:
         assert len(conn.execute(select(receipts.c.receipt_id)).all()) == rows_before
         assert sorted(conn.execute(select(effect_rows.c.effect_key)).scalars()) == before
@@ -341,7 +341,7 @@ def test_a_dry_run_says_what_the_run_then_does_and_leaves_no_row(shop: Shop):
         pass
     assert {name: n for name, n in foreseen.counts.items() if n} == shop.counts(run_id)
     new = sorted(set(shop.handle()) - set(before))
-    assert sorted(key.removeprefix("acme.collect ") for key in foreseen.effect_keys) == new
+    assert sorted(key.removeprefix("collect/") for key in foreseen.effects) == new
     assert [failure.partition(":")[0] for failure in foreseen.failures] == ["minus"]
 
 

@@ -68,7 +68,7 @@ def test_a_run_and_what_it_sets_aside_are_decided_with_commands(landed, tmp_path
     declared = ("--app", "operated_app:landed")
     create = ("replay", "create", "shop", *declared, "--source", "old.jsonl", "--reason", "outage")
     code, foreseen = landed(*create, "--dry-run")
-    assert (code, foreseen["counts"]["accepted"]) == (0, 1)
+    assert (code, foreseen["accepted"]) == (0, 1)
     code, draft = landed(*create)
     assert (code, draft["state"]) == (0, "draft")
     approve = (

@@ -127,11 +127,11 @@ def create(
         raise ConfigurationError(f"no producer {namespace} is declared")
     if dry:
         if again:
-            return _try_again(db, plan)
+            return _dry_run(db, plan)
         if source is None:
             raise ConfigurationError("--dry-run is for events from a file, or --kind again")
         _load_secrets(db)
-        return _rehearse(db, plan, DeliveryFile(source))
+        return _dry_run(db, plan, DeliveryFile(source))
     run_id = db.act(runs.create, plan, by=actor_of(by), why=why)
     digest = plan.digest().hex()
     return Answer(
@@ -346,28 +346,18 @@ def _selected(db: OpenedDatabase, since: str, until: str | None) -> dict[str, An
     return {"since_us": read(since), "until_us": now_us if until is None else read(until)}
 
 
-def _try_again(db: OpenedDatabase, plan: RunPlan) -> Answer:
+def _dry_run(db: OpenedDatabase, plan: RunPlan, file: DeliveryFile | None = None) -> Answer:
     from landed.webhooks.replays.again import HandledEvents
-    from landed.webhooks.replays.dry_run_again import DryRun
-
-    source = HandledEvents(
-        db.engine, plan.namespace, plan.selection, not_after=db.ledger_context.new_id()
-    )
-    foreseen = asyncio.run(DryRun(_run_context(db), plan).run(source))
-    lines = [f"{foreseen.events} events would be handled again"]
-    lines += [f"new effect {key}" for key in foreseen.effects]
-    lines += [f"fails: {failure}" for failure in foreseen.failures]
-    return Answer(foreseen._asdict(), lines)
-
-
-def _rehearse(db: OpenedDatabase, plan: RunPlan, source: DeliveryFile) -> Answer:
     from landed.webhooks.replays.dry_run import preview
 
-    foreseen = preview(_run_context(db), plan, source)
-    lines = ["  ".join(f"{number} {name}" for name, number in foreseen.counts.items())]
-    lines += [f"new effect {key}" for key in foreseen.effect_keys]
-    lines += [f"handler failed: {failure}" for failure in foreseen.failures]
-    return Answer(foreseen._asdict(), lines)
+    source = file or HandledEvents(
+        db.engine, plan.namespace, plan.selection, not_after=db.ledger_context.new_id()
+    )
+    result = asyncio.run(preview(_run_context(db), plan, source))
+    lines = ["Would handle: " + ", ".join(f"{n} {name}" for name, n in result.counts.items())]
+    lines += [f"new effect {key}" for key in result.effects]
+    lines += [f"handler failed: {failure}" for failure in result.failures]
+    return Answer(result.to_json(), lines)
 
 
 @contextmanager

@@ -93,36 +93,6 @@ async def run_in_session(
     return is_new
 
 
-async def try_in_session(
-    handler: InSession,
-    begin: Callable[[Connection, Session], Tx],
-    argument: Any,
-    look: Callable[[Connection], None],
-) -> None:
-    """Run one async handler, look at what it wrote, and keep nothing of it.
-
-    Raises:
-        HandlerError: it raised.
-    """
-    session = handler.sessions()
-    under: UnderSession | None = None
-
-    def start(sync: Session) -> UnderSession:
-        nonlocal under
-        under = UnderSession(sync)
-        # Python's driver for SQLite begins with the first change: a savepoint before it would be kept.
-        under.conn.execute(delete(schedule).where(false()))
-        lend(sync, begin(under.conn, sync))
-        return under
-
-    try:
-        begun = await session.run_sync(start)
-        await _call(handler, begun.conn, session, argument)
-        await session.run_sync(lambda _: look(begun.conn))
-    finally:
-        await asyncio.shield(asyncio.ensure_future(_close(session, lambda: under)))
-
-
 async def run_discarded(
     sessions: async_sessionmaker[AsyncSession],
     work: Callable[[Connection, Callable[[Any, Tx, Any], None]], None],

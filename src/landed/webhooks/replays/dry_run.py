@@ -1,15 +1,15 @@
-"""What a run would do, found by doing it item by item and rolling back (rule H33)."""
+"""Dry runs of backfills and replays: each event is handled in a transaction that is rolled back (rule H33)."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
 from uuid import UUID
 
-from sqlalchemy import exists, select
+from sqlalchemy import Connection, exists, select
 
 from landed.effects.database.session import LedgerConnection
 from landed.effects.database.tables import effect_causes
@@ -19,80 +19,153 @@ from landed.effects.records.origins import LIVE
 from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
 from landed.webhooks.deliveries.events import RejectedDelivery
-from landed.webhooks.handling.events import event_of, stored_rows
+from landed.webhooks.handling.events import StoredEvent, event_of, stored_rows
 from landed.webhooks.handling.in_session import InSession, run_discarded
 from landed.webhooks.receiving.admission import AdmittedDelivery, RefusedDelivery
 from landed.webhooks.records import runs
-from landed.webhooks.records.receipts import KeptReceipt, NewReceipt, ReceiptResult
+from landed.webhooks.records.receipts import KeptReceipt
+from landed.webhooks.replays.again import HandledEvents, chosen_handlers
 from landed.webhooks.replays.backfill import RunContext, keep_judged
 from landed.webhooks.replays.sources import DeliveryFile
 
 _CallHandler = Callable[[Any, Tx, Any], None]
+_BACKFILL_COUNTS = ("accepted", "duplicates", "ignored", "quarantined", "conflicts", "rejected")
 
 
-class RunPreview(NamedTuple):
-    """What a run would do, as far as the records of this moment tell."""
+class Preview(NamedTuple):
+    """The result of a dry run.
+
+    Attributes:
+        counts: ``events`` for a replay. For a backfill, the number of deliveries with each disposition.
+        effects: The effects that would be created, such as ``refund/77``.
+        failures: The exceptions that handlers raised, each with its event id and handler name.
+    """
 
     counts: Mapping[str, int]
-    effect_keys: tuple[str, ...]
-    """Of effects that would be new, as ``recipient/key``."""
+    effects: tuple[str, ...]
     failures: tuple[str, ...]
-    """What handlers raised, with the event's id."""
+
+    def to_json(self) -> dict[str, Any]:
+        """Return the counts, ``effects`` and ``failures`` as one JSON object."""
+        return {**self.counts, "effects": self.effects, "failures": self.failures}
 
 
-class _TakenBackError(Exception):
-    """Ends the transaction of an item that was only tried."""
+async def preview(
+    run_context: RunContext, plan: runs.RunPlan, source: DeliveryFile | HandledEvents
+) -> Preview:
+    """Run the plan's handlers, roll back their changes, and return what a real run would do."""
+    run = _DryRun(run_context, plan)
+    if isinstance(source, HandledEvents):
+        await run.replay(source)
+    else:
+        await run.backfill(source)
+    return Preview(run.counts, tuple(run.effects), tuple(run.failures))
 
 
-class _Tally:
-    def __init__(self) -> None:
-        self.counts = dict.fromkeys(
-            ("accepted", "duplicates", "ignored", "quarantined", "conflicts", "rejected"), 0
-        )
-        self.keys: dict[str, None] = {}
+class _RollbackError(Exception):
+    """Raised to roll back the transaction of one item."""
+
+
+class _DryRun:
+    def __init__(self, run_context: RunContext, plan: runs.RunPlan) -> None:
+        self._context = run_context
+        self._plan = plan
+        self._fingerprints: dict[bytes, bytes] = {}
+        self.counts: dict[str, int] = {}
+        self.effects: dict[str, None] = {}
         self.failures: list[str] = []
-        self.seen: dict[bytes, bytes] = {}
 
+    async def replay(self, source: HandledEvents) -> None:
+        self.counts = {"events": source.total}
+        for receipt_id in source.read(0, source.total):
+            await self._run_and_roll_back(partial(self._replay_event, receipt_id))
 
-def preview(run_context: RunContext, plan: runs.RunPlan, source: DeliveryFile) -> RunPreview:
-    """Say what a run of this plan would do: no network, and no row stays.
+    async def backfill(self, source: DeliveryFile) -> None:
+        self.counts = dict.fromkeys(_BACKFILL_COUNTS, 0)
+        verifier = await asyncio.to_thread(self._context.verifier)
+        for start in range(0, source.total, self._context.batch):
+            for item in source.read(start, self._context.batch):
+                delivery = item.admit(
+                    verifier,
+                    namespace=self._plan.namespace,
+                    origin=LIVE,
+                    is_stale_approved=self._plan.is_stale_approved,
+                )
+                if isinstance(delivery, RefusedDelivery):
+                    self.counts["rejected"] += 1
+                else:
+                    await self._run_and_roll_back(partial(self._receive, delivery))
 
-    Handlers run, up to the end of their transaction, which is rolled back. What they do outside it
-    they should not do anyway.
-    """
-    return asyncio.run(_preview(run_context, plan, source))
+    async def _run_and_roll_back(
+        self, work: Callable[[LedgerConnection, _CallHandler], None]
+    ) -> None:
+        """Run ``work`` on the kind of connection that the application's handlers need."""
+        context = self._context
+        for handler in context.registry.handlers.values():
+            if isinstance(handler.function, InSession):
+                sessions, bind = handler.function.sessions, context.ledger_context.on
+                await run_discarded(sessions, lambda conn, call: work(bind(conn), call))  # noqa: B023  # awaited at once
+                return
 
+        def run(db: LedgerConnection) -> None:
+            work(db, _call_sync)
+            raise _RollbackError
 
-async def _preview(run_context: RunContext, plan: runs.RunPlan, source: DeliveryFile) -> RunPreview:
-    verifier = await asyncio.to_thread(run_context.verifier)
-    tally = _Tally()
-    for start in range(0, source.total, run_context.batch):
-        for item in source.read(start, run_context.batch):
-            judged = item.admit(
-                verifier,
-                namespace=plan.namespace,
-                origin=LIVE,
-                is_stale_approved=plan.is_stale_approved,
-            )
-            if isinstance(judged, RefusedDelivery):
-                tally.counts["rejected"] += 1
-                continue
-            with suppress(_TakenBackError):
-                await _in_transaction(run_context, partial(_try, run_context, tally, judged))
-    return RunPreview(tally.counts, tuple(tally.keys), tuple(tally.failures))
+        with suppress(_RollbackError):
+            await asyncio.to_thread(context.transact, run, is_durable=False)
 
+    def _replay_event(self, receipt_id: UUID, db: LedgerConnection, call: _CallHandler) -> None:
+        row, plan = stored_rows(db.conn, [receipt_id])[receipt_id], self._plan
+        handlers = chosen_handlers(
+            self._context.registry,
+            plan.namespace,
+            row.type,
+            row.schema_version,
+            plan.selection.get("handler"),
+        )
+        self._handle(db, call, row, [handler.name for handler in handlers])
 
-async def _in_transaction(
-    run_context: RunContext, work: Callable[[LedgerConnection, _CallHandler], None]
-) -> None:
-    """Run ``work`` on the kind of connection that the application's handlers need."""
-    context = run_context.ledger_context
-    for handler in run_context.registry.handlers.values():
-        if isinstance(handler.function, InSession):
-            sessions = handler.function.sessions
-            await run_discarded(sessions, lambda conn, call: work(context.on(conn), call))
+    def _receive(
+        self, delivery: AdmittedDelivery, db: LedgerConnection, call: _CallHandler
+    ) -> None:
+        results, rejected = keep_judged(self._context, db, delivery)
+        self.counts["rejected"] += len(rejected)
+        arrivals = [one for one in delivery.arrivals if not isinstance(one, RejectedDelivery)]
+        if len(arrivals) != len(results):
             return
-    await asyncio.to_thread(run_context.transact, lambda db: work(db, _call_sync), is_durable=False)
+        for arrival, result in zip(arrivals, results, strict=True):
+            identity = db.context.identity_digest(
+                arrival.verified.namespace, arrival.event.source, arrival.event.id
+            )
+            first = self._fingerprints.get(identity)
+            self._fingerprints.setdefault(identity, arrival.fingerprint.digest)
+            (disposition,) = [name for name, count in runs.tally_of([result]).items() if count]
+            if isinstance(result, KeptReceipt) and first is not None:
+                # A real run would have stored the earlier delivery of this event in the file.
+                disposition = "duplicates" if first == arrival.fingerprint.digest else "conflicts"
+            elif isinstance(result, KeptReceipt) and result.disposition == "accepted":
+                row = stored_rows(db.conn, [result.receipt_id])[result.receipt_id]
+                self._handle(db, call, row, arrival.handlers)
+            self.counts[disposition] += 1
+
+    def _handle(
+        self, db: LedgerConnection, call: _CallHandler, row: StoredEvent, handlers: Iterable[str]
+    ) -> None:
+        registry, receipt_id = self._context.registry, str(row.receipt_id)
+        existing = _effects_caused_only_by(db.conn, receipt_id)
+        for name in handlers:
+            handler = registry.handlers[name]
+            cause = effects.Cause(kind="receipt", id=receipt_id, handler=name)
+            savepoint = db.conn.begin_nested()
+            try:
+                event = event_of(row, registry, handler)
+                call(handler.function, Tx(db, registry, cause=cause, event=event), event)
+                savepoint.commit()
+            except Exception as e:  # noqa: BLE001  # a handler's exception is part of the result
+                savepoint.rollback()
+                self.failures.append(f"{row.event_id}: {name}: {type(e).__name__}: {e}"[:500])
+        created = _effects_caused_only_by(db.conn, receipt_id) - existing
+        self.effects.update(dict.fromkeys(sorted(created)))
 
 
 def _call_sync(function: Any, tx: Tx, event: Any) -> None:
@@ -101,74 +174,17 @@ def _call_sync(function: Any, tx: Tx, event: Any) -> None:
         tx.flush()
 
 
-def _try(
-    run_context: RunContext,
-    tally: _Tally,
-    judged: AdmittedDelivery,
-    db: LedgerConnection,
-    call: _CallHandler,
-) -> None:
-    taken, rejected = keep_judged(run_context, db, judged)
-    tally.counts["rejected"] += len(rejected)
-    arrivals = [arrival for arrival in judged.arrivals if not isinstance(arrival, RejectedDelivery)]
-    if len(arrivals) == len(taken):
-        for arrival, item in zip(arrivals, taken, strict=True):
-            _count(run_context, tally, db, call, arrival, item)
-    raise _TakenBackError
-
-
-def _count(
-    run_context: RunContext,
-    tally: _Tally,
-    db: LedgerConnection,
-    call: _CallHandler,
-    arrival: NewReceipt,
-    item: ReceiptResult,
-) -> None:
-    digest = run_context.ledger_context.identity_digest(
-        arrival.verified.namespace, arrival.event.source, arrival.event.id
-    )
-    first = tally.seen.get(digest)
-    tally.seen.setdefault(digest, arrival.fingerprint.digest)
-    (word,) = [name for name, number in runs.tally_of([item]).items() if number]
-    if isinstance(item, KeptReceipt) and first is not None:
-        # An earlier item of the file is the same event: a real run would have kept that one.
-        word = "duplicates" if first == arrival.fingerprint.digest else "conflicts"
-    elif isinstance(item, KeptReceipt) and item.disposition == "accepted":
-        _handle(run_context, tally, db, call, item.receipt_id, arrival)
-    tally.counts[word] += 1
-
-
-def _handle(
-    run_context: RunContext,
-    tally: _Tally,
-    db: LedgerConnection,
-    call: _CallHandler,
-    receipt_id: UUID,
-    arrival: NewReceipt,
-) -> None:
-    row = stored_rows(db.conn, [receipt_id])[receipt_id]
-    for name in arrival.handlers:
-        cause = effects.Cause(kind="receipt", id=str(receipt_id), handler=name)
-        nested = db.conn.begin_nested()
-        try:
-            event = event_of(row, run_context.registry, run_context.registry.handlers[name])
-            tx = Tx(db, run_context.registry, cause=cause, event=event)
-            call(run_context.registry.handlers[name].function, tx, event)
-            nested.commit()
-        except Exception as e:  # noqa: BLE001  # a user's handler; what it raises is the finding
-            nested.rollback()
-            tally.failures.append(f"{arrival.event.id}: {name}: {type(e).__name__}: {e}"[:500])
+def _effects_caused_only_by(conn: Connection, receipt_id: str) -> set[str]:
     other = effect_causes.alias("other")
-    made = db.conn.execute(
-        select(effect_rows.c.recipient, effect_rows.c.effect_type, effect_rows.c.effect_key)
+    rows = conn.execute(
+        select(effect_rows.c.effect_type, effect_rows.c.effect_key)
         .join(effect_causes, effect_causes.c.effect_id == effect_rows.c.effect_id)
         .where(
             effect_causes.c.cause_kind == "receipt",
-            effect_causes.c.cause_id == str(receipt_id),
+            effect_causes.c.cause_id == receipt_id,
             ~exists().where(
-                other.c.effect_id == effect_rows.c.effect_id, other.c.cause_id != str(receipt_id)
+                other.c.effect_id == effect_rows.c.effect_id, other.c.cause_id != receipt_id
             ),
         )
     )
-    tally.keys.update(dict.fromkeys(f"{recipient}.{type} {key}" for recipient, type, key in made))
+    return {f"{name}/{key}" for name, key in rows}

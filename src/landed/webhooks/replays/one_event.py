@@ -14,17 +14,17 @@ from landed.webhooks.operations.actions import Action, Facts, perform
 from landed.webhooks.records import runs
 from landed.webhooks.replays.again import HandledEvents
 from landed.webhooks.replays.backfill import RunContext, go
-from landed.webhooks.replays.dry_run_again import DryRun, Foreseen
+from landed.webhooks.replays.dry_run import Preview, preview
 
 
-async def foresee(run_context: RunContext, receipt_id: UUID) -> Foreseen:
+async def foresee(run_context: RunContext, receipt_id: UUID) -> Preview:
     """Say what handling it again would do: by doing it, and keeping nothing.
 
     Raises:
         ActionRejectedError: there is no such event, or its content is not kept any more.
     """
     plan, source = await asyncio.to_thread(_planned, run_context, receipt_id)
-    return await DryRun(run_context, plan).run(source)
+    return await preview(run_context, plan, source)
 
 
 async def again(run_context: RunContext, action: Action, receipt_id: UUID) -> None:
