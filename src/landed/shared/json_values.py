@@ -1,44 +1,53 @@
-"""What JSON has no words for, and the models of pydantic have: hooks for msgspec."""
+"""Conversion of Pydantic models to JSON values and back. Pydantic is imported only if a model is used."""
 
 from __future__ import annotations
 
 import functools
 import inspect
-from collections.abc import Callable
 from typing import Any
 
 from landed.shared.errors import ConfigurationError
 
 
+def is_model(value: Any) -> bool:
+    """Return whether a value is an instance of a Pydantic model."""
+    return hasattr(type(value), "model_fields_set")
+
+
+@functools.cache
+def accepts_field_names() -> bool:
+    """Return whether Pydantic can read models by field name, as it can since 2.11.
+
+    Field names work with every kind of alias. Older versions need the aliases.
+    """
+    from pydantic import BaseModel  # noqa: PLC0415  # optional dependency
+
+    return "by_name" in inspect.signature(BaseModel.model_validate).parameters
+
+
 def to_plain(value: Any) -> Any:
-    """Write a model as what JSON has. ``enc_hook`` of msgspec.
+    """Return a model as a JSON value that ``from_plain`` can read. This is msgspec's ``enc_hook``.
 
     Raises:
-        ConfigurationError: it is no model.
+        ConfigurationError: The value is not a Pydantic model.
     """
-    if hasattr(value, "model_dump"):  # pydantic, which is not needed here
-        by_name = _accepts_field_names(value.model_validate.__func__)
-        return value.model_dump(mode="json", by_alias=not by_name)
+    if is_model(value):
+        return value.model_dump(mode="json", by_alias=not accepts_field_names())
     raise ConfigurationError(
-        f"{type(value).__name__} is no JSON: what is kept must be text, numbers, lists, dicts, dataclasses "
-        "or models"
+        f"{type(value).__name__} cannot be stored as JSON. Use strings, numbers, lists, dicts, "
+        "dataclasses or Pydantic models"
     )
 
 
 def from_plain(kind: type, value: Any) -> Any:
-    """Read a model back. ``dec_hook`` of msgspec.
+    """Return the model for a JSON value. This is msgspec's ``dec_hook``.
 
     Raises:
-        ConfigurationError: it is no model.
+        ConfigurationError: ``kind`` is not a Pydantic model.
     """
     if hasattr(kind, "model_validate"):
         # Without by_name, an aliased field would silently fall back to its default.
-        by_name = _accepts_field_names(kind.model_validate.__func__)
-        return kind.model_validate(value, **({"by_name": True} if by_name else {}))
-    raise ConfigurationError(f"{kind.__name__} cannot be read back from JSON")
-
-
-@functools.cache
-def _accepts_field_names(validate: Callable[..., Any]) -> bool:
-    """Return whether a model can be read by field names, which Pydantic supports since 2.11."""
-    return "by_name" in inspect.signature(validate).parameters
+        return kind.model_validate(value, **({"by_name": True} if accepts_field_names() else {}))
+    raise ConfigurationError(
+        f"{kind.__name__} cannot be read from JSON. Use a dataclass or a Pydantic model"
+    )

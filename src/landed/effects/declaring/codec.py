@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import inspect
 import json
 import typing
 from collections.abc import Iterator, Mapping
@@ -14,7 +13,9 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import Json, canonical_json
+from landed.shared.json_values import accepts_field_names, is_model, to_plain
 
 
 class Encoded(NamedTuple):
@@ -46,7 +47,7 @@ class Codec:
                 restored = self.decode(
                     Encoded(json.loads(canonical_json(encoded.value)), encoded.unset)
                 )
-            except (TypeError, ValueError) as e:
+            except (TypeError, ValueError, ConfigurationError) as e:
                 problem = problem or f"cannot be stored as JSON ({describe(e)})"
                 continue
             lost_enum = self._annotation is Any and isinstance(value, Enum)
@@ -64,7 +65,8 @@ class Codec:
         """
         if self._adapter is None:
             return msgspec.convert(encoded.value, type=self._annotation, str_keys=True)
-        value = self._adapter.validate_json(json.dumps(encoded.value), **self._by_name)
+        options = {"by_name": True, "by_alias": False} if accepts_field_names() else {}
+        value = self._adapter.validate_json(json.dumps(encoded.value), **options)
         unset: Any = encoded.unset or ()
         for model, names in zip(_models(value), unset, strict=False):
             model.model_fields_set.difference_update(names)
@@ -74,7 +76,7 @@ class Codec:
         """Return the JSON form of ``value`` without verifying it."""
         if self._adapter is None:
             builtins = msgspec.to_builtins(
-                value, str_keys=True, order="deterministic", enc_hook=_dump_model
+                value, str_keys=True, order="deterministic", enc_hook=to_plain
             )
             return Encoded(builtins)
         unset = [
@@ -89,7 +91,7 @@ class Codec:
         dumped = self._adapter.dump_python(
             value,
             mode="json",
-            by_alias=not self._by_name,
+            by_alias=not accepts_field_names(),
             exclude_unset=omit_defaults,
             round_trip=True,
             warnings=False,
@@ -116,12 +118,6 @@ class Codec:
         from pydantic import TypeAdapter  # noqa: PLC0415  # optional dependency
 
         return TypeAdapter(self._annotation)
-
-    @cached_property
-    def _by_name(self) -> dict[str, bool]:
-        """Field names work with every kind of alias, but Pydantic accepts them only since 2.11."""
-        is_supported = "by_name" in inspect.signature(self._adapter.validate_json).parameters
-        return {"by_name": True, "by_alias": False} if is_supported else {}
 
 
 def describe(error: Exception) -> str:
@@ -157,7 +153,7 @@ def is_same(passed: Any, restored: Any) -> bool:
 
 def _fields(value: Any) -> Mapping[str, Any] | None:
     """Return the state of a model, dataclass, struct or named tuple; ``None`` for other values."""
-    if _is_model(value):
+    if is_model(value):
         return {
             **{name: getattr(value, name, None) for name in type(value).model_fields},
             "$extra": value.model_extra,
@@ -173,7 +169,7 @@ def _fields(value: Any) -> Mapping[str, Any] | None:
 
 def _models(value: Any) -> Iterator[Any]:
     """Yield the Pydantic models in a value, in an order that survives storage."""
-    if _is_model(value):
+    if is_model(value):
         yield value
     inner = _fields(value) or value
     if isinstance(inner, Mapping):
@@ -181,16 +177,6 @@ def _models(value: Any) -> Iterator[Any]:
     if isinstance(inner, list | tuple):
         for item in inner:
             yield from _models(item)
-
-
-def _is_model(value: Any) -> bool:
-    return hasattr(type(value), "model_fields_set")
-
-
-def _dump_model(value: Any) -> Any:
-    if not _is_model(value):
-        raise TypeError(f"JSON has no {type(value).__name__}")
-    return value.model_dump(mode="json")
 
 
 def _mentions_pydantic(annotation: Any, seen: set[int]) -> bool:
