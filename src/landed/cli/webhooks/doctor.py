@@ -99,8 +99,13 @@ def _database(db: OpenedDatabase, open_s: float) -> Answer:
     settings += db.read(lambda conn: _long_open(conn, open_s))
     remarks: list[str] = []
     stranded: list[str] = []
+    contracts: dict[str, dict[str, str]] = {}
     if db.app is not None:
         registry = db.registry
+        contracts = {
+            f"{effect.recipient}.{effect.name}": effect.contract.describe()
+            for effect in registry.effect_types.values()
+        }
         remarks = list(registry.warnings)
         stranded = db.read(lambda conn: _stranded(conn, registry))
     needed = keys_needed(db.engine) if held().newest is not None else Counter()
@@ -112,6 +117,7 @@ def _database(db: OpenedDatabase, open_s: float) -> Answer:
         "settings": settings,
         "remarks": remarks,
         "stranded": stranded,
+        "contracts": contracts,
         "keys": dict(needed),
         "todo": total,
     }
@@ -124,6 +130,8 @@ def _database(db: OpenedDatabase, open_s: float) -> Answer:
     if total:
         lines.append(f"{total} open incident{'s' * (total > 1)}: landed incidents list")
     is_sound = not (broken or stranded or settings or total)
+    for name, contract in contracts.items():
+        lines.append(f"contract of {name}: " + "; ".join(f"{k}: {v}" for k, v in contract.items()))
     lines += [f"remark: {text}" for text in [*remarks, *sentences(needed)]]
     return Answer(found, lines, is_good=is_sound)
 

@@ -41,12 +41,16 @@ class SameKey(StrEnum):
 
 
 class PayloadEquality(StrEnum):
+    """How a provider treats a known idempotency key with a different payload."""
+
     NOT_CHECKED = "not_checked"
     IGNORED = "ignores_difference"
     REJECTED = "rejects_difference"
 
 
 class StoredErrors(StrEnum):
+    """The error responses that a provider stores under an idempotency key and replays."""
+
     NONE = "none"
     AFTER_EXECUTION = "after_execution_began"
     ALL = "all"
@@ -61,14 +65,26 @@ class Ambiguity(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Key:
-    """How the idempotency key travels and what it is worth. Times are seconds."""
+    """The provider's handling of idempotency keys.
+
+    Attributes:
+        header: The request header that carries the key.
+        scope: Within what a key is unique, such as ``"account"``. Documentation that ``landed doctor``
+            shows. Landed's keys are UUIDs, which are unique in any scope.
+        same_key: The provider's response to a second request with the same key.
+        payload_equality: Documentation that ``landed doctor`` shows. Whatever the provider does, Landed
+            rejects changed arguments when the effect is enqueued.
+        retention_s: Seconds for which the provider remembers a key after its first request, or ``None``
+            if that is not known.
+        length_max: The longest key that the provider accepts. Landed's keys have 36 characters, and
+            startup fails if they do not fit.
+    """
 
     header: str = "Idempotency-Key"
-    scope: str = "account"
+    scope: str = ""
     same_key: SameKey = SameKey.UNSAFE
-    payload_equality: PayloadEquality = PayloadEquality.NOT_CHECKED
+    payload_equality: PayloadEquality | None = None
     retention_s: float | None = None
-    """From the first request under the key. None: not known."""
     length_max: int = 255
 
 
@@ -80,7 +96,7 @@ class Lookup:
     """How long after the last possible send an absence means nothing; 0 for a strong look-up,
     None for an eventual one whose lag nobody states."""
     absence: Finality = Finality.NONE
-    """What makes "not found" final, if anything does (EXPIRY, FENCE, SEAL or QUIESCENCE)."""
+    """What makes "not found" final, if anything does (EXPIRY, FENCE or QUIESCENCE)."""
     quiescence_s: float | None = None
     """For QUIESCENCE: how long after the last possible send nothing can arrive any more."""
 
@@ -160,10 +176,12 @@ class Contract:
     """One recipient's promises. Times are seconds."""
 
     source: str = ""
-    """Where each promise is written down: a page, a version, a person."""
+    """Where the provider documents these guarantees. Documentation that ``landed doctor`` shows."""
     key: Key | None = None
     answers: Answers = field(default_factory=Answers)
-    stores_errors: StoredErrors = StoredErrors.ALL
+    stores_errors: StoredErrors | None = None
+    """Documentation that ``landed doctor`` shows. An error after an unknown outcome is classified by the
+    response itself, such as its ``Idempotent-Replayed`` header, and never by this field."""
     lookup: Lookup | None = None
     fence: Fence | None = None
     seal: Seal | None = None
@@ -182,6 +200,7 @@ class Contract:
     """Attempts after which an unknown outcome is not resent, although the recipient deduplicates."""
     ambiguity: Ambiguity = Ambiguity.HUMAN
     ambiguity_reason: str = ""
+    """Why ``ambiguity`` is acceptable. Documentation that ``landed doctor`` shows."""
 
     def declaration(self) -> bytes:
         """The contract as canonical bytes; its digest is its version."""
@@ -190,6 +209,22 @@ class Contract:
     def digest(self) -> bytes:
         """SHA-256 of the declaration, 32 bytes."""
         return hashlib.sha256(self.declaration()).digest()
+
+    def describe(self) -> dict[str, str]:
+        """Return the provider's guarantees as text, by name. Omitted ones are ``not recorded``."""
+        key, lookup = self.key, self.lookup
+        values = {
+            "source": self.source,
+            "key scope": key and key.scope,
+            "same key": key.same_key if key else SameKey.UNSAFE,
+            "payload equality": key and key.payload_equality,
+            "key retention": key and key.retention_s and f"{key.retention_s:g} s",
+            "stored errors": self.stores_errors,
+            "lookup": f"absence is final by {lookup.absence}" if lookup else "none",
+            "durable success": "yes" if self.answers.is_success_durable else "no",
+            "unresolved outcomes": f"{self.ambiguity} ({self.ambiguity_reason or 'default'})",
+        }
+        return {name: str(value or "not recorded") for name, value in values.items()}
 
     def evidence_of(self, effect_type: str) -> tuple[str, ...]:
         """The types of the events that prove that an effect of this type acted."""
@@ -293,7 +328,7 @@ def _rebuilt(part: type, fields: Any) -> Any:
         name: tuple(value)
         if isinstance(value, list)
         else _WORDS[name](value)
-        if name in _WORDS
+        if name in _WORDS and value is not None
         else value
         for name, value in fields.items()
     }
@@ -405,9 +440,9 @@ def _unusable_fields(contract: Contract) -> Iterator[str]:
             yield f"status {code} is in both answers.{first} and answers.{second}. Remove it from one"
     if lookup is None:
         return
-    control = {Finality.EXPIRY: "expiry", Finality.FENCE: "fence", Finality.SEAL: "seal"}.get(
-        lookup.absence
-    )
+    if lookup.absence is Finality.SEAL:
+        yield "lookup.absence cannot rely on a tombstone, whose own response is the proof. Remove it"
+    control = {Finality.EXPIRY: "expiry", Finality.FENCE: "fence"}.get(lookup.absence)
     if control is not None and getattr(contract, control) is None:
         yield f"lookup.absence relies on {control}=, which the contract does not set"
     if lookup.quiescence_s is not None and lookup.absence is not Finality.QUIESCENCE:
@@ -416,13 +451,8 @@ def _unusable_fields(contract: Contract) -> Iterator[str]:
 
 def _warnings(contract: Contract) -> list[str]:
     warnings = []
-    if contract.key is not None:
-        if contract.key.payload_equality is not PayloadEquality.REJECTED:
-            warnings.append("a changed payload under the same key is not rejected there")
-        if contract.key.retention_s is None:
-            warnings.append("how long the key is remembered is not known")
-    if contract.stores_errors is not StoredErrors.NONE and contract.is_same_key_safe:
-        warnings.append("errors are stored there: a resend may replay one")
+    if contract.key is not None and contract.key.retention_s is None:
+        warnings.append("the retention period of idempotency keys is not known")
     if contract.lookup is not None and contract.lookup.absence is Finality.QUIESCENCE:
         warnings.append("absence rests on quiescence: shown as contractual, not proven")
     return warnings

@@ -15,7 +15,7 @@ from typing import Any, Final
 import httpx
 
 from landed.effects.declaring.limits import Limits
-from landed.effects.rules.contract import Answers, Contract, Key, PayloadEquality, SameKey
+from landed.effects.rules.contract import Answers, Contract, Key, SameKey
 from landed.effects.sending.connections import ConnectionPools
 from landed.shared.errors import ConfigurationError
 
@@ -23,7 +23,6 @@ READ_METHODS: Final = frozenset({"GET", "HEAD", "OPTIONS"})
 _RETRYABLE: Final = ("401", "403", "425", "429")
 """Not rejections: a wrong API key or a rate limit must not fail every effect."""
 _DEFAULT_CONTRACT: Final = Contract(
-    source="declared by the application",
     answers=Answers(
         success=tuple(str(code) for code in range(200, 300)),
         is_success_durable=True,
@@ -93,6 +92,11 @@ class Api:
             raise ConfigurationError(
                 f"Api {name}: its contract has no success status, so no effect could succeed. Add one, "
                 "such as Answers(success=(200,), is_success_durable=True)"
+            )
+        if self.contract.sends_max is not None and not self.contract.is_same_key_safe:
+            raise ConfigurationError(
+                f"Api {name}: sends_max limits retries at a provider that deduplicates. Set "
+                "idempotency_ttl, or remove it"
             )
         self.transport: httpx.BaseTransport | httpx.AsyncBaseTransport | None = None
         """Replaces the network in tests and in development."""
@@ -224,7 +228,7 @@ def _add_idempotency(name: str, contract: Contract, ttl: object) -> Contract:
             f"Api {name}: idempotency_ttl must be a timedelta of at least five minutes, not {ttl!r}"
         )
     ttl_s = ttl.total_seconds()
-    key = contract.key or Key(payload_equality=PayloadEquality.REJECTED)
+    key = contract.key or Key()
     if key.retention_s not in (None, ttl_s):
         raise ConfigurationError(
             f"Api {name}: idempotency_ttl is {ttl_s:g} s, but the contract's key has "

@@ -26,6 +26,7 @@ from landed.shared.errors import ConfigurationError
 _CONTRACT: Final = Contract(
     source="docs.stripe.com/api/idempotent_requests and /errors",
     key=Key(
+        scope="account",
         same_key=SameKey.REPLAYS,
         payload_equality=PayloadEquality.REJECTED,
         retention_s=86_400.0,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import timedelta
 
 import pytest
 from hypothesis import given
@@ -27,6 +28,7 @@ from landed.effects.rules.contract import (
     contract_of,
 )
 from landed.effects.rules.states import Finality
+from landed.effects.sending.api import Api
 from landed.shared.errors import ConfigurationError
 
 SAFE = Contract(key=Key(same_key=SameKey.REPLAYS, retention_s=7 * 86_400.0))
@@ -65,6 +67,7 @@ def test_a_contract_without_weakness_has_no_warning():
             "without a lag bound",
         ),
         (replace(FINE, lookup=Lookup(absence=Finality.QUIESCENCE)), False, "quiescence_s"),
+        (replace(FINE, lookup=Lookup(absence=Finality.SEAL)), False, "rely on a tombstone"),
     ],
 )
 def test_what_cannot_be_kept_is_refused_with_a_sentence(contract, ordered, sentence):
@@ -99,8 +102,28 @@ def test_weak_promises_are_warned_of():
             )
         )
     )
-    for word in ("payload", "not known", "errors are stored", "contractual"):
+    for word in ("not known", "contractual"):
         assert word in warnings
+
+
+def test_documentation_fields_are_shown_and_never_invented():
+    key = Key(scope="tenant", payload_equality=PayloadEquality.IGNORED)
+    given = Contract(source="docs.acme.test", key=key, stores_errors=StoredErrors.ALL)
+    names = ("source", "key scope", "payload equality", "stored errors")
+    shown = Api("acme", contract=given).contract.describe()
+    assert [shown[name] for name in names] == [
+        "docs.acme.test",
+        "tenant",
+        "ignores_difference",
+        "all",
+    ]
+    default = Api("acme", idempotency_ttl=timedelta(days=1)).contract.describe()
+    assert {default[name] for name in names} == {"not recorded"}
+
+
+def test_a_resend_limit_is_rejected_if_nothing_is_resent():
+    with pytest.raises(ConfigurationError, match="sends_max"):
+        Api("acme", contract=Contract(sends_max=3))
 
 
 @given(st.text(max_size=5))
@@ -154,7 +177,7 @@ CONTRACTS = st.builds(
     key=st.none()
     | st.builds(Key, same_key=st.sampled_from(SameKey), retention_s=st.none() | SECONDS),
     answers=st.builds(Answers, success=CODES, refusals=CODES, is_success_durable=st.booleans()),
-    stores_errors=st.sampled_from(StoredErrors),
+    stores_errors=st.none() | st.sampled_from(StoredErrors),
     lookup=st.none()
     | st.builds(Lookup, lag_s=st.none() | SECONDS, absence=st.sampled_from(Finality)),
     fence=st.none() | st.builds(Fence, rejected_by=st.just((412, 409))),
