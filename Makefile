@@ -14,7 +14,7 @@ export PYTHONDONTWRITEBYTECODE :=
 WORKERS ?= 4
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-debian-postgres test-oldest long check bench clean pins
+.PHONY: help setup demo test test-debian-postgres test-oldest long explore conform check bench clean pins
 
 help: ## Print this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 16
@@ -38,7 +38,7 @@ $(VENV)/.ready: pyproject.toml constraints.txt | $(VENV)/.made
 setup: $(VENV)/.ready ## Create .venv with everything in it
 
 demo: $(VENV)/.runs ## Run the main job and print its URL (no services needed)
-	@$(BIN)/landed demo
+	@$(BIN)/python -m demo
 
 test: setup ## Everything that must hold, in under ten minutes
 	@# Compiles the tests beside the checks, once: else each worker does so, at the same time.
@@ -63,6 +63,12 @@ test-oldest: $(VENV)/oldest/.ready ## The differential test of routes, on the ol
 
 long: setup ## The same promises at large counts: seeds, kills, rows
 	LANDED_TEST_AFRESH=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q --timeout 3600 -o faulthandler_timeout=3500
+
+explore: setup ## Simulate the event log under faults; options: make explore ARGS=--help
+	$(BIN)/python -m tests.simulation.fleet $(ARGS)
+
+conform: setup ## Check every storage engine against the log's requirements; options: ARGS=--help
+	$(BIN)/python -m tests.conformance $(ARGS)
 
 check: setup ## Format, lint, types and the direction of imports
 	$(BIN)/ruff format --check .

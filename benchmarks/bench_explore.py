@@ -1,4 +1,4 @@
-"""How many runs ``landed explore`` simulates in a second of one core, as it draws them by default."""
+"""How many runs ``make explore`` simulates in a second of one core, as it draws them by default."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import time
 
 from benchmarks.report import Figure, Plan, Report, per_s
 
-from landed.testing.simulation.explore import explore
+from tests.simulation.fleet.explore import explore
 
 
 def steps(plan: Plan) -> int:

@@ -92,7 +92,7 @@ def _replica(url: str, number: int) -> Process:
     return Process(
         *("accounts", "--listen", "127.0.0.1:0", "--log", url, "--client-id", CLIENT_ID),
         *("--replica", f"replica-{number}"),
-        ready="landed accounts: listening on http://127.0.0.1:",
+        ready="accounts: listening on http://127.0.0.1:",
     )
 
 

@@ -26,8 +26,8 @@ from landed.aggregates.projections import MemoryProjection
 from landed.log.client.log import Log, for_decisions
 from landed.log.rules import Event, Write
 from landed.shared.ids import EventId
-from landed.testing.simulation.bank.decide import command_of
-from landed.testing.simulation.bank.domain import (
+from tests.simulation.fleet.bank.decide import command_of
+from tests.simulation.fleet.bank.domain import (
     Accounts,
     BankEventType,
     Deposit,

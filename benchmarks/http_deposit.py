@@ -17,10 +17,10 @@ from uuid import UUID, uuid4
 from benchmarks.report import Figure, Plan, Report
 from fastapi import FastAPI, Request, Response
 
+from demo.accounts import AccountService, Settings
 from landed import connect
 from landed.aggregates import RetryPolicy, ServiceIdentity
 from landed.log.client.log import Log
-from landed_demo.accounts import AccountService, Settings
 
 COUNTED: Final = 20
 _BODY: Final = b'{"amountCents":5}'

@@ -19,7 +19,7 @@ from typing import Any
 import pytest
 from hypothesis import HealthCheck, settings
 
-from landed.testing import simulation
+from landed.log import testing
 from tests.support import jetstream, postgres
 from tests.support.compiled import share_compiled_statements
 from tests.support.logs_on_postgres import LogDatabase
@@ -72,7 +72,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     if _needs_real_loop(pyfuncitem):
         asyncio.run(_bounded(test, _patience_s(pyfuncitem.config)))
     else:
-        simulation.run(test)
+        testing.run(test)
     return True
 
 

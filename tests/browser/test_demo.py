@@ -1,4 +1,4 @@
-"""``landed demo`` in a real browser, as a stranger sees it."""
+"""``python -m demo`` in a real browser, as a stranger sees it."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.browser.conftest import Visit, check_open_to_all
 from tests.integration.accounts_process import Process
 from tests.support import forked
 
-SHOP = Path(__file__).parents[2] / "src/landed_demo/shop.py"
+SHOP = Path(__file__).parents[2] / "demo/shop.py"
 
 
 @pytest.fixture(scope="module")
@@ -21,7 +21,7 @@ def demo(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     ready = "demo ready at http://127.0.0.1:"
     folder = tmp_path_factory.mktemp("demo")
     environment = {"LANDED_DEMO_PORT": "0", forked.FOR_OTHERS: "1"}
-    with Process("demo", ready=ready, cwd=folder, **environment) as running:
+    with Process(module="demo", ready=ready, cwd=folder, **environment) as running:
         yield running.url
         code, errors = running.stop()
         assert code == 0, errors

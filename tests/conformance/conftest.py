@@ -2,4 +2,4 @@
 
 import pytest
 
-pytest.register_assert_rewrite("landed.testing.conformance")
+pytest.register_assert_rewrite("tests.conformance.suite")

@@ -21,7 +21,7 @@ from landed.log.storage.memory import MemoryStore
 from landed.log.storage.postgres import PostgresEngine, open_postgres
 from landed.log.storage.sqlite import open_sqlite
 from landed.shared.clock import SystemClock
-from landed.testing.conformance import EngineUnderTest, Opener, Requirement, all_requirements
+from tests.conformance.suite import EngineUnderTest, Opener, Requirement, all_requirements
 from tests.support.jetstream import NatsServers
 from tests.support.logs_on_postgres import dsn
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from landed.testing.conformance import EngineControl, all_requirements
+from tests.conformance.suite import EngineControl, all_requirements
 
 
 def test_a_requirement_reads_as_a_sentence() -> None:

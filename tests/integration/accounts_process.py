@@ -31,6 +31,10 @@ class Process:
     ):
         # To a file: a pipe that nobody reads would hold up a process that has much to complain about.
         self._errors = tempfile.TemporaryFile("a+")  # noqa: SIM115  # closed at the end of the block
+        if arguments[:1] == ("accounts",):
+            module = "demo"
+        if module.startswith("demo"):
+            environment["PYTHONPATH"] = str(Path(__file__).parents[2])
         self.process = forked.Popen(
             [sys.executable, "-m", module, *arguments],
             stdout=subprocess.PIPE,
@@ -81,7 +85,7 @@ def replica(log_port: int, name: str, *flags: str, projection: str = "memory") -
     return Process(
         *("accounts", "--listen", "127.0.0.1:0", "--log", f"landed://127.0.0.1:{log_port}"),
         *("--projection", projection, "--client-id", CLIENT_ID, "--replica", name, *flags),
-        ready="landed accounts: listening on http://127.0.0.1:",
+        ready="accounts: listening on http://127.0.0.1:",
     )
 
 

@@ -1,4 +1,4 @@
-"""Asking a running ``landed demo``, and waiting for what it does by itself."""
+"""Asking a running ``python -m demo``, and waiting for what it does by itself."""
 
 from __future__ import annotations
 

@@ -32,7 +32,7 @@ from landed.log.storage.postgres import open_postgres
 from landed.log.storage.sqlite import open_sqlite
 from landed.shared.clock import SystemClock
 from landed.shared.ids import AggregateKey, ClientId
-from landed.testing.conformance.trial import ControlledEngine
+from tests.conformance.suite.trial import ControlledEngine
 from tests.support.logs_on_postgres import dsn
 
 WRITERS = 24

@@ -109,4 +109,5 @@ def slow(path: Path, milliseconds: int, *flags: str) -> Iterator[tuple[Serving, 
 
 def run_to_end(*arguments: str) -> subprocess.CompletedProcess[str]:
     """Run ``landed`` with arguments until it leaves by itself."""
-    return forked.run([sys.executable, "-m", "landed", *arguments], timeout=READY_S)
+    module = "demo" if arguments[:1] == ("accounts",) else "landed"
+    return forked.run([sys.executable, "-m", module, *arguments], timeout=READY_S)

@@ -12,7 +12,7 @@ from uuid import uuid4
 import httpx
 import pytest
 
-from landed.cli.app import run
+from demo.__main__ import main as run
 from tests.integration.accounts_process import CLIENT_ID, Fleet, Process, replica
 
 LAYOUTS = [
@@ -195,7 +195,7 @@ def test_an_address_beyond_loopback_is_served_once_the_caller_is_known():
     with Process(
         *("accounts", "--listen", "0.0.0.0:0", "--log", "memory:", "--client-id", CLIENT_ID),
         *("--caller-header", "X-Caller"),
-        ready="landed accounts: listening on http://0.0.0.0:",
+        ready="accounts: listening on http://0.0.0.0:",
     ) as open_one:
         url = f"http://127.0.0.1:{open_one.port}/api/info"
         assert httpx.get(url).status_code == 400

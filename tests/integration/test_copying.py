@@ -29,7 +29,7 @@ from landed.log.storage.sqlite.tools.verify import verify
 from landed.shared.clock import SystemClock
 from landed.shared.errors import StorageError
 from landed.shared.ids import AggregateKey, ClientId, UserId
-from landed.testing.conformance.trial import A, B, C, EngineUnderTest, key, part, write
+from tests.conformance.suite.trial import A, B, C, EngineUnderTest, key, part, write
 from tests.integration.accounts_process import CLIENT_ID, Process
 from tests.support import forked
 from tests.support.logs_on_postgres import LogDatabase, dsn, look_into
@@ -359,7 +359,7 @@ def test_a_request_repeated_after_the_move_gets_its_original_answer(new_log, cap
         with Process(
             *("accounts", "--listen", "127.0.0.1:0", "--log", url, "--client-id", CLIENT_ID),
             *("--projection", postgres_url),
-            ready="landed accounts: listening on http://127.0.0.1:",
+            ready="accounts: listening on http://127.0.0.1:",
         ) as service:
             if at:
                 answers.append(deposit(service.url, "first"))

@@ -1,4 +1,4 @@
-"""``landed demo``: ready with one line, gone without a trace, its money kept, each invoice charged once."""
+"""``python -m demo``: ready with one line, gone without a trace, its money kept, each invoice charged once."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import httpx
 import psutil
 import pytest
 
-from landed_demo.people import ACCOUNTS
+from demo.people import ACCOUNTS
 from tests.integration.accounts_process import Process
 from tests.integration.demo_process import HTTP, until
 from tests.support import forked
@@ -26,7 +26,7 @@ ADA = next(iter(ACCOUNTS))
 
 def demo(folder: Path) -> Process:
     return Process(
-        "demo", ready=READY, cwd=folder, **{"LANDED_DEMO_PORT": "0", forked.FOR_OTHERS: "1"}
+        module="demo", ready=READY, cwd=folder, **{"LANDED_DEMO_PORT": "0", forked.FOR_OTHERS: "1"}
     )
 
 
@@ -142,6 +142,10 @@ def test_a_demo_that_cannot_start_is_one_line_and_leaves_nothing(tmp_path):
 
 
 def run_to_end_in(folder: Path, port: int) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "landed", "demo", "--port", str(port)]
-    environment = {**os.environ, forked.FOR_OTHERS: "1"}
+    command = [sys.executable, "-m", "demo", "--port", str(port)]
+    environment = {
+        **os.environ,
+        "PYTHONPATH": str(Path(__file__).parents[2]),
+        forked.FOR_OTHERS: "1",
+    }
     return forked.run(command, timeout=120, cwd=folder, env=environment)

@@ -21,10 +21,10 @@ import httpx
 import pytest
 
 from landed.log.storage.sqlite.tools.verify import verify
-from landed.testing.simulation.bank.domain import account_key
 from tests.integration.accounts_process import Process, replica
 from tests.integration.audit import audit
 from tests.integration.process import Serving
+from tests.simulation.fleet.bank.domain import account_key
 
 CALLERS = 6
 ACCOUNTS = [UUID(int=number) for number in (1, 2, 3)]

@@ -142,7 +142,7 @@ def doors(folder: Path) -> Iterator[list[Door]]:
             Process(
                 *("accounts", "--listen", "127.0.0.1:0", "--client-id", CLIENT_ID),
                 *("--log", f"landed://127.0.0.1:{log.port}"),
-                ready="landed accounts: listening on ",
+                ready="accounts: listening on ",
             )
         )
         receive = stack.enter_context(
@@ -155,8 +155,8 @@ def doors(folder: Path) -> Iterator[list[Door]]:
         shop = stack.enter_context(
             Process(
                 "0",
-                module="landed_demo.shop",
-                ready="landed demo shop: listening on ",
+                module="demo.shop",
+                ready="demo shop: listening on ",
                 LANDED_DEMO_DATABASE=f"sqlite:///{folder}/shop.db",
             )
         )

@@ -39,7 +39,7 @@ from landed.log.storage.postgres.pipeline import BoundStatement, StatementPipeli
 from landed.shared.clock import SystemClock
 from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from landed.shared.postgres import checks
-from landed.testing.conformance.trial import expect, key, part, write
+from tests.conformance.suite.trial import expect, key, part, write
 from tests.support.logs_on_postgres import LogDatabase, dsn, look_into
 
 A = write(key()).client_id

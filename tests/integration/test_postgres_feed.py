@@ -19,7 +19,7 @@ from landed.log.storage.postgres import PostgresEngine, open_postgres
 from landed.log.storage.postgres.schema import MARGIN, ORDINAL_BITS
 from landed.shared.clock import SystemClock
 from landed.shared.errors import StorageError
-from landed.testing.conformance.trial import expect, key, write
+from tests.conformance.suite.trial import expect, key, write
 from tests.support.logs_on_postgres import LogDatabase, dsn, look_into
 from tests.support.postgres import Cluster, cluster
 

@@ -24,7 +24,7 @@ from landed.log.rules import Appended, Busy, FeedPage, FeedRead, Read
 from landed.log.storage.ask import ask, ask_all
 from landed.log.storage.postgres import open_postgres
 from landed.shared.clock import SystemClock
-from landed.testing.conformance.trial import expect, key, write
+from tests.conformance.suite.trial import expect, key, write
 from tests.support.logs_on_postgres import LogDatabase, dsn
 from tests.support.postgres import NOBODY
 

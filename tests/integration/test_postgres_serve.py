@@ -11,7 +11,7 @@ import landed
 from landed.log.errors import SequenceTakenError
 from landed.log.rules import FeedRead, Read
 from landed.shared.errors import ConfigurationError
-from landed.testing.conformance.trial import key, write
+from tests.conformance.suite.trial import key, write
 from tests.integration.process import Serving, run_to_end
 from tests.support.logs_on_postgres import LogDatabase
 

@@ -15,7 +15,7 @@ from landed.log.storage.ask import ask
 from landed.log.storage.postgres.commit import BEGIN, DEAD, LOAD, LOCK, SETTINGS, TRY_LOCK, WRITE
 from landed.log.storage.postgres.pipeline import BoundStatement, Statement, StatementPipeline
 from landed.shared.errors import ConfigurationError
-from landed.testing.conformance.trial import expect, key, write
+from tests.conformance.suite.trial import expect, key, write
 from tests.integration.test_postgres_faults import ask_server, opened, role
 from tests.support.logs_on_postgres import LogDatabase, look_into
 from tests.unit.aggregates.projections.test_port import CLIENT, met, step

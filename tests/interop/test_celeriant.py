@@ -13,6 +13,7 @@ from uuid import UUID, uuid4
 import httpx
 import pytest
 
+from demo.accounts import AccountService, Settings
 from landed import connect
 from landed.aggregates import ServiceIdentity
 from landed.log.errors import (
@@ -36,7 +37,6 @@ from landed.log.rules import (
     Write,
 )
 from landed.shared.ids import AggregateKey, ClientId
-from landed_demo.accounts import AccountService, Settings
 from tests.support.celeriant import standing_in
 
 BINARY = os.environ.get("CELERIANT")

@@ -7,11 +7,11 @@ from collections.abc import Iterable, Iterator
 from itertools import chain
 from typing import Final, NamedTuple
 
-from landed.testing.simulation.explore import collected_between_runs
-from landed.testing.simulation.process_pool import worker_processes
 from tests.mutations import table
 from tests.mutations.mutation import Mutation
 from tests.mutations.recorded_seeds import SEEDS
+from tests.simulation.fleet.explore import collected_between_runs
+from tests.simulation.fleet.process_pool import worker_processes
 
 SEEDS_MAX: Final = 1_000
 """Runs in which a broken rule must be noticed."""

@@ -1,4 +1,4 @@
-"""Broken rules of the log: found in the runs of ``landed explore``, and made short."""
+"""Broken rules of the log: found in the runs of ``make explore``, and made short."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from functools import partial
 from typing import Any, Final
 
 from landed.log.limits import Limits
-from landed.testing.simulation.bank.domain import Deposit, Transfer
-from landed.testing.simulation.explore import Finding, simulate
-from landed.testing.simulation.history import TimelineEntry
-from landed.testing.simulation.loop.faults import CALM, FaultSettings
-from landed.testing.simulation.plan import RunPlan, draw
-from landed.testing.simulation.report.story import tell, tell_log
+from landed.log.testing.faults import CALM, FaultSettings
 from tests.mutations.mutation import Ground, Told
+from tests.simulation.fleet.bank.domain import Deposit, Transfer
+from tests.simulation.fleet.explore import Finding, simulate
+from tests.simulation.fleet.history import TimelineEntry
+from tests.simulation.fleet.plan import RunPlan, draw
+from tests.simulation.fleet.report.story import tell, tell_log
 
 _SEEDS_TRIED: Final = 3
 """A run made smaller draws other accidents: so many of them are tried for each step."""

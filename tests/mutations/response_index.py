@@ -8,7 +8,7 @@ from typing import Any, Final
 from landed.aggregates.commands import catch_up as catching_up
 from landed.aggregates.commands.retry_policy import RetryPolicy
 from landed.aggregates.projections import MemoryProjection, fold
-from landed.testing.simulation.loop.event_loop import sim_loop, this_host
+from landed.log.testing.event_loop import sim_loop, this_host
 from tests.mutations.hunt_in_fleets import FLEET
 from tests.mutations.mutation import Half, Mutation, Swap, mutation
 

@@ -15,9 +15,9 @@ from landed.aggregates.commands.identity import ServiceIdentity
 from landed.aggregates.commands.moves import At, End, Saw, when_giving_up
 from landed.log.client.pool.pool import Pool
 from landed.log.rules import Read
+from landed.log.testing.event_loop import sim_loop
 from landed.shared.errors import OutcomeUnknownError
 from landed.shared.ids import ClientId, EventId
-from landed.testing.simulation.loop.event_loop import sim_loop
 from tests.mutations.hunt_in_fleets import BESIDE, FLEET
 from tests.mutations.mutation import Half, Mutation, Swap, mutation
 

@@ -59,7 +59,7 @@ def test_nothing_cites_a_text_outside_the_repository() -> None:
 def test_every_rule_names_a_test_that_exists() -> None:
     defined = {
         name
-        for path in python_files("tests", "src/landed/testing/conformance")
+        for path in python_files("tests", "tests/conformance/suite")
         for name in re.findall(r"^(?:async )?def (\w+)", path.read_text(), re.MULTILINE)
     }
     unproven = [

@@ -20,14 +20,14 @@ from landed.log.errors import AggregateMissingError
 from landed.log.rules import Event, Read
 from landed.log.server.listener import serve
 from landed.log.storage.group_commit.writer import GroupCommitWriter
+from landed.log.testing import SimLoop, on_host, sim_loop
 from landed.offline import AsyncQueue, Blocked, QueueLimits, SendingPolicy, Synced
 from landed.offline.store import QueueStore
 from landed.shared.errors import StorageError
 from landed.shared.ids import AggregateKey
 from landed.shared.instrumentation import ignore_event
-from landed.testing.simulation import SimLoop, on_host, sim_loop
-from landed.testing.simulation.fleet.server_disk import Disk
-from landed.testing.simulation.plan import draw
+from tests.simulation.fleet.actors.server_disk import Disk
+from tests.simulation.fleet.plan import draw
 
 SERVER = "server"
 ADDRESS = "server:10000"

@@ -12,7 +12,7 @@ import pytest
 
 from landed.log.rules import ANY, Delete, DeletePart, Part, Trim, Write
 from landed.log.storage.sqlite.tools.verify import verify
-from landed.testing.simulation.disk.torn_writes import (
+from tests.simulation.fleet.disk.torn_writes import (
     SECTOR_BYTES,
     DiskImage,
     read_image,

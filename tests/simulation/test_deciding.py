@@ -19,7 +19,7 @@ from landed.testing.deciding import simulate
 pytestmark = pytest.mark.real_loop  # runs bring a loop of their own
 
 SEEDS = 6
-HUNTED = (0, 3, 7, 25, *range(30))
+HUNTED = (7, 20, 61, *range(30))
 """What is broken on purpose is looked for here, first where it was found last."""
 MANY = 10_000
 

@@ -8,12 +8,12 @@ from collections.abc import Iterable
 
 import pytest
 
-from landed.testing.simulation import parallel
-from landed.testing.simulation.checks.coverage import ALL_MARKS
-from landed.testing.simulation.explore import explore, simulate
-from landed.testing.simulation.parallel import explore_together
-from landed.testing.simulation.plan import draw
-from landed.testing.simulation.report.story import tell, tell_log
+from tests.simulation.fleet import parallel
+from tests.simulation.fleet.checks.coverage import ALL_MARKS
+from tests.simulation.fleet.explore import explore, simulate
+from tests.simulation.fleet.parallel import explore_together
+from tests.simulation.fleet.plan import draw
+from tests.simulation.fleet.report.story import tell, tell_log
 
 SEEDS = 30
 RARE = (58, 311, 583)
@@ -25,7 +25,7 @@ def clean(seeds: Iterable[int], **options) -> Counter[str]:
     """Make runs and insist that nothing is wrong; returns the marks reached."""
     marks: Counter[str] = Counter()
     for report in explore(seeds, **options):
-        replay = f"landed explore --seed {report.seed}"
+        replay = f"python -m tests.simulation.fleet --seed {report.seed}"
         assert () == report.violations, replay
         marks.update(report.marks)
     return marks

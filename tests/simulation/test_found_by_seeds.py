@@ -6,6 +6,7 @@ from uuid import UUID
 
 from landed.aggregates import Done, ResponseSource, RetryPolicy, SafeLoop, ServiceIdentity
 from landed.aggregates.projections import MemoryProjection
+from landed.log import testing
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.limits import Limits
 from landed.log.rules import Appended, Event, Page, Read, Write
@@ -13,9 +14,8 @@ from landed.log.storage.ask import ask
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.memory import MemoryStore, open_memory
 from landed.shared.ids import EventId
-from landed.testing import simulation
-from landed.testing.simulation.bank.decide import command_of
-from landed.testing.simulation.bank.domain import Accounts, Deposit, account_key
+from tests.simulation.fleet.bank.decide import command_of
+from tests.simulation.fleet.bank.domain import Accounts, Deposit, account_key
 
 ACCOUNT = UUID(int=7)
 KEY = account_key(ACCOUNT)
@@ -49,7 +49,7 @@ def replica(log, policy=None):
     return SafeLoop(
         log,
         identity=IDENTITY,
-        projection=MemoryProjection(clock=simulation.sim_loop().clock()),
+        projection=MemoryProjection(clock=testing.sim_loop().clock()),
         domain=Accounts(),
         policy=policy or RetryPolicy(),
         rng=Random(1),
@@ -61,7 +61,7 @@ def deposit(cents, event_id):
 
 
 async def opened():
-    return await open_memory(limits=Limits(), clock=simulation.sim_loop().clock())
+    return await open_memory(limits=Limits(), clock=testing.sim_loop().clock())
 
 
 async def versions(engine):
@@ -128,7 +128,7 @@ async def test_a_replica_that_only_ever_wrote_still_scans_for_a_request():
 def test_a_lookup_that_ends_late_does_not_take_a_change_back():
     async def read_beside_the_first_write():
         slow = MemoryStore(Limits(), log_id=UUID(int=1))
-        writer = GroupCommitWriter(slow, limits=Limits(), clock=simulation.sim_loop().clock())
+        writer = GroupCommitWriter(slow, limits=Limits(), clock=testing.sim_loop().clock())
         await writer.open()
         event = Event.new(1, b"", client_seq=1, event_id=ID)
         write = Write.to(KEY, [event], client_id=UUID(int=5), expected_version=0)
@@ -142,14 +142,14 @@ def test_a_lookup_that_ends_late_does_not_take_a_change_back():
         await writer.close()
 
     # Some seeds let the lookup of the read begin before the flush and end after it.
-    stalling = simulation.FaultSettings(executor_s=(0.0, 0.01))
+    stalling = testing.FaultSettings(executor_s=(0.0, 0.01))
     for seed in range(100):
-        simulation.run(read_beside_the_first_write(), seed=seed, faults=stalling)
+        testing.run(read_beside_the_first_write(), seed=seed, faults=stalling)
 
 
 async def asked_again_after_a_restart(step_ms):
     """What a replica that folded afresh answers to a request of the server's life before."""
-    clock = simulation.HostClock(simulation.sim_loop().time)
+    clock = testing.HostClock(testing.sim_loop().time)
     store = MemoryStore(Limits(), log_id=UUID(int=1))
     first = GroupCommitWriter(store, limits=Limits(), clock=clock)
     await first.open()
@@ -175,16 +175,14 @@ async def test_the_window_ends_early_if_a_server_starts_again_with_its_clock_put
 
 async def asked_again_on_a_host_that_stands_still(span_s):
     """What a replica makes of a copy that it was given before its host stood still for so long."""
-    log = EmbeddedLog(
-        await open_memory(limits=Limits(), clock=simulation.sim_loop().clock("server"))
-    )
-    with simulation.on_host("replica"):
+    log = EmbeddedLog(await open_memory(limits=Limits(), clock=testing.sim_loop().clock("server")))
+    with testing.on_host("replica"):
         one = replica(log)
         assert isinstance(await one.execute(deposit(50, ID)), Done)
-        simulation.sim_loop().pause("replica")
+        testing.sim_loop().pause("replica")
         again = asyncio.create_task(one.execute(deposit(50, ID)))
     await asyncio.sleep(span_s)
-    simulation.sim_loop().resume("replica")
+    testing.sim_loop().resume("replica")
     return (await again).how
 
 
@@ -196,13 +194,13 @@ async def test_a_request_that_lies_in_a_stopped_process_until_its_key_is_forgott
 
 
 async def test_a_scan_finds_a_request_written_under_the_previous_client_id():
-    log = EmbeddedLog(await open_memory(limits=Limits(), clock=simulation.sim_loop().clock()))
+    log = EmbeddedLog(await open_memory(limits=Limits(), clock=testing.sim_loop().clock()))
     await replica(log, SCANNING).execute(deposit(50, ID))
     await asyncio.sleep(600)
     renamed = SafeLoop(
         log,
         identity=ServiceIdentity.from_config(UUID(int=6), other_client_ids=[IDENTITY.client_id]),
-        projection=MemoryProjection(clock=simulation.sim_loop().clock()),
+        projection=MemoryProjection(clock=testing.sim_loop().clock()),
         domain=Accounts(),
         policy=SCANNING,
     )

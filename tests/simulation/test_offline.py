@@ -6,7 +6,7 @@ import pytest
 
 from landed.offline.entries import SettledNumbers
 from landed.offline.sending import landing, sender
-from landed.testing.simulation.explore import collect_if_due, collected_between_runs
+from tests.simulation.fleet.explore import collect_if_due, collected_between_runs
 from tests.simulation.offline_run import lost_by, simulate, wrong_with
 
 SEEDS = 150

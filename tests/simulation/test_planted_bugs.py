@@ -18,9 +18,9 @@ from landed.log.storage.group_commit import writer
 from landed.log.storage.memory import MemoryStore
 from landed.log.storage.sqlite.append import Appender
 from landed.shared.errors import OutcomeUnknownError
-from landed.testing.simulation.explore import explore, simulate
-from landed.testing.simulation.fleet.server_disk import Disk
-from landed.testing.simulation.plan import draw
+from tests.simulation.fleet.actors.server_disk import Disk
+from tests.simulation.fleet.explore import explore, simulate
+from tests.simulation.fleet.plan import draw
 
 SEEDS = 150
 

@@ -22,7 +22,7 @@ from landed.log.limits import Limits
 from landed.log.storage.postgres import open_postgres
 from landed.log.storage.sqlite import open_sqlite
 from landed.shared.clock import Clock
-from landed.testing.conformance.trial import ControlledEngine
+from tests.conformance.suite.trial import ControlledEngine
 from tests.stories.fleet import Fleet, Replica, Stage, in_memory, on_memory
 from tests.support.logs_on_postgres import LogDatabase, dsn
 from tests.support.shared_state import shared_states  # noqa: F401  # a fixture

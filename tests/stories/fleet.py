@@ -30,12 +30,12 @@ from landed.log.client.embedded import EmbeddedLog
 from landed.log.limits import Limits
 from landed.log.rules import ANY, Batch, Delete, DeletePart, Event, Read, ReadFilters, Trim, Write
 from landed.log.storage.memory import open_memory
+from landed.log.testing import HostClock, sim_loop
 from landed.shared.clock import Clock
 from landed.shared.ids import AggregateKey, ClientId, EventId
-from landed.testing.conformance.trial import ControlledEngine
-from landed.testing.simulation import HostClock, sim_loop
-from landed.testing.simulation.bank.decide import command_of
-from landed.testing.simulation.bank.domain import (
+from tests.conformance.suite.trial import ControlledEngine
+from tests.simulation.fleet.bank.decide import command_of
+from tests.simulation.fleet.bank.domain import (
     Accounts,
     BankOrder,
     Deposit,

@@ -12,7 +12,7 @@ from landed.log.client.log import Log
 from landed.log.errors import AggregateMissingError, TrimmedError
 from landed.log.rules import Batch, Read, ReadFilters
 from landed.shared.ids import ClientId
-from landed.testing.simulation.bank.domain import BankOrder, Transfer, account_key, decode
+from tests.simulation.fleet.bank.domain import BankOrder, Transfer, account_key, decode
 
 
 @dataclass(frozen=True)

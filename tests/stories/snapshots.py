@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from landed.log.rules import ANY, Event, Write
 from landed.shared.ids import AggregateKey
-from landed.testing.simulation.bank.domain import Accounts, account_key
+from tests.simulation.fleet.bank.domain import Accounts, account_key
 from tests.stories.fleet import FOREIGNER, Fleet
 
 SNAPSHOT = 9

@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from landed.aggregates import Done, KeyReused, ResponseSource
-from landed.testing.simulation.bank.domain import Deposit
+from tests.simulation.fleet.bank.domain import Deposit
 from tests.stories.fleet import X, done, fleet, key
 
 

@@ -21,7 +21,7 @@ from landed.aggregates import (
 )
 from landed.log.errors import BusyError, VersionConflictError
 from landed.shared.ids import EventId
-from landed.testing.simulation.bank.domain import Deposit, account_key, fingerprint_of
+from tests.simulation.fleet.bank.domain import Deposit, account_key, fingerprint_of
 from tests.stories.faulty import Answer, DelayApply, LoseRequest
 from tests.stories.fleet import X, done, fleet, key, until
 

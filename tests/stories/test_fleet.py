@@ -9,13 +9,7 @@ import pytest
 
 from landed.aggregates import Applied, Done, ResponseSource, ServiceIdentity, StateAt, Unresolved
 from landed.log.rules import ANY, Write
-from landed.testing.simulation.bank.domain import (
-    BankOrder,
-    Deposit,
-    Transfer,
-    Withdrawal,
-    account_key,
-)
+from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Withdrawal, account_key
 from tests.stories.fleet import FOREIGNER, SERVICE, X, Y, deposit_event, done, fleet, key
 
 

@@ -24,8 +24,8 @@ from landed.log.rules import Read
 from landed.log.storage.sqlite import SqliteStore, open_sqlite
 from landed.shared.clock import SystemClock
 from landed.shared.errors import StorageError
-from landed.testing.simulation.bank.decide import command_of
-from landed.testing.simulation.bank.domain import Accounts, Deposit, account_key
+from tests.simulation.fleet.bank.decide import command_of
+from tests.simulation.fleet.bank.domain import Accounts, Deposit, account_key
 
 IDENTITY = ServiceIdentity.from_config("0d9e9cd1-0000-4000-8000-000000000014")
 ACCOUNT = UUID(int=14)

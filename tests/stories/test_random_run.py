@@ -17,7 +17,7 @@ from landed.aggregates import Done, RetryPolicy
 from landed.aggregates.projections import MemoryProjection
 from landed.log.errors import BusyError, ConnectFailedError, ReadTimeoutError, SequenceInFlightError
 from landed.shared.errors import OutcomeUnknownError, StorageError
-from landed.testing.simulation.bank.domain import BankOrder, Deposit, Transfer, Withdrawal
+from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Withdrawal
 from tests.stories.faulty import Answer, DelayApply, Fault, LoseAnswer, LoseRequest
 from tests.stories.fleet import Fleet, Replica, X, Y, fleet, key
 

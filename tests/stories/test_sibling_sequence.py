@@ -9,7 +9,7 @@ from landed.log.errors import (
     SequenceInFlightError,
     SequenceTakenError,
 )
-from landed.testing.simulation.bank.domain import account_key
+from tests.simulation.fleet.bank.domain import account_key
 from tests.stories.faulty import Answer, LoseAnswer, Pass
 from tests.stories.fleet import Fleet, Replica, X, done, fleet, key
 

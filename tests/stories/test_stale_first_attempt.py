@@ -8,8 +8,8 @@ import pytest
 
 from landed.aggregates import Accept
 from landed.log.limits import Limits
-from landed.testing.simulation.bank.decide import command_of
-from landed.testing.simulation.bank.domain import Withdrawal
+from tests.simulation.fleet.bank.decide import command_of
+from tests.simulation.fleet.bank.domain import Withdrawal
 from tests.stories.fleet import X, done, fleet, key
 
 

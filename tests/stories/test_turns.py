@@ -9,7 +9,7 @@ import pytest
 from landed.aggregates import RetryPolicy, Unavailable
 from landed.aggregates.commands.turns import Turns
 from landed.shared.ids import EventId
-from landed.testing.simulation.bank.domain import account_key
+from tests.simulation.fleet.bank.domain import account_key
 from tests.stories.fleet import X, Y, done, fleet, key
 
 HURRIED = RetryPolicy(deadline_s=2.0, attempt_timeout_s=1.0)

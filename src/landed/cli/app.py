@@ -27,11 +27,9 @@ _MISUSED: Final[Any] = typer.BadParameter.__mro__[2]
 
 COMMANDS: Final = {
     "Run": {
-        "demo": ("demo.demo", "Try it on this machine, with a bank that loses answers."),
         "dev": ("dev", "Run your program on this machine, without accounts or secrets."),
         "receive": ("webhooks.receive", "Receive webhooks, and keep each event once."),
         "worker": ("webhooks.worker", "Run handlers, jobs and effects."),
-        "accounts": ("demo.accounts", "Serve the example of an account service."),
         "migrate": ("webhooks.migrate", "Create or update the tables in a database."),
     },
     "Operate": {
@@ -53,13 +51,6 @@ COMMANDS: Final = {
     "Event log": {
         # The repair module adds the last commands to the group.
         "log": ("log.repair", "Serve, read, copy and repair an event log."),
-    },
-    "Test": {
-        "explore": (
-            "testing.explore",
-            "Run the real code through thousands of simulated failures.",
-        ),
-        "conform": ("testing.conform", "Check that an engine keeps every promise of a log."),
     },
 }
 """Every command by its section of the list: the module that holds it, and its line. A command is loaded
@@ -102,8 +93,7 @@ class Commands(TyperGroup):
 
 app: Any = Commands(
     name="landed",
-    help="Requests, webhooks and effects that act once, however often they are sent.\n\n"
-    "To begin: landed demo",
+    help="Requests, webhooks and effects that act once, however often they are sent.",
     no_args_is_help=True,
     rich_markup_mode=None,
 )
@@ -118,14 +108,14 @@ def main(arguments: list[str] | None = None) -> None:
     sys.exit(run(sys.argv[1:] if arguments is None else arguments))
 
 
-def run(arguments: list[str]) -> int:
+def run(arguments: list[str], command: Any = None, name: str = "landed") -> int:
     """Run one command. Returns its exit code; prints the reason of a failure in one line."""
     if not __debug__:
         return _failed("assertions are part of this program: run it without -O", EXIT_FAILED)
     if arguments == ["--version"]:
         arguments = ["version"]  # what a newcomer tries first
     try:
-        left = app.main(args=arguments, prog_name="landed", standalone_mode=False)
+        left = (command or app).main(args=arguments, prog_name=name, standalone_mode=False)
         return left if isinstance(left, int) else 0
     except SystemExit as left:
         return left.code if isinstance(left.code, int) else int(left.code is not None)

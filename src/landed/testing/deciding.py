@@ -29,18 +29,18 @@ from landed.log.client.embedded import EmbeddedLog
 from landed.log.client.log import Log, LogInfo, LogRequest, T
 from landed.log.client.options import PoolOptions
 from landed.log.client.pool.pool import Pool
+from landed.log.limits import Limits
 from landed.log.rules import Appended, FeedRead, Write
 from landed.log.server.listener import serve
+from landed.log.storage.group_commit.writer import GroupCommitWriter
+from landed.log.storage.memory import MemoryStore
+from landed.log.testing import SimLoop, on_host, sim_loop
+from landed.log.testing.faults import DuplicatedWrites, draw_faults, draw_probability
 from landed.shared.errors import LandedError, StorageError
 from landed.shared.ids import EventId
 from landed.shared.instrumentation import ignore_event
 from landed.shared.refused import Rejected
 from landed.testing.drawing import Draw, draw_for
-from landed.testing.simulation import SimLoop, on_host, sim_loop
-from landed.testing.simulation.fleet.duplicates import DuplicatedWrites
-from landed.testing.simulation.fleet.server_disk import Disk
-from landed.testing.simulation.plan import RunPlan
-from landed.testing.simulation.plan import draw as draw_plan
 
 PROGRAM: Final = "explored"
 IDS: Final = ("a", "b", "c")
@@ -84,6 +84,16 @@ def explore(
             raise
         if run.wrong:
             raise AssertionError("\n".join([*run.wrong[:5], again]))
+
+
+class _Plan(NamedTuple):
+    """The fault rates and delays of one run."""
+
+    slow_s: float
+    resend: float
+    copy: float
+    pause_s: float
+    disturb_every_s: float
 
 
 class Call(NamedTuple):
@@ -149,9 +159,11 @@ class _Noting:
 class _FaultyLog(Log):
     """A pool whose writes are sometimes delivered once more, much later."""
 
-    def __init__(self, pool: Pool, plan: RunPlan, rng: Random, run: Run) -> None:
+    def __init__(self, pool: Pool, plan: _Plan, rng: Random, run: Run) -> None:
         self._pool = pool
-        self._copies = DuplicatedWrites(plan, rng)
+        self._copies = DuplicatedWrites(
+            rng, resend=plan.resend, copy=plan.copy, timeout_s=plan.slow_s
+        )
         self._run = run
         self.settle = self._copies.settle
 
@@ -184,9 +196,17 @@ def simulate(
     """Simulate one run to its end, and look at what it left."""
     run, rng = Run(), Random(f"{seed}/deciding")  # noqa: S311  # repeatable on purpose
     calls = _calls(functions, draw or {}, rng)
-    loop = SimLoop(seed, faults=draw_plan(seed).faults, horizon_s=HORIZON_S)
+    plan = _Plan(
+        slow_s=rng.choice((0.05, 0.5, 5.0)),
+        resend=draw_probability(rng, 0.8),
+        copy=draw_probability(rng, 0.3),
+        # Long pauses run requests one after another, which exposes stale cached states.
+        pause_s=rng.choice((0.01, 0.2, 2.0, 30.0)),
+        disturb_every_s=rng.choice((0.0, 0.05, 0.2, 0.5, 3.0)),
+    )
+    loop = SimLoop(seed, faults=draw_faults(rng, plan.slow_s), horizon_s=HORIZON_S)
     try:
-        loop.run(_live(draw_plan(seed), calls, check, rng, run))
+        loop.run(_live(plan, calls, check, rng, run))
     finally:
         loop.close()
     return run
@@ -211,11 +231,17 @@ def _calls(
 
 
 async def _live(
-    plan: RunPlan, calls: list[Call], check: Callable[[Any], object] | None, rng: Random, run: Run
+    plan: _Plan, calls: list[Call], check: Callable[[Any], object] | None, rng: Random, run: Run
 ) -> None:
     with on_host(SERVER):
         clock = sim_loop().clock()
-        engine = await Disk("memory").open(clock=clock, note=ignore_event)
+        engine = GroupCommitWriter(
+            MemoryStore(Limits(), log_id=UUID(int=1)),
+            limits=Limits(),
+            clock=clock,
+            on_event=ignore_event,
+        )
+        await engine.open()
         server = await serve(engine, host=SERVER, port=10_000, clock=clock, on_event=ignore_event)
     logs, stores = [], []
     for number in range(2):
@@ -247,7 +273,7 @@ async def _live(
 
 
 async def _pursue(
-    call: Call, stores: list[AggregateStore], plan: RunPlan, rng: Random, run: Run
+    call: Call, stores: list[AggregateStore], plan: _Plan, rng: Random, run: Run
 ) -> None:
     """Send it, and copies of it, until there is an answer; sometimes hang up before."""
     await asyncio.sleep(plan.pause_s * rng.random())

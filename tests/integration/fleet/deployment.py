@@ -13,12 +13,12 @@ from uuid import UUID
 
 import httpx
 
-from landed.testing.simulation.bank.domain import BankOrder, Deposit, Transfer, Withdrawal
-from landed.testing.simulation.history import CallerRequest
 from tests.integration.accounts_process import CLIENT_ID, Process
 from tests.integration.fleet.recorded import Recorder
 from tests.integration.fleet.servers import free_port
 from tests.integration.process import Serving
+from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Withdrawal
+from tests.simulation.fleet.history import CallerRequest
 
 WINDOW_S: Final = 900.0
 """Longer than any test, so that no answer may have expired."""
@@ -95,7 +95,7 @@ class Deployment:
             *("accounts", "--listen", "127.0.0.1:0", "--log", self.log, *POLICY),
             *("--projection", self.projection, "--client-id", CLIENT_ID),
             *("--replica", f"replica-{self._names}"),
-            ready="landed accounts: listening on http://127.0.0.1:",
+            ready="accounts: listening on http://127.0.0.1:",
         )
 
     async def kill_server(self) -> None:

@@ -31,11 +31,11 @@ from landed.aggregates import (
 from landed.log.errors import AggregateMissingError
 from landed.log.rules import Batch, FeedEntry, FeedRead, Read
 from landed.shared.ids import AggregateKey, EventId
-from landed.testing.simulation.bank.decide import AccountAnswer
-from landed.testing.simulation.bank.domain import BankOrder, Deposit, Transfer, account_key
-from landed.testing.simulation.checks import INVARIANTS
-from landed.testing.simulation.history import CallerRequest, History, PlainRead, RecordedCall, Truth
 from tests.integration.accounts_process import CLIENT_ID, Process
+from tests.simulation.fleet.bank.decide import AccountAnswer
+from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, account_key
+from tests.simulation.fleet.checks import INVARIANTS
+from tests.simulation.fleet.history import CallerRequest, History, PlainRead, RecordedCall, Truth
 
 Told = CommandOutcome[AccountAnswer, int]
 SHOWN_MAX: Final = 10

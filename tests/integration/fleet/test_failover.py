@@ -24,9 +24,7 @@ import landed
 from landed.aggregates import CommandRejected, KeyReused
 from landed.log.rules import Read
 from landed.shared.errors import OutcomeUnknownError
-from landed.testing.conformance.trial import key, write
-from landed.testing.simulation.bank.domain import Deposit
-from landed.testing.simulation.history import RecordedCall
+from tests.conformance.suite.trial import key, write
 from tests.integration.accounts_process import Process
 from tests.integration.fleet import rows
 from tests.integration.fleet.deployment import (
@@ -41,6 +39,8 @@ from tests.integration.fleet.deployment import (
 )
 from tests.integration.fleet.recorded import Recorder, tell
 from tests.integration.fleet.servers import Pair, ground
+from tests.simulation.fleet.bank.domain import Deposit
+from tests.simulation.fleet.history import RecordedCall
 
 ROUNDS = int(os.environ.get("LANDED_TEST_FAILOVERS", "10"))
 """Of ``make long``."""

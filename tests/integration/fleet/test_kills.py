@@ -12,11 +12,11 @@ import msgspec
 import pytest
 
 from landed.aggregates import CommandRejected, Done, Reject
-from landed.testing.simulation.history import Truth
 from tests.integration.fleet import rows
 from tests.integration.fleet.deployment import LAYOUTS, Blow, Deployment, Layout, live
 from tests.integration.fleet.recorded import Recorder, tell
 from tests.integration.fleet.servers import Server, ground
+from tests.simulation.fleet.history import Truth
 
 ROUNDS = int(os.environ.get("LANDED_TEST_ROUNDS", "20"))
 """Of ``make long``."""

@@ -9,7 +9,7 @@ from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.jetstream.address import parse_address
 from landed.log.storage.jetstream.store import JetStreamStore
 from landed.shared.clock import SystemClock
-from landed.testing.conformance import EngineUnderTest
+from tests.conformance.suite import EngineUnderTest
 from tests.support.jetstream import NatsServers
 
 

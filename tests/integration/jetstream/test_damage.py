@@ -7,7 +7,7 @@ import json
 import time
 from pathlib import Path
 
-from landed.testing.conformance.trial import key, write
+from tests.conformance.suite.trial import key, write
 from tests.integration.jetstream.one_node import store_on, writing
 from tests.support.jetstream import NatsServers
 

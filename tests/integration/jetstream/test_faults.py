@@ -18,7 +18,7 @@ from landed.log.errors import AggregateMissingError, SequenceTakenError, Version
 from landed.log.rules import ANY, Event, FeedRead, Write
 from landed.shared.errors import LandedError
 from landed.shared.ids import AggregateKey, ClientId
-from landed.testing.conformance.trial import key
+from tests.conformance.suite.trial import key
 from tests.integration.jetstream.faults import ALL, CHEAP, Cluster, Fault
 from tests.integration.jetstream.one_node import store_on
 from tests.support.jetstream import NatsServers, nats_servers

@@ -24,7 +24,7 @@ from landed.log.storage.jetstream.stream import Stream
 from landed.shared.clock import SystemClock
 from landed.shared.errors import ConfigurationError
 from landed.shared.instrumentation import EventCallback, ignore_event
-from landed.testing.conformance.trial import A, key, write
+from tests.conformance.suite.trial import A, key, write
 from tests.support.jetstream import NatsServers, free_ports
 
 LEASE_S = 0.5

@@ -11,8 +11,8 @@ from landed.cli.app import run
 from landed.log.limits import Limits
 from landed.log.storage.sqlite import open_sqlite
 from landed.shared.clock import SystemClock
-from landed.testing.conformance import EngineUnderTest
-from landed.testing.conformance.trial import key, write
+from tests.conformance.suite import EngineUnderTest
+from tests.conformance.suite.trial import key, write
 from tests.integration.jetstream.one_node import store_on, writing
 from tests.integration.jetstream.test_nodes import start, until_writes
 from tests.support.jetstream import NatsServers

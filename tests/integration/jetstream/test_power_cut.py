@@ -16,8 +16,8 @@ import pytest
 
 from landed.log.rules import Appended
 from landed.shared.errors import LandedError
-from landed.testing.conformance import EngineUnderTest
-from landed.testing.conformance.trial import key, write
+from tests.conformance.suite import EngineUnderTest
+from tests.conformance.suite.trial import key, write
 from tests.integration.jetstream.one_node import store_on, writing
 from tests.support.jetstream import NatsServers
 

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from landed.testing.conformance.trial import key
+from tests.conformance.suite.trial import key
 from tests.integration.jetstream.faults import LEASE_S, Cluster
 from tests.integration.jetstream.test_faults import check, run
 from tests.support.jetstream import NatsServers

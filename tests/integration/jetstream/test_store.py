@@ -14,7 +14,7 @@ from landed.log.storage.jetstream.store import JetStreamStore, MissingError
 from landed.log.storage.jetstream.stream import StoredMessage, Stream
 from landed.shared.errors import ConfigurationError, IncompatibleStorageError
 from landed.shared.sqlite_files import back_up
-from landed.testing.conformance.trial import key, write
+from tests.conformance.suite.trial import key, write
 from tests.integration.jetstream.one_node import store_on, writing
 from tests.support.jetstream import NatsServers
 

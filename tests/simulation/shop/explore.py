@@ -11,9 +11,9 @@ from typing import Annotated, Final
 
 import typer
 
-from landed.cli.testing.tally import Tally, as_json, watched
-from landed.testing.simulation.explore import RunReport, Violation
-from landed.testing.simulation.parallel import share
+from tests.simulation.fleet.explore import RunReport, Violation
+from tests.simulation.fleet.parallel import share
+from tests.simulation.fleet.tally import Tally, as_json, watched
 from tests.simulation.shop.run import run
 from tests.simulation.shop.scenario import INVOICE, PAUSE_S, POINTS, Scenario, draw
 

@@ -24,13 +24,13 @@ from landed.effects.publishing.sink import Delivered, NotDelivered, OutgoingMess
 from landed.effects.queue.leases import TAKEOVER_S
 from landed.effects.records.settle import Delays
 from landed.effects.rules.states import TERMINAL
+from landed.log.testing.event_loop import SimLoop
 from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.testing.crash import Crash, crash_at
-from landed.testing.simulation.explore import collect_if_due
-from landed.testing.simulation.loop.event_loop import SimLoop
 from landed.webhooks.handling import running, settings
 from landed.webhooks.operations import effect_actions, rebuild
 from landed.webhooks.operations.actions import Action, ActionResult
+from tests.simulation.fleet.explore import collect_if_due
 from tests.simulation.shop.application import Shop
 from tests.simulation.shop.checks import find_violations
 from tests.simulation.shop.clock import SimulatedClock

@@ -23,9 +23,9 @@ from landed.log.errors import UndecodableEventError
 from landed.log.limits import Limits
 from landed.log.rules import FeedRead
 from landed.log.storage.memory import open_memory
+from landed.log.testing import HostClock
 from landed.shared.errors import ConfigurationError
 from landed.shared.refused import Rejected
-from landed.testing.simulation import HostClock
 
 
 class Card(Aggregate):

@@ -25,8 +25,6 @@ from packaging.requirements import Requirement
 PROJECT = Path(__file__).parents[3] / "pyproject.toml"
 
 SHORT = {
-    "conform": ["--only", "floor"],
-    "explore": ["--seeds", "1"],
     "log serve": ["--engine", "memory:", "--insecure", "--listen", "192.0.2.1:1"],  # no machine's
 }
 """Arguments in place of the example's, where that would run for long."""

@@ -7,6 +7,7 @@ import sys
 import pytest
 import typer
 
+from demo.__main__ import main as run_demo
 from landed import __version__
 from landed.cli import app as cli
 from landed.shared.errors import ConfigurationError, StorageInUseError
@@ -104,7 +105,7 @@ def test_only_deployment_settings_are_read_from_the_environment():
     commands = [cli.app.get_command(None, name) for name in cli.app.list_commands(None)]
     read = {one.opts[0] for command in commands for one in options_of(command) if one.envvar}
     assert read == {
-        *("--engine", "--listen", "--port", "--advertise", "--admin"),
+        *("--engine", "--listen", "--advertise", "--admin"),
         *("--callers", "--tls-cert", "--tls-key", "--tls-client-ca", "--set"),
         *("--queues", "--concurrency", "--log-format"),
     }
@@ -128,6 +129,6 @@ def test_a_flag_wins_over_the_environment_and_the_environment_over_the_default(m
 def test_the_demo_refuses_what_is_no_port(capsys, monkeypatch, tmp_path, port):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("LANDED_DEMO_PORT", port)
-    code, _, err = run(capsys, "demo")
+    code, err = run_demo([]), capsys.readouterr().err
     assert (2, True) == (code, "Invalid value" in err)
     assert list(tmp_path.iterdir()) == []

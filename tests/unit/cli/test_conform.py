@@ -1,4 +1,4 @@
-"""``landed conform``: what it prints, and the page that is printed from it."""
+"""``make conform``: what it prints, and the page that is printed from it."""
 
 from __future__ import annotations
 
@@ -7,16 +7,16 @@ from pathlib import Path
 
 import pytest
 
-from landed.cli import app as door
-from landed.cli.testing.conform import MEMORY, POSTGRES, SQLITE, page
-from landed.testing.conformance import all_requirements, registry
-from landed.testing.conformance.running import Result
+from tests.conformance.__main__ import main
+from tests.conformance.command import MEMORY, POSTGRES, SQLITE, page
+from tests.conformance.suite import all_requirements, registry
+from tests.conformance.suite.running import Result
 
 PAGE = Path(__file__).parents[3] / "docs/reference/requirements.md"
 
 
 def run(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str, str]:
-    code = door.run(["conform", *arguments])
+    code = main([*arguments])
     out, err = capsys.readouterr()
     return code, out, err
 

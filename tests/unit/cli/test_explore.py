@@ -1,15 +1,15 @@
-"""``landed explore``: what a person sees of many runs, and of one that went wrong."""
+"""``make explore``: what a person sees of many runs, and of one that went wrong."""
 
 import json
 
 import pytest
 
 from landed.aggregates.projections import MemoryProjection
-from landed.cli import app as door
+from tests.simulation.fleet.__main__ import main
 
 
 def run(capsys, *arguments: str) -> tuple[int, str, str]:
-    code = door.run(["explore", *arguments])
+    code = main([*arguments])
     out, err = capsys.readouterr()
     return code, out, err
 
@@ -45,9 +45,9 @@ def test_a_failure_is_a_story_with_the_command_that_replays_it(capsys, broken):
     assert "\nwhat is wrong\n  a " in out
     assert "expecting version" in out
     replay = out.strip().splitlines()[-1]
-    assert replay.startswith("replay it whole: landed explore --seed ")
+    assert replay.startswith("replay it whole: python -m tests.simulation.fleet --seed ")
 
-    arguments = replay.partition("landed explore ")[2].split()
+    arguments = replay.partition("python -m tests.simulation.fleet ")[2].split()
     code, whole, _ = run(capsys, *arguments)
     assert code == 1
     assert whole.partition("what is wrong")[2].strip() in out
@@ -58,7 +58,9 @@ def test_a_failure_as_json_names_the_seed_and_the_command(capsys, broken):
     code, out, _ = run(capsys, "--seeds", "25", "--json")
     failure = json.loads(out)["failure"]
     assert code == 1
-    assert failure["replay"].startswith(f"landed explore --seed {failure['seed']} ")
+    assert failure["replay"].startswith(
+        f"python -m tests.simulation.fleet --seed {failure['seed']} "
+    )
     assert failure["violations"][0]["sentence"]
 
 
@@ -94,7 +96,7 @@ def test_a_world_is_drawn_as_one_page_that_needs_nothing_else(capsys, tmp_path):
     assert html.startswith("<!doctype html>")
     for queue in ("caller", "replica-1", "server", "disk"):
         assert f">{queue}</span>" in html
-    assert "landed explore --seed 56 --replicas 0 --engine sqlite" in html
+    assert "python -m tests.simulation.fleet --seed 56 --replicas 0 --engine sqlite" in html
     assert "Nothing is wrong" in html
     assert 'class="lost"' in html
     assert "prefers-color-scheme" in html

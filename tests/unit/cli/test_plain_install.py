@@ -20,18 +20,16 @@ def test_without_extras_every_command_works_or_names_the_extra_in_one_sentence()
     ran = run("-m", "tests.unit.cli.plain_install")
     assert ran.returncode == 0, ran.stderr
     ended = json.loads(ran.stdout)
-    assert len(ended) > 35
+    assert len(ended) > 30
     for name, (code, said) in ended.items():
         # These three look for an address of another machine, or for a server, and there is none.
         assert code in (0, 2) or name in ("log serve", "log list", "log watch"), (name, code)
         if code:
             assert said.splitlines()[-1].startswith(("landed: ", "Error: ")), (name, said)
     needing = {name for name, (_, said) in ended.items() if "pip install" in said}
-    assert {"demo", "accounts", "worker", "doctor"} <= needing
+    assert {"worker", "doctor"} <= needing
     assert not needing & {
-        "conform",
         "log copy",
-        "explore",
         "log serve",
         "version",
         "log queue status",

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
+from demo.balancer import Backend, Balancer
 from landed.shared.listening import bind
-from landed_demo.balancer import Backend, Balancer
 
 pytestmark = pytest.mark.real_loop
 

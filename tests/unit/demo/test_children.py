@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from landed.cli.demo.demo import _telling
+from demo import processes
+from demo.command import _telling
+from demo.processes import Child, State
 from landed.shared.instrumentation import ignore_event
-from landed_demo import processes
-from landed_demo.processes import Child, State
 
 pytestmark = pytest.mark.real_loop
 
@@ -65,7 +65,7 @@ def test_people_are_told_once_of_a_part_that_does_not_come_back(capsys: pytest.C
     out, err = capsys.readouterr()
     assert out == ""
     assert [line.rpartition(" (")[0] for line in err.splitlines()] == [
-        "landed demo: log did not start again, which is tried further: no room",
-        "landed demo: log did not start again, which is tried further: no memory",
+        "demo: log did not start again, which is tried further: no room",
+        "demo: log did not start again, which is tried further: no memory",
     ]
     assert "log.log" in err

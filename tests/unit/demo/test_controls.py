@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from landed_demo.controls import Controls
-from landed_demo.http import RequestHead
+from demo.controls import Controls
+from demo.http import RequestHead
 
 JSON = {"content-type": "application/json"}
 

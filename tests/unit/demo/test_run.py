@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from landed_demo import run
-from landed_demo.http import ask
+from demo import run
+from demo.http import ask
 
 pytestmark = pytest.mark.real_loop
 

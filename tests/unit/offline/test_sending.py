@@ -16,10 +16,10 @@ from landed.log.errors import (
     VersionConflictError,
 )
 from landed.log.rules import ANY, Delete, DeletePart
+from landed.log.testing import sim_loop
 from landed.offline import QueueLimits, SendingPolicy
 from landed.offline.errors import SendingFaultError
 from landed.shared.errors import OutcomeUnknownError
-from landed.testing.simulation import sim_loop
 from tests.stories.faulty import Answer, DelayApply, LoseAnswer, LoseRequest, Pass
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
 

@@ -88,8 +88,7 @@ def test_an_address_that_is_refused_is_told_without_its_password(opener: str, ad
         ("log", "serve", "--engine", "{}"),
         ("log", "serve", "--engine={}"),
         ("migrate", "--database", "{}x:"),
-        ("accounts", "--projection", "{}"),
-        ("accounts", "--port", "{}"),
+        ("worker", "--port", "{}"),
     ],
 )
 def test_no_command_prints_the_password_of_an_address(

@@ -8,7 +8,7 @@ from landed.aggregates.projections import OwnWrites
 from landed.aggregates.projections.interface import RecordedAnswer, View
 from landed.log.rules import Batch, Event, Page
 from landed.shared.ids import ClientId, EventId
-from landed.testing.simulation.bank.domain import (
+from tests.simulation.fleet.bank.domain import (
     Accounts,
     BankEventType,
     Movement,

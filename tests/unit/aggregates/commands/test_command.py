@@ -8,7 +8,7 @@ import pytest
 
 from landed.aggregates import Accept, Command, CommandRejected, Done, NewEvent, Reject, fingerprint
 from landed.shared.ids import AggregateKey
-from landed.testing.simulation.bank.domain import Deposit, fingerprint_of
+from tests.simulation.fleet.bank.domain import Deposit, fingerprint_of
 from tests.stories.fleet import X, fleet, key
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))

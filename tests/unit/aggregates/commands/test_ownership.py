@@ -16,7 +16,7 @@ from landed.aggregates.commands.ownership import (
 from landed.log.errors import AggregateMissingError, ReadFailedError, ReadTimeoutError, TrimmedError
 from landed.log.rules import Batch, Event, Page, Read
 from landed.shared.ids import AggregateKey, ClientId, EventId
-from landed.testing.simulation.bank.domain import Accounts
+from tests.simulation.fleet.bank.domain import Accounts
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 SERVICE, FOREIGNER = ClientId(UUID(int=10)), ClientId(UUID(int=11))

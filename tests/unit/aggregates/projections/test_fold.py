@@ -19,7 +19,7 @@ from landed.aggregates.projections import (
 from landed.log.errors import UndecodableEventError
 from landed.log.rules import Batch, Event
 from landed.shared.ids import ClientId, EventId
-from landed.testing.simulation.bank.domain import Accounts, Deposit, account_key, fingerprint_of
+from tests.simulation.fleet.bank.domain import Accounts, Deposit, account_key, fingerprint_of
 from tests.stories.snapshots import SNAPSHOT, SnapshotAccounts
 
 ACCOUNT = UUID(int=3)

@@ -15,7 +15,7 @@ from landed.aggregates.projections import (
 )
 from landed.shared.clock import MonotonicMs, WallMs
 from landed.shared.ids import AggregateKey, EventId
-from landed.testing.simulation.bank.domain import Accounts, account_key
+from tests.simulation.fleet.bank.domain import Accounts, account_key
 
 DOMAIN = Accounts()
 

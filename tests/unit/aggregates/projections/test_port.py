@@ -17,7 +17,7 @@ from landed.aggregates.projections import (
 from landed.aggregates.projections.interface import Projection
 from landed.shared.clock import MonotonicMs, WallMs
 from landed.shared.ids import AggregateKey, ClientId, EventId
-from landed.testing.simulation.bank.domain import Accounts, account_key
+from tests.simulation.fleet.bank.domain import Accounts, account_key
 
 DOMAIN = Accounts()
 CLIENT = ClientId(UUID(int=77))

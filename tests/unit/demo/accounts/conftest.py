@@ -6,8 +6,8 @@ import inspect
 
 import pytest
 
-from landed.testing.simulation import HostClock
-from landed_demo.accounts import AccountService
+from demo.accounts import AccountService
+from landed.log.testing import HostClock
 from tests.support.shared_state import shared_states  # noqa: F401  # a fixture
 from tests.unit.demo.accounts.replicas import CLIENT_ID, Stage
 

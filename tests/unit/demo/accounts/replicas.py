@@ -10,6 +10,7 @@ from uuid import UUID, uuid5
 
 import httpx
 
+from demo.accounts import AccountService, Settings
 from landed.aggregates import RetryPolicy, ServiceIdentity
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.client.log import Log
@@ -17,9 +18,8 @@ from landed.log.errors import AggregateMissingError
 from landed.log.limits import Limits
 from landed.log.rules import Event, Read
 from landed.log.storage.memory import open_memory
-from landed.testing.simulation import HostClock
-from landed.testing.simulation.bank.domain import account_key
-from landed_demo.accounts import AccountService, Settings
+from landed.log.testing import HostClock
+from tests.simulation.fleet.bank.domain import account_key
 
 CLIENT_ID = UUID("0d9e9cd1-0000-4000-8000-000000000001")
 X = uuid5(CLIENT_ID, "account X")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from landed_demo.accounts.problems import TABLE
+from demo.accounts.problems import TABLE
 
 DOCS = Path(__file__).parents[4] / "docs"
 

@@ -14,8 +14,8 @@ from landed.aggregates import Accept, Reject
 from landed.log.errors import UndecodableEventError
 from landed.log.rules import Event
 from landed.shared.ids import EventId
-from landed.testing.simulation.bank.decide import command_of
-from landed.testing.simulation.bank.domain import (
+from tests.simulation.fleet.bank.decide import command_of
+from tests.simulation.fleet.bank.domain import (
     AMOUNT_CENTS_MAX,
     BALANCE_CENTS_MAX,
     Accounts,

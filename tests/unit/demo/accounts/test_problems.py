@@ -6,6 +6,7 @@ import json
 
 import pytest
 
+from demo.accounts.problems import TABLE, problem, problem_of, respond
 from landed.aggregates import (
     Applied,
     CommandRejected,
@@ -19,7 +20,6 @@ from landed.aggregates import (
     Unavailable,
     Unresolved,
 )
-from landed_demo.accounts.problems import TABLE, problem, problem_of, respond
 
 
 def told(outcome):

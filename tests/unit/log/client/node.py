@@ -48,9 +48,9 @@ from landed.log.rules import (
     Trimmed,
     Write,
 )
+from landed.log.testing import SimLoop
+from landed.log.testing.network import SimTransport, connection_error
 from landed.shared.ids import AggregateKey, ClientId
-from landed.testing.simulation import SimLoop
-from landed.testing.simulation.loop.transport import SimTransport, connection_error
 
 PORT = 10_000
 CLIENT = UUID(int=7)

@@ -5,9 +5,9 @@ from random import Random
 
 import pytest
 
+from landed.log import testing
 from landed.log.rules import Appended, Write
 from landed.shared.errors import LandedError, NotSentError, Outcome
-from landed.testing import simulation
 from tests.unit.log.client.node import (
     HostileNode,
     after,
@@ -156,14 +156,14 @@ async def check_health(pool, node):
 @pytest.mark.parametrize("depth", [1, 8])
 def test_after_any_storm_every_slot_is_there_again_and_every_outcome_was_true(depth):
     for seed in range(12):
-        simulation.run(storm(seed, depth), seed=seed)
+        testing.run(storm(seed, depth), seed=seed)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("depth", [1, 3, 16])
 def test_after_many_storms(depth):
     for seed in range(500):
-        simulation.run(storm(seed, depth), seed=seed)
+        testing.run(storm(seed, depth), seed=seed)
 
 
 async def test_no_byte_of_a_request_leaves_a_pool_that_says_so():

@@ -12,7 +12,7 @@ from landed.log.protocol.connection import ClientConnection, Received, ServerCon
 from landed.log.protocol.frames import HEADER_SIZE, frame
 from landed.log.protocol.messages import Identify, Operation, Probe
 from landed.log.rules import Appended, Busy, Event, VersionConflict, Write
-from landed.testing.conformance.trial import A, B, key
+from tests.conformance.suite.trial import A, B, key
 
 LIMITS = Limits()
 BARE = Event.new(1, b"", client_seq=1, event_id=None)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from landed.log.rules import AggregateMissing, Appended, GetDetails
 from landed.log.storage.ask import ask, ask_all
-from landed.testing.conformance.trial import key, write
+from tests.conformance.suite.trial import key, write
 from tests.unit.log.storage.scripted import open_scripted
 
 

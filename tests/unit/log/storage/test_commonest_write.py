@@ -14,7 +14,7 @@ from landed.log.storage.ask import ask_all
 from landed.log.storage.group_commit.group import Group
 from landed.log.storage.group_commit.uncommitted import UncommittedState
 from landed.log.storage.interface import Stored
-from landed.testing.conformance.trial import A, B, key
+from tests.conformance.suite.trial import A, B, key
 from tests.unit.log.storage.scripted import open_scripted
 
 NEWEST = Head(Lifecycle.LIVE, 1, 5, 9, 2, False, False, 100, A, None)

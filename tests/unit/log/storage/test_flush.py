@@ -11,7 +11,7 @@ from landed.log.rules import Appended, Unknown
 from landed.log.storage.ask import ask
 from landed.log.storage.group_commit.flush_gate import FlushGate
 from landed.shared.errors import StorageError
-from landed.testing.conformance.trial import key, write
+from tests.conformance.suite.trial import key, write
 from tests.unit.log.storage.scripted import open_scripted
 
 

@@ -26,7 +26,7 @@ from landed.log.storage.ask import ask, ask_all
 from landed.log.storage.memory import _RECLAIM_SLICE, MemoryStore, open_memory
 from landed.shared.clock import SystemClock
 from landed.shared.errors import IncompatibleStorageError, StorageDamagedError
-from landed.testing.conformance.trial import A, B, delete, key, write
+from tests.conformance.suite.trial import A, B, delete, key, write
 from tests.unit.log.storage.scripted import ScriptedStore, open_scripted
 
 

@@ -36,7 +36,7 @@ from landed.log.storage.ask import ask, ask_all
 from landed.log.storage.group_commit.recent import RecentEntries
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageError
-from landed.testing.conformance.trial import A, B, count, delete, key, part, write
+from tests.conformance.suite.trial import A, B, count, delete, key, part, write
 from tests.unit.log.storage.scripted import Recorded, ScriptedStore, open_scripted
 
 

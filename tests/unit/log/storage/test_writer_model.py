@@ -32,7 +32,7 @@ from landed.log.storage.ask import ask
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.shared.errors import StorageError
 from landed.shared.ids import AggregateKey
-from landed.testing.conformance.trial import A, part
+from tests.conformance.suite.trial import A, part
 from tests.unit.log.rules.changes import KEYS, long_history
 from tests.unit.log.rules.model import Model
 from tests.unit.log.storage.scripted import ScriptedStore, open_scripted

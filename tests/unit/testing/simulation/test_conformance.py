@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from landed.testing import simulation
+from landed.log import testing
 
 Script = Callable[[list[object]], Awaitable[None]]
 
@@ -327,10 +327,10 @@ def test_the_simulated_loop_does_what_the_real_one_does(script: Script) -> None:
     assert real or script is both_sides_know_their_addresses
     for seed in range(8):
         simulated: list[object] = []
-        simulation.run(script(simulated), seed=seed)
+        testing.run(script(simulated), seed=seed)
         assert sides(real) == sides(simulated)
-    rough = simulation.FaultSettings(split=0.5, merge=0.5, stall=0.1, latency_s=(0.0, 0.004))
+    rough = testing.FaultSettings(split=0.5, merge=0.5, stall=0.1, latency_s=(0.0, 0.004))
     for seed in range(8):
         simulated = []
-        simulation.run(script(simulated), seed=seed, faults=rough)
+        testing.run(script(simulated), seed=seed, faults=rough)
         assert sides(real) == sides(simulated)

@@ -8,16 +8,16 @@ from random import Random
 
 import pytest
 
+from landed.log import testing
 from landed.log.limits import Limits
 from landed.log.rules import Appended, Page, Read, SequenceTaken, Unknown
 from landed.log.storage.ask import ask
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.shared.errors import StorageError
-from landed.testing import simulation
-from landed.testing.conformance.trial import key, write
-from landed.testing.simulation.disk.faulty_store import Flaw, SimStore
-from landed.testing.simulation.fleet.cancellation import CancelledAtStep
-from landed.testing.simulation.fleet.server_disk import Disk
+from tests.conformance.suite.trial import key, write
+from tests.simulation.fleet.actors.cancellation import CancelledAtStep
+from tests.simulation.fleet.actors.server_disk import Disk
+from tests.simulation.fleet.disk.faulty_store import Flaw, SimStore
 
 
 async def ticker(host: str, seen: list[tuple[str, float]]) -> None:
@@ -28,12 +28,12 @@ async def ticker(host: str, seen: list[tuple[str, float]]) -> None:
 
 
 async def test_a_stopped_host_does_nothing_and_then_everything_in_its_order():
-    loop = simulation.sim_loop()
+    loop = testing.sim_loop()
     began = loop.time()
     seen: list[tuple[str, float]] = []
     tasks = []
     for host in ("one", "two"):
-        with simulation.on_host(host):
+        with testing.on_host(host):
             tasks.append(asyncio.create_task(ticker(host, seen)))
     await asyncio.sleep(2.5)
     loop.pause("one")
@@ -49,13 +49,13 @@ async def test_a_stopped_host_does_nothing_and_then_everything_in_its_order():
 
 @pytest.mark.parametrize("is_silent", [False, True])
 async def test_a_crashed_machine_is_seen_by_a_reset_or_not_at_all(is_silent):
-    network = simulation.sim_loop().network
+    network = testing.sim_loop().network
 
     async def answer(reader, writer):
         with suppress(ConnectionError):
             writer.write(await reader.readexactly(1))
 
-    with simulation.on_host("machine"):
+    with testing.on_host("machine"):
         server = await asyncio.start_server(answer, "machine", 7)
     reader, writer = await asyncio.open_connection("machine", 7)
     network.cut_off("machine", is_silent=is_silent)
@@ -82,7 +82,7 @@ async def test_a_crashed_machine_is_seen_by_a_reset_or_not_at_all(is_silent):
 
 async def opened(disk: Disk) -> tuple[GroupCommitWriter, SimStore]:
     store = disk.insert(on_crash=lambda: None, note=lambda _name, _fields: None)
-    writer = GroupCommitWriter(store, limits=Limits(), clock=simulation.sim_loop().clock())
+    writer = GroupCommitWriter(store, limits=Limits(), clock=testing.sim_loop().clock())
     await writer.open()
     return writer, store
 

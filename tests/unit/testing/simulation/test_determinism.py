@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from landed.testing import simulation
+from landed.log import testing
 
-ROUGH = simulation.FaultSettings(
+ROUGH = testing.FaultSettings(
     stall=0.02, split=0.3, merge=0.3, refuse=0.05, lose_before=0.05, lose_after=0.05,
     reset=0.05, half_close=0.03, silence=0.5, executor_stall=0.1,
 )  # fmt: skip
@@ -63,7 +63,7 @@ async def many_talk() -> None:
 def digest(seed: int) -> str:
     """A hash over every fact of the network and its moment."""
     seen = blake2b(digest_size=16)
-    loop = simulation.SimLoop(seed, faults=ROUGH)
+    loop = testing.SimLoop(seed, faults=ROUGH)
     loop.network._note = lambda name, fields: seen.update(
         f"{loop.time()!r} {name} {sorted(fields.items())}\n".encode()
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from landed.log import testing
 from landed.log.limits import Limits
 from landed.log.rules import (
     AggregateMissing,
@@ -23,11 +24,10 @@ from landed.log.storage.ask import ask
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import Stored
 from landed.shared.instrumentation import ignore_event
-from landed.testing import simulation
-from landed.testing.conformance.trial import A, B, delete, key, write
-from landed.testing.simulation.disk.faulty_store import SimStore
-from landed.testing.simulation.disk.file_reader import filed
-from landed.testing.simulation.fleet.server_disk import Disk
+from tests.conformance.suite.trial import A, B, delete, key, write
+from tests.simulation.fleet.actors.server_disk import Disk
+from tests.simulation.fleet.disk.faulty_store import SimStore
+from tests.simulation.fleet.disk.file_reader import filed
 
 ONE, TWO = key(1), key(2)
 
@@ -60,7 +60,7 @@ def disk(request):
 
 async def born(disk: Disk) -> Lifecycle:
     store = disk.insert(on_crash=lambda: None, note=ignore_event)
-    writer = GroupCommitWriter(store, limits=Limits(), clock=simulation.sim_loop().clock("server"))
+    writer = GroupCommitWriter(store, limits=Limits(), clock=testing.sim_loop().clock("server"))
     await writer.open()
     return Lifecycle(writer, store, disk)
 

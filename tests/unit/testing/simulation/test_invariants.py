@@ -9,8 +9,9 @@ from landed.aggregates import CommandRejected, Conflicted, Done, Reject, Respons
 from landed.aggregates.commands.outcomes import Applied
 from landed.log.rules import Batch, Delete, DeletePart, Event, FeedEntry, FeedKind, Part, Write
 from landed.shared.ids import ClientId, EventId
-from landed.testing.simulation.bank.decide import AccountAnswer
-from landed.testing.simulation.bank.domain import (
+from tests.simulation.fleet.actors.foreign_writer import CLIENT
+from tests.simulation.fleet.bank.decide import AccountAnswer
+from tests.simulation.fleet.bank.domain import (
     BankEventType,
     Deposit,
     Movement,
@@ -18,12 +19,11 @@ from landed.testing.simulation.bank.domain import (
     account_key,
     encode,
 )
-from landed.testing.simulation.checks import INVARIANTS, OF_A_SUBJECT
-from landed.testing.simulation.checks.log_contents import the_file_holds_what_was_told
-from landed.testing.simulation.disk.expected_log import Act
-from landed.testing.simulation.disk.file_reader import as_filed
-from landed.testing.simulation.fleet.foreign_writer import CLIENT
-from landed.testing.simulation.history import (
+from tests.simulation.fleet.checks import INVARIANTS, OF_A_SUBJECT
+from tests.simulation.fleet.checks.log_contents import the_file_holds_what_was_told
+from tests.simulation.fleet.disk.expected_log import Act
+from tests.simulation.fleet.disk.file_reader import as_filed
+from tests.simulation.fleet.history import (
     CallerRequest,
     History,
     PlainRead,

@@ -7,17 +7,17 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from landed.testing import simulation
+from landed.log import testing
 
 
 async def test_coroutine_tests_run_on_the_simulated_loop():
-    assert isinstance(asyncio.get_running_loop(), simulation.SimLoop)
-    assert simulation.sim_loop() is asyncio.get_running_loop()
+    assert isinstance(asyncio.get_running_loop(), testing.SimLoop)
+    assert testing.sim_loop() is asyncio.get_running_loop()
 
 
 @pytest.mark.real_loop
 async def test_a_marked_test_runs_on_the_real_loop():
-    assert not isinstance(asyncio.get_running_loop(), simulation.SimLoop)
+    assert not isinstance(asyncio.get_running_loop(), testing.SimLoop)
 
 
 async def test_time_jumps_to_the_next_timer_and_nowhere_else():
@@ -79,9 +79,9 @@ def test_several_workers_tell_of_their_calls_in_an_order_of_the_seed():
                 group.create_task(call(number))
         return tuple(told)
 
-    orders = [simulation.run(order(), seed=seed) for seed in range(20)]
+    orders = [testing.run(order(), seed=seed) for seed in range(20)]
     assert len(set(orders)) > 10
-    assert orders == [simulation.run(order(), seed=seed) for seed in range(20)]
+    assert orders == [testing.run(order(), seed=seed) for seed in range(20)]
 
 
 async def test_what_a_call_did_is_seen_before_the_news_of_it():
@@ -121,8 +121,8 @@ def test_a_task_left_behind_fails_the_run():
     async def main() -> None:
         kept.append(asyncio.create_task(asyncio.sleep(1000)))
 
-    with pytest.raises(simulation.RunFailedError, match="tasks left behind"):
-        simulation.run(main())
+    with pytest.raises(testing.RunFailedError, match="tasks left behind"):
+        testing.run(main())
 
 
 def test_an_exception_that_nobody_takes_fails_the_run():
@@ -133,8 +133,8 @@ def test_an_exception_that_nobody_takes_fails_the_run():
         asyncio.create_task(raises())  # noqa: RUF006  # dropping it is the point
         await asyncio.sleep(1)
 
-    with pytest.raises(simulation.RunFailedError, match="dropped"):
-        simulation.run(main())
+    with pytest.raises(testing.RunFailedError, match="dropped"):
+        testing.run(main())
 
 
 def test_an_exception_in_a_callback_fails_the_run():
@@ -142,8 +142,8 @@ def test_an_exception_in_a_callback_fails_the_run():
         asyncio.get_running_loop().call_soon(lambda: 1 / 0)
         await asyncio.sleep(1)
 
-    with pytest.raises(simulation.RunFailedError, match="ZeroDivisionError"):
-        simulation.run(main())
+    with pytest.raises(testing.RunFailedError, match="ZeroDivisionError"):
+        testing.run(main())
 
 
 def test_a_coroutine_that_nobody_awaits_fails_the_run():
@@ -154,16 +154,16 @@ def test_a_coroutine_that_nobody_awaits_fails_the_run():
         forgotten()  # type: ignore[unused-coroutine]
         await asyncio.sleep(1)
 
-    with pytest.raises(simulation.RunFailedError, match="never awaited"):
-        simulation.run(main())
+    with pytest.raises(testing.RunFailedError, match="never awaited"):
+        testing.run(main())
 
 
 def test_a_wait_without_end_fails_the_run_at_once_and_names_who_waits():
     async def waits_for_godot() -> None:
         await asyncio.Event().wait()
 
-    with pytest.raises(simulation.SimulationStuckError, match="waits_for_godot"):
-        simulation.run(waits_for_godot())
+    with pytest.raises(testing.SimulationStuckError, match="waits_for_godot"):
+        testing.run(waits_for_godot())
 
 
 def test_a_loop_that_never_waits_fails_the_run():
@@ -171,8 +171,8 @@ def test_a_loop_that_never_waits_fails_the_run():
         while True:  # the point
             await asyncio.sleep(0)
 
-    with pytest.raises(simulation.SimulationStuckError, match="without any time passing"):
-        simulation.run(spins())
+    with pytest.raises(testing.SimulationStuckError, match="without any time passing"):
+        testing.run(spins())
 
 
 def test_a_run_that_goes_on_for_ever_fails_at_its_horizon():
@@ -180,8 +180,8 @@ def test_a_run_that_goes_on_for_ever_fails_at_its_horizon():
         while True:  # the point
             await asyncio.sleep(1)
 
-    with pytest.raises(simulation.SimulationStuckError, match="not over after"):
-        simulation.run(ticks(), horizon_s=100)
+    with pytest.raises(testing.SimulationStuckError, match="not over after"):
+        testing.run(ticks(), horizon_s=100)
 
 
 def test_the_error_of_the_main_coroutine_comes_through():
@@ -189,7 +189,7 @@ def test_the_error_of_the_main_coroutine_comes_through():
         raise LookupError("mine")
 
     with pytest.raises(LookupError, match="mine"):
-        simulation.run(main())
+        testing.run(main())
 
 
 async def test_a_group_cancels_its_tasks_in_the_order_in_which_they_were_made():
@@ -212,10 +212,10 @@ async def test_a_group_cancels_its_tasks_in_the_order_in_which_they_were_made():
 
 
 async def test_the_wall_clock_of_one_host_steps_and_no_other_clock_does():
-    loop = simulation.sim_loop()
+    loop = testing.sim_loop()
     ours, theirs = loop.clock("ours"), loop.clock("theirs")
     assert loop.clock("ours") is ours
-    with simulation.on_host("ours"):
+    with testing.on_host("ours"):
         assert loop.clock() is ours
     before = ours.monotonic_ms()
     ours.step_wall(-60_000)

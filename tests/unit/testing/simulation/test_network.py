@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from landed.testing import simulation
+from landed.log import testing
 
 REQUEST = bytes(range(200))
 ANSWER = b"answer"
@@ -66,12 +66,12 @@ async def exchange(seen: Seen) -> None:
         done.set()
 
 
-def outcomes(faults: simulation.FaultSettings, seeds: int = 100) -> list[Seen]:
+def outcomes(faults: testing.FaultSettings, seeds: int = 100) -> list[Seen]:
     """What a hundred seeds make of one exchange."""
     every = []
     for seed in range(seeds):
         seen = Seen()
-        simulation.run(
+        testing.run(
             exchange(seen),
             seed=seed,
             faults=faults,
@@ -82,33 +82,33 @@ def outcomes(faults: simulation.FaultSettings, seeds: int = 100) -> list[Seen]:
 
 
 def test_a_calm_network_does_nothing_to_anybody():
-    for seen in outcomes(simulation.CALM):
+    for seen in outcomes(testing.CALM):
         assert (seen.arrived, seen.answer, seen.client_end) == (REQUEST, ANSWER, "answered")
         assert set(seen.facts) == {"net.landed"}
 
 
 def test_a_request_lost_before_never_arrives():
-    every = outcomes(simulation.FaultSettings(lose_before=1.0))
+    every = outcomes(testing.FaultSettings(lose_before=1.0))
     assert {seen.arrived for seen in every} == {b""}
     assert {seen.client_end for seen in every} == {"ConnectionResetError", "TimeoutError"}
 
 
 def test_a_request_lost_after_arrives_whole_and_its_answer_never_does():
-    every = outcomes(simulation.FaultSettings(lose_after=1.0))
+    every = outcomes(testing.FaultSettings(lose_after=1.0))
     assert {seen.arrived for seen in every} == {REQUEST}
     assert {seen.answer for seen in every} == {b""}
     assert {seen.client_end for seen in every} == {"ConnectionResetError", "TimeoutError"}
 
 
 def test_silence_is_a_share_of_what_is_lost():
-    loud = outcomes(simulation.FaultSettings(lose_after=1.0, silence=0.0))
+    loud = outcomes(testing.FaultSettings(lose_after=1.0, silence=0.0))
     assert {seen.client_end for seen in loud} == {"ConnectionResetError"}
-    silent = outcomes(simulation.FaultSettings(lose_before=1.0, silence=1.0))
+    silent = outcomes(testing.FaultSettings(lose_before=1.0, silence=1.0))
     assert {seen.client_end for seen in silent} == {"TimeoutError"}
 
 
 def test_a_reset_comes_after_any_number_of_bytes_of_either_side():
-    every = outcomes(simulation.FaultSettings(reset=0.5), seeds=400)
+    every = outcomes(testing.FaultSettings(reset=0.5), seeds=400)
     cut = {len(seen.arrived) for seen in every}
     assert len(cut) > 50
     assert {0, len(REQUEST)} < cut
@@ -118,20 +118,20 @@ def test_a_reset_comes_after_any_number_of_bytes_of_either_side():
 
 
 def test_a_half_close_ends_one_direction():
-    every = outcomes(simulation.FaultSettings(half_close=1.0))
+    every = outcomes(testing.FaultSettings(half_close=1.0))
     assert {seen.server_end for seen in every} == {"eof"}
     assert {seen.client_end for seen in every} == {"IncompleteReadError"}
 
 
 def test_a_dial_may_be_refused_or_never_answered():
-    refused = outcomes(simulation.FaultSettings(refuse=1.0))
+    refused = outcomes(testing.FaultSettings(refuse=1.0))
     assert {seen.client_end for seen in refused} == {"ConnectionRefusedError"}
-    unanswered = outcomes(simulation.FaultSettings(unanswered=1.0))
+    unanswered = outcomes(testing.FaultSettings(unanswered=1.0))
     assert {seen.client_end for seen in unanswered} == {"TimeoutError"}
 
 
 def test_a_stalled_request_arrives_after_its_sender_gave_up():
-    every = outcomes(simulation.FaultSettings(stall=0.5, stall_s=(15, 20)))
+    every = outcomes(testing.FaultSettings(stall=0.5, stall_s=(15, 20)))
     late = [seen for seen in every if seen.client_end == "TimeoutError" and seen.arrived]
     assert late
     assert {seen.arrived for seen in late} == {REQUEST}
@@ -158,13 +158,13 @@ async def segments(seen: list[bytes]) -> None:
 
 
 @pytest.mark.parametrize(
-    "faults", [simulation.FaultSettings(split=0.5), simulation.FaultSettings(merge=0.5)]
+    "faults", [testing.FaultSettings(split=0.5), testing.FaultSettings(merge=0.5)]
 )
 def test_segments_are_split_and_merged_but_bytes_keep_their_order(faults):
     cuts = set()
     for seed in range(100):
         seen: list[bytes] = []
-        simulation.run(segments(seen), seed=seed, faults=faults)
+        testing.run(segments(seen), seed=seed, faults=faults)
         assert b"".join(seen) == b"onetwo"
         cuts.add(tuple(seen))
     assert len(cuts) > 1
@@ -180,11 +180,11 @@ async def test_a_host_is_reached_by_its_name_from_any_other():
             peers.append(transport.get_extra_info("peername"))
             transport.close()
 
-    with simulation.on_host("server"):
+    with testing.on_host("server"):
         server = await loop.create_server(Server, "127.0.0.1", 10_000)
-    with simulation.on_host("replica"), pytest.raises(ConnectionRefusedError):
+    with testing.on_host("replica"), pytest.raises(ConnectionRefusedError):
         await loop.create_connection(asyncio.Protocol, "localhost", 10_000)
-    with simulation.on_host("replica"):
+    with testing.on_host("replica"):
         transport, _ = await loop.create_connection(asyncio.Protocol, "server", 10_000)
     assert transport.get_extra_info("peername") == ("server", 10_000)
     await server_gone(server)
@@ -265,5 +265,5 @@ def test_a_protocol_that_fails_on_its_bytes_loses_its_connection_and_fails_the_r
         writer.close()
         await server_gone(server)
 
-    with pytest.raises(simulation.RunFailedError, match="cannot read this"):
-        simulation.run(main())
+    with pytest.raises(testing.RunFailedError, match="cannot read this"):
+        testing.run(main())

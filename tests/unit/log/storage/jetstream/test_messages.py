@@ -17,8 +17,8 @@ from landed.log.storage.jetstream import fitted
 from landed.log.storage.jetstream.messages import GroupMessage, decode, encode, group_of, rows_of
 from landed.log.storage.memory import MemoryStore
 from landed.shared.clock import SystemClock
-from landed.testing.conformance import EngineUnderTest
-from landed.testing.conformance.trial import A, delete, key, part, write
+from tests.conformance.suite import EngineUnderTest
+from tests.conformance.suite.trial import A, delete, key, part, write
 
 
 class Measured(MemoryStore):

@@ -15,7 +15,7 @@ from landed.log.storage.postgres.pipeline import Statement
 from landed.log.storage.postgres.rows import ENTRY_COLUMNS, HEAD_COLUMNS, entry_of, head_of
 from landed.log.storage.postgres.schema import MARGIN, ORDINAL_BITS, PARTS_MAX, STEPS, TURNS_MAX
 from landed.shared.errors import StorageDamagedError
-from landed.testing.conformance.trial import A, key
+from tests.conformance.suite.trial import A, key
 
 CLIENT, USER = UUID(int=7), UUID(int=8)
 

@@ -1,0 +1,180 @@
+"""The demo as a whole: answer at once, start everything, wait, leave nothing behind."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from contextlib import AsyncExitStack
+from pathlib import Path
+from typing import Final
+
+from demo.balancer import Backend, Balancer
+from demo.bank import Bank
+from demo.controls import Controls
+from demo.http import RequestHead
+from demo.pages import page
+from demo.people import CLIENT_ID, open_accounts, write_names
+from demo.processes import FAILURES, Child, State, landed, module
+from landed.shared.errors import ConfigurationError, ListenFailedError, StorageError
+from landed.shared.instrumentation import EventCallback, ignore_event
+from landed.shared.listening import bind
+
+HOST: Final = "127.0.0.1"
+REPLICAS: Final = ("replica-a", "replica-b")
+
+
+def prepare(folder: Path) -> None:
+    """Make the demo's folder and what the replicas read from it.
+
+    Raises:
+        ConfigurationError: it cannot be written to.
+    """
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+        write_names(folder / "names.json")
+    except OSError as e:
+        raise ConfigurationError(f"cannot write to {folder}: {e.strerror}") from None
+
+
+async def run_demo(
+    folder: Path,
+    port: int,
+    *,
+    ending: asyncio.Future[None],
+    on_ready: Callable[[int], None],
+    note: EventCallback = ignore_event,
+) -> None:
+    """Run the demo until ``ending`` is done.
+
+    Args:
+        folder: made by ``prepare``; keeps the log, so that a demo started again has its money.
+        port: of the page, on loopback; 0 picks one.
+        ending: done when the demo should end.
+        on_ready: told the port once the pages answer; the rest starts meanwhile.
+        note: takes what happens to the children and the answers.
+
+    Raises:
+        ListenFailedError: the port is taken.
+        StorageError: a part did not start; the text is what it said.
+    """
+    try:
+        listening = bind(HOST, port)
+    except OSError as e:
+        raise ListenFailedError(HOST, port, e.strerror or str(e)) from None
+    bound = listening.getsockname()[1]
+    shop = _shop(folder, f"http://{HOST}:{bound}", note)
+    server, replicas = _fleet(folder, note)
+    bank = Bank(folder / "bank.sqlite")
+    controls = Controls([shop, server, *replicas])
+
+    async def own(head: RequestHead, body: bytes) -> bytes | None:
+        for part in (page, bank, controls):
+            if (answered := await part(head, body)) is not None:
+                return answered
+        return None
+
+    async def of_the_shop(head: RequestHead) -> Backend | None:
+        if head.target.startswith("/api/"):
+            return None  # of the replicas
+        return Backend(shop.name, HOST, await shop.port_when_running())
+
+    # None before the first deposits: a page that counts money would take them for transfers.
+    serving: list[Child] = []
+    balancer = Balancer(lambda: _running(serving), control=own, elsewhere=of_the_shop, note=note)
+    async with AsyncExitStack() as stack:
+        stack.callback(bank.close)
+        await balancer.start(listening)
+        stack.push_async_callback(balancer.close)
+        on_ready(bound)
+        starting = asyncio.create_task(_start(shop, server, replicas, stack))
+        await asyncio.wait((starting, ending), return_when=asyncio.FIRST_COMPLETED)
+        if not starting.done():
+            starting.cancel()
+            await asyncio.gather(starting, return_exceptions=True)
+            return
+        try:
+            await starting
+        except (ExceptionGroup, *FAILURES) as failed:
+            cause = _first(failed)
+            if not isinstance(cause, FAILURES):
+                raise
+            raise StorageError(f"the demo did not start: {cause}") from None
+        serving += replicas
+        await ending
+
+
+async def _start(
+    shop: Child, server: Child, replicas: Sequence[Child], stack: AsyncExitStack
+) -> None:
+    """What the first page needs comes first; then the log and its replicas. Stopped in reverse."""
+    stack.push_async_callback(shop.stop)
+    await shop.start()
+    stack.push_async_callback(server.stop)
+    await server.start()
+    stack.push_async_callback(_stop_all, replicas)
+    async with asyncio.TaskGroup() as starts:
+        for replica in replicas:
+            starts.create_task(replica.start())
+    await open_accounts(HOST, replicas[0].port)
+
+
+def _first(failed: Exception) -> Exception:
+    """The failure itself, out of whatever groups it came in."""
+    while isinstance(failed, ExceptionGroup):
+        failed = failed.exceptions[0]
+    return failed
+
+
+async def _stop_all(children: Sequence[Child]) -> None:
+    await asyncio.gather(*(child.stop() for child in children))
+
+
+def _shop(folder: Path, url: str, note: EventCallback) -> Child:
+    return Child(
+        "shop",
+        lambda port: module("demo.shop", str(port)),
+        ready="demo shop: listening on",
+        folder=folder,
+        note=note,
+        environment={
+            "LANDED_DEMO_BANK": f"{url}/bank",
+            "LANDED_DEMO_DATABASE": f"sqlite:///{(folder / 'shop.sqlite').resolve()}",
+        },
+    )
+
+
+def _fleet(folder: Path, note: EventCallback) -> tuple[Child, list[Child]]:
+    log_file = (folder / "log.sqlite").resolve()
+    server = Child(
+        "log",
+        lambda port: landed(
+            "log", "serve", "--listen", f"{HOST}:{port}", "--engine", f"sqlite:///{log_file}"
+        ),
+        ready="landed: listening on",
+        folder=folder,
+        note=note,
+    )
+
+    def replica(name: str) -> Child:
+        return Child(
+            name,
+            lambda port: module(
+                *("demo", "accounts", "--listen", f"{HOST}:{port}", "--replica", name),
+                *("--log", f"landed://{HOST}:{server.port}", "--projection", "memory"),
+                *("--client-id", CLIENT_ID, "--names", str(folder / "names.json")),
+            ),
+            ready="accounts: listening on",
+            folder=folder,
+            note=note,
+        )
+
+    return server, [replica(name) for name in REPLICAS]
+
+
+def _running(replicas: Sequence[Child]) -> list[Backend]:
+    """The replicas to try: all that are not known to be down."""
+    return [
+        Backend(replica.name, HOST, replica.port)
+        for replica in replicas
+        if replica.state is State.RUNNING
+    ]

@@ -1,1 +1,0 @@
-"""``landed demo`` and ``landed accounts``."""

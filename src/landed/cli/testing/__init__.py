@@ -1,1 +1,0 @@
-"""``landed explore`` and ``landed conform``."""

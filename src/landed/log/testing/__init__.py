@@ -1,0 +1,29 @@
+"""A deterministic event loop with a simulated network, clock and threads, driven by one seed.
+
+``landed.testing.explore`` runs the real log server and client on it.
+"""
+
+from landed.log.testing.event_loop import (
+    HostClock,
+    RunFailedError,
+    SimLoop,
+    SimulationStuckError,
+    on_host,
+    run,
+    sim_loop,
+    this_host,
+)
+from landed.log.testing.faults import CALM, FaultSettings
+
+__all__ = [
+    "CALM",
+    "FaultSettings",
+    "HostClock",
+    "RunFailedError",
+    "SimLoop",
+    "SimulationStuckError",
+    "on_host",
+    "run",
+    "sim_loop",
+    "this_host",
+]

@@ -1,0 +1,758 @@
+"""A simulated network: hosts, ports, connections, and what the seed lets go wrong between them."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import errno
+import os
+import socket
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from random import Random
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
+
+if TYPE_CHECKING:
+    from landed.log.testing.faults import FaultSettings
+    from landed.shared.instrumentation import EventCallback
+
+
+# --- Addresses of the simulated network, and what stands in for a socket there.
+
+HostAndPort = tuple[str, int]
+
+
+def connection_error(code: int) -> OSError:
+    """The OSError that a real socket would raise: its class follows from the number."""
+    return OSError(code, os.strerror(code))
+
+
+class SimSocket:
+    """What ``get_extra_info("socket")`` gives: it has addresses and takes every option."""
+
+    family = socket.AF_INET
+    type = socket.SOCK_STREAM
+    proto = socket.IPPROTO_TCP
+
+    def __init__(self, here: HostAndPort, there: HostAndPort | None) -> None:
+        self._here = here
+        self._there = there
+
+    def getsockname(self) -> HostAndPort:
+        return self._here
+
+    def getpeername(self) -> HostAndPort:
+        """The address of the other side."""
+        if self._there is None:
+            raise connection_error(errno.ENOTCONN)
+        return self._there
+
+    def setsockopt(self, *_option: object) -> None:
+        """Take any option; none matters here."""
+
+    def getsockopt(self, *_option: object) -> int:
+        """Every option reads as 0."""
+        return 0
+
+    def fileno(self) -> int:
+        """There is no file behind it."""
+        return -1
+
+
+# --- One end of a simulated connection: what asyncio promises of a TCP transport.
+#
+# Bytes go from an end's outbox into flight, from there into the peer's inbox, and from there to its
+# protocol. A direction holds a window of bytes; what does not fit waits in the outbox, and the
+# protocol is told to pause by the usual marks.
+
+WINDOW_BYTES: Final = 128 * 1024
+"""What one direction holds between the two programs; about what a kernel does."""
+RECEIVE_BYTES_MAX: Final = 256 * 1024
+"""The most one call of ``data_received`` brings, as on the real loop."""
+_HIGH_WATER: Final = 64 * 1024
+
+
+class NetworkPath(Protocol):
+    """What lies between two ends, as far as an end knows it."""
+
+    loop: asyncio.AbstractEventLoop
+
+    def arrival(self) -> float:
+        """When a segment sent now arrives, if nothing before it is late."""
+
+    def merges(self) -> bool:
+        """Whether a segment joins the one before it."""
+
+    def meddle(self, sender: SimTransport, data: bytes, /) -> bool:
+        """Let the seed do something to a segment. True if it took care of it."""
+
+    def landed(self, sender: SimTransport, count: int, /, *, is_end: bool, sent_at: float) -> None:
+        """Note an arrival."""
+
+    def reset_later(self, end: SimTransport, /) -> None:
+        """Tell one end, some time from now, that its connection was reset."""
+
+
+class _Segment(NamedTuple):
+    sent_at: float
+    data: bytes
+    """Empty: a mark of another kind."""
+    is_end: bool
+    error: OSError | None
+
+
+class SimTransport(asyncio.Transport):
+    """One end. ``fate`` and ``delay`` of what it sends are drawn by the medium."""
+
+    peer: SimTransport
+
+    def __init__(
+        self,
+        medium: NetworkPath,
+        *,
+        here: HostAndPort,
+        there: HostAndPort,
+        is_dialler: bool,
+        context: contextvars.Context,
+        on_lost: Callable[[SimTransport], None],
+    ) -> None:
+        super().__init__({"sockname": here, "peername": there, "socket": SimSocket(here, there)})
+        self.here = here
+        self.there = there
+        self.is_dialler = is_dialler
+        self.is_cut = False
+        """Nothing that this end sends arrives any more."""
+        self._medium = medium
+        self._loop = medium.loop
+        self.context = context
+        self._on_lost = on_lost
+        self._protocol: asyncio.BaseProtocol | None = None
+        self._is_buffered = False
+        self._is_made = False
+        self._flight: deque[_Segment] = deque()
+        self._last_due = 0.0
+        self._untaken = 0  # bytes in flight or in the peer's inbox
+        self._outbox = bytearray()
+        self._inbox = bytearray()
+        self._closing = False
+        self._lost = False
+        self._is_end_asked = False
+        self._is_end_seen = False
+        self._is_end_told = False
+        self._reading_paused = False
+        self._writing_paused = False
+        self._high, self._low = _HIGH_WATER, _HIGH_WATER // 4
+
+    # --- end ----------------------------------------------------------------------------------
+
+    def start(self, protocol: asyncio.BaseProtocol) -> None:
+        """Tie it to its protocol: ``connection_made`` comes soon, then what has arrived.
+
+        A connection that is reset before its dialler knew of it is made all the same, as on the
+        real loop, and lost a moment later: the dialling side goes on in between.
+        """
+        self.set_protocol(protocol)
+        self._soon(self._make)
+        if self._lost:
+            reset = connection_error(errno.ECONNRESET)
+            self._loop.call_at(self._medium.arrival(), self._tell_lost, reset, context=self.context)
+
+    def _make(self) -> None:
+        assert self._protocol is not None
+        self._protocol.connection_made(self)
+        self._is_made = True
+        self._take_soon()
+
+    def set_protocol(self, protocol: asyncio.BaseProtocol) -> None:
+        """Hand the connection to another protocol."""
+        self._protocol = protocol
+        self._is_buffered = isinstance(protocol, asyncio.BufferedProtocol)
+
+    def get_protocol(self) -> asyncio.BaseProtocol:
+        """The protocol that gets what arrives."""
+        assert self._protocol is not None
+        return self._protocol
+
+    def is_closing(self) -> bool:
+        """Closed, or about to be."""
+        return self._closing
+
+    def close(self) -> None:
+        """Stop reading, send what is written, then end."""
+        if self._closing:
+            return
+        self._closing = True
+        if not self._outbox:
+            self._finish(None)
+
+    def abort(self) -> None:
+        """End at once; what is still in the outbox is lost, what is in flight is not."""
+        self.fail(None)
+
+    def fail(self, error: OSError | None) -> None:
+        if self._lost:
+            return
+        self._outbox.clear()
+        self._closing = True
+        self._finish(error)
+
+    def _finish(self, error: Exception | None) -> None:
+        if self._lost:
+            return
+        self._lost = True
+        if not isinstance(error, OSError):  # the peer does not know yet
+            # A kernel that closes over unread bytes resets the connection.
+            code = connection_error(errno.ECONNRESET) if self._inbox else None
+            self._launch(b"", is_end=code is None, error=code)
+        self._inbox.clear()
+        if self._protocol is None:  # not started: no protocol to tell
+            self._on_lost(self)
+        else:
+            self._soon(self._tell_lost, error)
+
+    def _tell_lost(self, error: Exception | None) -> None:
+        protocol, self._protocol = self._protocol, None
+        try:
+            if protocol is not None:
+                protocol.connection_lost(error)
+        finally:
+            self._on_lost(self)
+
+    def _soon(self, callback: Callable[..., object], *args: Any) -> None:
+        self._loop.call_soon(callback, *args, context=self.context)
+
+    # --- writing ------------------------------------------------------------------------------
+
+    def write(self, data: bytes | bytearray | memoryview) -> None:
+        """Send bytes, or keep them in the outbox while the window is full."""
+        if not isinstance(data, (bytes, bytearray, memoryview)):
+            raise TypeError(f"data must be bytes-like, not {type(data).__name__!r}")
+        if self._is_end_asked:
+            raise RuntimeError("Cannot call write() after write_eof()")
+        if self._lost or not data:
+            return
+        if not self._outbox:
+            room = WINDOW_BYTES - self._untaken
+            if room >= len(data):
+                self._launch(bytes(data))
+                return
+            if room > 0:
+                data = memoryview(data).cast("B")
+                self._launch(bytes(data[:room]))
+                data = data[room:]
+        self._outbox += data
+        if len(self._outbox) > self._high and not self._writing_paused:
+            self._writing_paused = True
+            self._call_protocol("pause_writing")
+
+    def writelines(self, list_of_data: Iterable[bytes | bytearray | memoryview]) -> None:
+        """Send several pieces as one write."""
+        self.write(b"".join(list_of_data))
+
+    def write_eof(self) -> None:
+        """End this direction after what is written; the other one stays open."""
+        if self._closing or self._is_end_asked:
+            return
+        self._is_end_asked = True
+        if not self._outbox:
+            self._launch(b"", is_end=True)
+
+    def can_write_eof(self) -> bool:
+        """A TCP connection can be half closed."""
+        return True
+
+    def get_write_buffer_size(self) -> int:
+        """Bytes that wait for room in the window."""
+        return len(self._outbox)
+
+    def get_write_buffer_limits(self) -> tuple[int, int]:
+        """The low and the high mark."""
+        return self._low, self._high
+
+    def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
+        """Set the marks of ``pause_writing`` and ``resume_writing``."""
+        if high is None:
+            high = 4 * low if low is not None else _HIGH_WATER
+        if low is None:
+            low = high // 4
+        if not high >= low >= 0:
+            raise ValueError(f"high ({high!r}) must be >= low ({low!r}) must be >= 0")
+        self._high, self._low = high, low
+
+    def _launch(self, data: bytes, *, is_end: bool = False, error: OSError | None = None) -> None:
+        """Put a segment in flight, if the network lets it."""
+        self._untaken += len(data)
+        if self.is_cut:
+            return
+        if data and self._medium.meddle(self, data):
+            return
+        self.fly(data, is_end=is_end, error=error)
+
+    def fly(self, data: bytes, *, is_end: bool = False, error: OSError | None = None) -> None:
+        """Let a segment arrive after its delay, behind everything sent before it."""
+        due = max(self._last_due, self._medium.arrival())
+        if data and self._flight and self._medium.merges():
+            last = self._flight[-1]
+            if last.data:
+                self._flight[-1] = last._replace(data=last.data + data)
+                return
+        self._last_due = due
+        self._flight.append(_Segment(self._loop.time(), data, is_end, error))
+        self._loop.call_at(due, self._land, context=self.peer.context)
+
+    def _pump(self, taken: int) -> None:
+        """The peer took bytes: there is room in the window again."""
+        self._untaken -= taken
+        if not self._outbox or self._lost:
+            return
+        room = WINDOW_BYTES - self._untaken
+        if room > 0:
+            data = bytes(self._outbox[:room])
+            del self._outbox[:room]
+            self._launch(data)
+        if self._writing_paused and len(self._outbox) <= self._low:
+            self._writing_paused = False
+            self._call_protocol("resume_writing")
+        if not self._outbox:
+            if self._closing:
+                self._finish(None)
+            elif self._is_end_asked:
+                self._launch(b"", is_end=True)
+
+    def _call_protocol(self, verb: str) -> None:
+        try:
+            getattr(self._protocol, verb)()
+        except Exception as error:  # noqa: BLE001  # the real transports report it likewise
+            self._loop.call_exception_handler(
+                {
+                    "message": f"protocol.{verb}() failed",
+                    "exception": error,
+                    "transport": self,
+                    "protocol": self._protocol,
+                }
+            )
+
+    # --- reading ------------------------------------------------------------------------------
+
+    def is_reading(self) -> bool:
+        """Neither paused nor closing."""
+        return not self._closing and not self._reading_paused
+
+    def pause_reading(self) -> None:
+        """Leave in the inbox what arrives."""
+        if self.is_reading():
+            self._reading_paused = True
+
+    def resume_reading(self) -> None:
+        """Take what arrived meanwhile, and go on."""
+        if self._closing or not self._reading_paused:
+            return
+        self._reading_paused = False
+        self._take_soon()
+
+    def _land(self) -> None:
+        """The oldest segment in flight reaches the peer."""
+        if not self._flight:  # merged into an earlier one
+            return
+        segment = self._flight.popleft()
+        peer = self.peer
+        if peer._lost:
+            if segment.data and not self._lost:
+                self._medium.reset_later(self)  # the kernel there answers that the port is closed
+            return
+        if segment.error is not None:
+            peer.fail(segment.error)
+            return
+        peer._inbox += segment.data
+        peer._is_end_seen = peer._is_end_seen or segment.is_end
+        self._medium.landed(self, len(segment.data), is_end=segment.is_end, sent_at=segment.sent_at)
+        peer._take()
+
+    def _take_soon(self) -> None:
+        if self._inbox or (self._is_end_seen and not self._is_end_told):
+            self._soon(self._take)
+
+    def _take(self) -> None:
+        """One read: hand the protocol what is in the inbox, or the end of the stream."""
+        if not self._is_made or self._reading_paused or self._closing:
+            return
+        if not self._inbox:
+            if self._is_end_seen and not self._is_end_told:
+                self._is_end_told = True
+                self._read(self._take_end)
+            return
+        self._read(self._take_buffered if self._is_buffered else self._take_data)
+        self._take_soon()
+
+    def _read(self, step: Callable[[], None]) -> None:
+        try:
+            step()
+        except Exception as error:  # noqa: BLE001  # the real transports do the same
+            self._loop.call_exception_handler(
+                {
+                    "message": "Fatal error: protocol failed on what it received.",
+                    "exception": error,
+                    "transport": self,
+                    "protocol": self._protocol,
+                }
+            )
+            self._outbox.clear()
+            self._closing = True
+            self._finish(error)
+
+    def _take_data(self) -> None:
+        data = bytes(self._inbox[:RECEIVE_BYTES_MAX])
+        del self._inbox[:RECEIVE_BYTES_MAX]
+        assert isinstance(self._protocol, asyncio.Protocol)
+        protocol = self._protocol
+        self.peer._pump(len(data))
+        protocol.data_received(data)
+
+    def _take_buffered(self) -> None:
+        assert isinstance(self._protocol, asyncio.BufferedProtocol)
+        protocol = self._protocol
+        buffer = memoryview(protocol.get_buffer(-1)).cast("B")
+        if not len(buffer):
+            raise RuntimeError("get_buffer() returned an empty buffer")
+        count = min(len(buffer), len(self._inbox))
+        buffer[:count] = self._inbox[:count]
+        buffer.release()
+        del self._inbox[:count]
+        self.peer._pump(count)
+        protocol.buffer_updated(count)
+
+    def _take_end(self) -> None:
+        assert isinstance(self._protocol, (asyncio.Protocol, asyncio.BufferedProtocol))
+        if not self._protocol.eof_received():
+            self.close()
+
+
+# --- A simulated network: hosts, ports, connections, and what the seed lets go wrong between them.
+
+LOCALHOST: Final = "127.0.0.1"
+HERE: contextvars.ContextVar[str] = contextvars.ContextVar("landed_sim_host", default=LOCALHOST)
+_SELF: Final = frozenset({"", "localhost", "127.0.0.1", "::1", "0.0.0.0", "::"})  # noqa: S104
+_FIRST_PORT: Final = 49_152
+_BOTH_TOLD: Final = 0.5
+"""How often the side that answers learns, too, that its answer has nowhere to go."""
+
+Factory = Callable[[], asyncio.BaseProtocol]
+
+
+@contextmanager
+def on_host(name: str) -> Iterator[None]:
+    """Run what follows, and every task begun in it, on the host of this name."""
+    token = HERE.set(name)
+    try:
+        yield
+    finally:
+        HERE.reset(token)
+
+
+def this_host() -> str:
+    """The host on which the caller runs; 127.0.0.1 unless ``on_host`` said otherwise."""
+    return HERE.get()
+
+
+class SimServer(asyncio.AbstractServer):
+    """A listening port."""
+
+    def __init__(self, network: Network, factory: Factory, address: HostAndPort) -> None:
+        self._network = network
+        self._factory = factory
+        self._address = address
+        self._context = contextvars.copy_context()
+        self._is_serving = False
+        self._is_closed = False
+        self._connections: set[SimTransport] = set()
+        self._idle = asyncio.Event()
+        self._idle.set()
+        self._forever: asyncio.Future[None] | None = None
+
+    @property
+    def sockets(self) -> tuple[SimSocket, ...]:
+        """The listening socket; none once closed."""
+        return () if self._is_closed else (SimSocket(self._address, None),)
+
+    def get_loop(self) -> asyncio.AbstractEventLoop:
+        return self._network.loop
+
+    def is_serving(self) -> bool:
+        """It accepts connections now."""
+        return self._is_serving
+
+    async def start_serving(self) -> None:
+        """Accept connections from now on."""
+        self._is_serving = not self._is_closed
+
+    async def serve_forever(self) -> None:
+        """Accept connections until cancelled or closed."""
+        await self.start_serving()
+        self._forever = self._network.loop.create_future()
+        try:
+            await self._forever
+        finally:
+            self._forever = None
+            self.close()
+
+    def close(self) -> None:
+        """Stop listening. Connections live on."""
+        if self._is_closed:
+            return
+        self._is_closed = True
+        self._is_serving = False
+        self._network.unlisten(self._address)
+        if self._forever is not None and not self._forever.done():
+            self._forever.cancel()
+
+    async def wait_closed(self) -> None:
+        """Return once it is closed and its last connection is gone."""
+        await self._idle.wait()
+
+    def close_clients(self) -> None:
+        """Close every connection it accepted."""
+        for transport in self._in_order():
+            transport.close()
+
+    def abort_clients(self) -> None:
+        """Abort every connection it accepted."""
+        for transport in self._in_order():
+            transport.abort()
+
+    def _in_order(self) -> list[SimTransport]:
+        return sorted(self._connections, key=lambda transport: transport.there)
+
+    def accept(self, dialler: SimTransport) -> None:
+        """Make the other end of a connection and hand it to a new protocol."""
+        transport = SimTransport(
+            self._network,
+            here=dialler.there,
+            there=dialler.here,
+            is_dialler=False,
+            context=self._context,
+            on_lost=self._forget,
+        )
+        transport.peer, dialler.peer = dialler, transport
+        self._connections.add(transport)
+        self._network.ends[transport] = None
+        self._idle.clear()
+        transport.start(self._context.run(self._factory))
+
+    def _forget(self, transport: SimTransport) -> None:
+        self._connections.discard(transport)
+        self._network.ends.pop(transport, None)
+        if not self._connections:
+            self._idle.set()
+
+
+class Network:
+    """Everything between the hosts of one run."""
+
+    def __init__(
+        self,
+        loop: asyncio.AbstractEventLoop,
+        rng: Random,
+        faults: FaultSettings,
+        note: EventCallback,
+    ) -> None:
+        self.loop = loop
+        self.faults = faults
+        self._rng = rng
+        self._note = note
+        self._servers: dict[HostAndPort, SimServer] = {}
+        self.ends: dict[SimTransport, None] = {}
+        """Every open end, in the order in which they were made."""
+        self._dark: set[str] = set()
+        self.tells_arrivals = True
+        """Note every segment that arrives; a run without a reader does not."""
+        self._next_port = _FIRST_PORT
+
+    # --- listening and dialling ---------------------------------------------------------------
+
+    def listen(self, factory: Factory, host: str | None, port: int | None) -> SimServer:
+        """Bind a port of a host; 0 picks one.
+
+        Raises:
+            OSError: EADDRINUSE, the port is taken.
+        """
+        address = (_resolve(host), port or self._take_port())
+        if address in self._servers:
+            raise OSError(errno.EADDRINUSE, f"error while attempting to bind on address {address}")
+        server = SimServer(self, factory, address)
+        self._servers[address] = server
+        return server
+
+    def unlisten(self, address: HostAndPort) -> None:
+        self._servers.pop(address, None)
+
+    async def connect(
+        self, factory: Factory, host: str, port: int
+    ) -> tuple[SimTransport, asyncio.BaseProtocol]:
+        """Dial a host and port; half a round trip later the other side has it.
+
+        Raises:
+            ConnectionRefusedError: no server listens there, or the seed says so.
+        """
+        faults, rng = self.faults, self._rng
+        there = (_resolve(host), port)
+        here = (this_host(), self._take_port())
+        await asyncio.sleep(self._delay())
+        is_unanswered = faults.unanswered > 0 and rng.random() < faults.unanswered
+        if is_unanswered or there[0] in self._dark:
+            self._tell("net.unanswered", here, there)
+            await self.loop.create_future()
+        server = self._servers.get(there)
+        is_refused = faults.refuse > 0 and rng.random() < faults.refuse
+        if server is None or not server.is_serving() or is_refused:
+            self._tell("net.refused", here, there)
+            await asyncio.sleep(self._delay())
+            raise connection_error(errno.ECONNREFUSED)
+        transport = SimTransport(
+            self,
+            here=here,
+            there=there,
+            is_dialler=True,
+            context=contextvars.copy_context(),
+            on_lost=self._let_go,
+        )
+        self.ends[transport] = None
+        server.accept(transport)
+        try:
+            await asyncio.sleep(self._delay())
+            protocol = factory()
+            transport.start(protocol)
+            await asyncio.sleep(0)  # as on the real loop, the caller goes on after connection_made
+        except BaseException:
+            transport.abort()
+            raise
+        return transport, protocol
+
+    def reset_host(self, host: str) -> None:
+        """Reset every connection that begins or ends on a host; each side learns of it by itself."""
+        for transport in list(self.ends):
+            if transport.is_dialler and host in (transport.here[0], transport.there[0]):
+                self.reset_later(transport)
+                self.reset_later(transport.peer)
+
+    def cut_off(self, host: str, *, is_silent: bool) -> None:
+        """A machine dies: nothing it still does is seen.
+
+        Its peers see a reset, as after the end of a process; or, if silent, nothing,
+        as after a power cut: until ``light`` nothing that is sent there is answered.
+        """
+        if is_silent:
+            self._dark.add(host)
+        for end in list(self.ends):
+            if end.here[0] == host:
+                end.is_cut = True
+                if not is_silent:
+                    self.reset_later(end.peer)
+                end.fail(connection_error(errno.ECONNRESET))
+        for address in [address for address in self._servers if address[0] == host]:
+            self._servers[address].close()
+
+    def light(self, host: str) -> None:
+        """A machine runs again; it knows nothing of its former connections and resets them."""
+        if host in self._dark:
+            self._dark.discard(host)
+            for end in list(self.ends):
+                if end.there[0] == host and end.peer.is_cut:
+                    self.reset_later(end)
+
+    def _let_go(self, transport: SimTransport) -> None:
+        self.ends.pop(transport, None)
+
+    def _take_port(self) -> int:
+        port = self._next_port
+        self._next_port += 1
+        return port
+
+    # --- what a transport asks about each segment -----------------------------------------------
+
+    def arrival(self) -> float:
+        """When a segment sent now arrives, if nothing before it is late."""
+        return self.loop.time() + self._delay()
+
+    def merges(self) -> bool:
+        """Whether a segment joins the one before it."""
+        return self.faults.merge > 0 and self._rng.random() < self.faults.merge
+
+    def landed(self, sender: SimTransport, count: int, *, is_end: bool, sent_at: float) -> None:
+        if self.tells_arrivals:
+            self._tell(
+                "net.landed", sender.here, sender.there, bytes=count, is_end=is_end, sent_at=sent_at
+            )
+
+    def meddle(self, sender: SimTransport, data: bytes) -> bool:
+        """Let the seed do something to a segment. True if it took care of it."""
+        faults, rng = self.faults, self._rng
+        if sender.is_dialler:
+            if faults.lose_before and rng.random() < faults.lose_before:
+                self._break(sender, data, 0, "net.lost_before")
+                return True
+            if faults.lose_after and rng.random() < faults.lose_after:
+                self._lose_answer(sender, data)
+                return True
+        if faults.reset and rng.random() < faults.reset:
+            self._break(sender, data, rng.randint(0, len(data)), "net.reset")
+            return True
+        if faults.half_close and rng.random() < faults.half_close:
+            count = rng.randint(0, len(data))
+            self._tell("net.half_closed", sender.here, sender.there, after=count)
+            if count:
+                sender.fly(data[:count])
+            sender.fly(b"", is_end=True)
+            sender.is_cut = True
+            return True
+        if faults.split and len(data) > 1 and rng.random() < faults.split:
+            count = rng.randint(1, len(data) - 1)
+            sender.fly(data[:count])
+            sender.fly(data[count:])
+            return True
+        return False
+
+    def _break(self, sender: SimTransport, data: bytes, count: int, name: str) -> None:
+        """Let only ``count`` bytes through; both sides see the end, or neither does."""
+        is_silent = name == "net.lost_before" and self._rng.random() < self.faults.silence
+        self._tell(name, sender.here, sender.there, after=count, silent=is_silent)
+        if count:
+            sender.fly(data[:count])
+        sender.is_cut = True
+        if not is_silent:
+            sender.fly(b"", error=connection_error(errno.ECONNRESET))
+            self.reset_later(sender)
+
+    def _lose_answer(self, sender: SimTransport, data: bytes) -> None:
+        is_silent = self._rng.random() < self.faults.silence
+        self._tell("net.lost_after", sender.here, sender.there, silent=is_silent)
+        sender.fly(data)
+        sender.peer.is_cut = True
+        if not is_silent:
+            self.reset_later(sender)
+            if self._rng.random() < _BOTH_TOLD:
+                sender.fly(b"", error=connection_error(errno.ECONNRESET))
+
+    def reset_later(self, end: SimTransport) -> None:
+        """Tell one end, some time from now, that its connection was reset."""
+        if end.there[0] in self._dark:
+            return
+        self.loop.call_at(
+            self.arrival(), end.fail, connection_error(errno.ECONNRESET), context=end.context
+        )
+
+    def _delay(self) -> float:
+        faults, rng = self.faults, self._rng
+        low, high = faults.latency_s
+        delay = low + (high - low) * rng.random()
+        if faults.stall and rng.random() < faults.stall:
+            low, high = faults.stall_s
+            delay += low + (high - low) * rng.random()
+        return delay
+
+    def _tell(self, name: str, here: HostAndPort, there: HostAndPort, **fields: Any) -> None:
+        self._note(name, {"from": here, "to": there, **fields})
+
+
+def _resolve(host: str | None) -> str:
+    return this_host() if host is None or host in _SELF else host

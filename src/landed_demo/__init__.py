@@ -1,1 +1,0 @@
-"""``landed demo``: a log server, two replicas, a balancer that can lose answers, and a page."""

@@ -1,0 +1,219 @@
+"""Requirements: shape, existence, the expected version, and the order of the checks (W2 to W9, W16 to W19)."""
+
+from __future__ import annotations
+
+from uuid import UUID
+
+from landed.log.rules import (
+    AggregateClosed,
+    AggregateMissing,
+    Appended,
+    Busy,
+    Deleted,
+    Event,
+    GetDetails,
+    Misrouted,
+    NoEvents,
+    Part,
+    ReservedType,
+    SequenceTaken,
+    Unknown,
+    VersionConflict,
+    Write,
+)
+from tests.conformance.suite.registry import EngineControl, requirement
+from tests.conformance.suite.trial import (
+    A,
+    B,
+    EngineUnderTest,
+    count,
+    delete,
+    expect,
+    key,
+    part,
+    write,
+)
+
+
+@requirement()
+async def a_malformed_part_is_refused_before_any_state_is_looked_at(trial: EngineUnderTest) -> None:
+    assert await trial.ask(write(key())) == NoEvents(key())
+    reserved = Event.new(0, b"", client_seq=6, event_id=None)
+    bad = Write.to(key(), (reserved,), client_id=A, expected_version=5)
+    assert await trial.ask(bad) == ReservedType(key(), 6)
+    both = Write(A, (part(key(), 1, at=9), Part(key(2), (reserved,), 0, True, True)))
+    assert await trial.ask(both) == ReservedType(key(2), 6)
+    assert await trial.ask(GetDetails(key())) == AggregateMissing(key())
+
+
+@requirement()
+async def an_unknown_aggregate_is_not_created_unasked(trial: EngineUnderTest) -> None:
+    assert await trial.ask(write(key(), 1, create=False)) == AggregateMissing(key())
+    assert await trial.ask(GetDetails(key())) == AggregateMissing(key())
+
+
+@requirement()
+async def existence_is_checked_before_the_expected_version(trial: EngineUnderTest) -> None:
+    assert await trial.ask(write(key(), 1, at=0, create=False)) == AggregateMissing(key())
+    assert await trial.ask(write(key(), 1, at=7)) == VersionConflict(key(), 7, 0)
+
+
+@requirement()
+async def a_conflict_appends_nothing(trial: EngineUnderTest) -> None:
+    assert await trial.land(write(key(), 1, at=0)) == 1
+    assert await trial.land(write(key(), 2, at=1)) == 2
+    assert await trial.ask(write(key(), 3, at=1)) == VersionConflict(key(), 1, 2)
+    assert await trial.versions(key()) == [1, 2]
+    assert await trial.land(write(key(), 3, at=2)) == 3
+
+
+@requirement()
+async def create_only_fails_on_an_existing_aggregate(trial: EngineUnderTest) -> None:
+    await trial.land(write(key(), 1))
+    assert await trial.ask(write(key(), 2, at=0)) == VersionConflict(key(), 0, 1)
+
+
+@requirement()
+async def an_unguarded_write_succeeds_at_any_version(trial: EngineUnderTest) -> None:
+    for seq in range(1, 6):
+        assert await trial.land(write(key(), seq)) == seq
+    assert await trial.land(write(key(), 1, client=B, create=False)) == 6
+
+
+@requirement()
+async def of_writers_with_one_expected_version_one_succeeds(trial: EngineUnderTest) -> None:
+    await trial.land(write(key(), 1))
+    answers = await trial.ask_all(
+        Write.to(
+            key(), write(key(), 1).parts[0].events, client_id=UUID(int=50 + n), expected_version=1
+        )
+        for n in range(16)
+    )
+    assert (count(Appended, answers), count(VersionConflict, answers)) == (1, 15)
+    assert await trial.versions(key()) == [1, 2]
+
+
+@requirement()
+async def of_creators_one_succeeds(trial: EngineUnderTest) -> None:
+    answers = await trial.ask_all(
+        Write.to(
+            key(), write(key(), 1).parts[0].events, client_id=UUID(int=50 + n), expected_version=0
+        )
+        for n in range(16)
+    )
+    assert (count(Appended, answers), count(VersionConflict, answers)) == (1, 15)
+    (batch,) = await trial.batches(key())
+    assert (batch.version, len(batch.events)) == (1, 1)
+
+
+@requirement()
+async def the_expected_version_is_checked_before_the_sequence(trial: EngineUnderTest) -> None:
+    await trial.land(write(key(), 1))
+    await trial.land(write(key(), 2))
+    assert await trial.ask(write(key(), 2, at=1)) == VersionConflict(key(), 1, 2)
+    assert await trial.ask(write(key(), 2, at=2)) == SequenceTaken(key(), 2, 2)
+    assert await trial.land(write(key(), 3, at=2)) == 3
+
+
+@requirement()
+async def a_resend_of_a_landed_guarded_write_is_a_conflict_until_refreshed(
+    trial: EngineUnderTest,
+) -> None:
+    await trial.land(write(key(), 1, at=0))
+    assert await trial.ask(write(key(), 1, at=0)) == VersionConflict(key(), 0, 1)
+    assert await trial.ask(write(key(), 1, at=1)) == SequenceTaken(key(), 1, 1)
+    assert await trial.written(key()) == [(A, 1)]
+
+
+@requirement(controls=(EngineControl.HOLD,))
+async def the_expected_version_looks_at_what_is_in_flight(trial: EngineUnderTest) -> None:
+    trial.hold()
+    first = trial.ask(write(key(), 1, at=0))
+    second = trial.ask(write(key(), 2, at=1))
+    stale = trial.ask(write(key(), 3, at=0))
+    trial.release()
+    assert await first == Appended((1,))
+    assert await second == Appended((2,))
+    assert await stale == VersionConflict(key(), 0, 2)
+
+
+@requirement(controls=(EngineControl.HOLD, EngineControl.FAIL))
+async def a_refusal_that_rests_on_a_failed_delete_is_withdrawn(trial: EngineUnderTest) -> None:
+    await trial.land(write(key(), 1))
+    trial.hold()
+    gone = trial.ask(delete(key()))
+    closed = trial.ask(write(key(), 2))
+    missing = trial.ask(delete(key(), at=1))
+    trial.fail_next()
+    trial.release()
+    expect(Unknown, await gone)
+    assert await closed == Appended((2,)), "the delete never happened, so nothing was closed"
+    assert await missing == VersionConflict(key(), 1, 2)
+    assert await trial.versions(key()) == [1, 2]
+
+
+@requirement(controls=(EngineControl.HOLD,))
+async def a_refusal_that_rests_on_a_queued_delete_holds_once_it_is_durable(
+    trial: EngineUnderTest,
+) -> None:
+    await trial.land(write(key(), 1))
+    trial.hold()
+    gone = trial.ask(delete(key()))
+    closed = trial.ask(write(key(), 2))
+    missing = trial.ask(delete(key()))
+    trial.release()
+    assert await gone == Deleted()
+    assert await closed == AggregateClosed(key())
+    assert await missing == AggregateMissing(key())
+
+
+@requirement(controls=(EngineControl.HOLD,))
+async def a_write_nobody_waits_for_is_carried_to_its_end(trial: EngineUnderTest) -> None:
+    trial.hold()
+    trial.ask(write(key(), 1)).cancel()
+    behind = trial.ask(write(key(2), 1))
+    trial.release()
+    await behind
+    assert await trial.written(key()) == [(A, 1)]
+
+
+@requirement(num_shards=4)
+async def routing_is_checked_before_anything_else(trial: EngineUnderTest) -> None:
+    nothing = expect(Misrouted, await trial.ask(Write(A, ())))
+    assert (nothing.is_nothing, nothing.num_shards) == (True, 4)
+    assert expect(Misrouted, await trial.ask(delete())).is_nothing
+    apart = expect(Misrouted, await trial.ask(Write(A, (part(key(1)), part(key(2), 1)))))
+    assert (apart.is_nothing, apart.num_shards) == (False, 4)
+
+
+@requirement()
+async def a_key_named_twice_is_refused_and_changes_nothing(trial: EngineUnderTest) -> None:
+    expect(Misrouted, await trial.ask(Write(A, (part(key(), 1), part(key(), 2)))))
+    assert await trial.ask(GetDetails(key())) == AggregateMissing(key())
+    await trial.land(write(key(), 1))
+    expect(Misrouted, await trial.ask(delete(key(), key())))
+    assert await trial.versions(key()) == [1]
+
+
+@requirement(controls=(EngineControl.HOLD,), queued_writes_max=3)
+async def above_the_queue_bound_the_answer_is_busy_and_nothing_is_accepted(
+    trial: EngineUnderTest,
+) -> None:
+    trial.hold()
+    accepted = [trial.ask(write(key(), seq)) for seq in (1, 2, 3)]
+    assert await trial.ask(write(key(), 4)) == Busy()
+    trial.release()
+    assert [await answer for answer in accepted] == [Appended((n,)) for n in (1, 2, 3)]
+    assert await trial.land(write(key(), 4)) == 4
+    assert await trial.versions(key()) == [1, 2, 3, 4]
+
+
+@requirement(controls=(EngineControl.HOLD,), queued_bytes_max=1000)
+async def the_queue_is_bounded_in_bytes_too(trial: EngineUnderTest) -> None:
+    await trial.land(write(key(), 1))
+    trial.hold()
+    large = trial.ask(write(key(), 2, value=bytes(1_000)))
+    assert await trial.ask(write(key(), 3)) == Busy()
+    trial.release()
+    assert await large == Appended((2,))
+    assert await trial.land(write(key(), 3)) == 3

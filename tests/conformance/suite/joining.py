@@ -1,0 +1,181 @@
+"""Requirements: one write to several aggregates is all or nothing."""
+
+from __future__ import annotations
+
+from landed.log.rules import (
+    AggregateMissing,
+    Appended,
+    Delete,
+    DeletePart,
+    Details,
+    GetDetails,
+    Misrouted,
+    NoEvents,
+    Part,
+    SequenceTaken,
+    Unknown,
+    VersionConflict,
+    Write,
+)
+from tests.conformance.suite.registry import EngineControl, requirement
+from tests.conformance.suite.trial import (
+    A,
+    EngineUnderTest,
+    count,
+    delete,
+    expect,
+    key,
+    part,
+    write,
+)
+
+HERE = key(1)
+THERE = key(2)
+
+
+@requirement()
+async def two_aggregates_are_created_in_one_write(trial: EngineUnderTest) -> None:
+    created = Write(A, (part(HERE, 1, at=0), part(THERE, 1, at=0)))
+    assert await trial.ask(created) == Appended((1, 1))
+    assert await trial.versions(HERE) == await trial.versions(THERE) == [1]
+
+
+@requirement()
+async def a_stale_part_keeps_every_part_from_landing(trial: EngineUnderTest) -> None:
+    await trial.land(write(HERE, 1))
+    await trial.land(write(THERE, 1))
+    stale = Write(A, (part(HERE, 2, at=1), part(THERE, 2, at=0)))
+    assert await trial.ask(stale) == VersionConflict(THERE, 0, 1)
+    assert await trial.written(HERE) == await trial.written(THERE) == [(A, 1)]
+    right = Write(A, (part(HERE, 2, at=1), part(THERE, 2, at=1)))
+    assert await trial.ask(right) == Appended((2, 2))
+
+
+@requirement()
+async def of_two_writes_racing_for_one_part_one_lands_whole(trial: EngineUnderTest) -> None:
+    shared, left, right = key(1), key(2), key(3)
+    await trial.land(write(shared, 1))
+    answers = await trial.ask_all(
+        Write(A, (part(other, seq, at=0), part(shared, seq, at=1)))
+        for other, seq in ((left, 2), (right, 3))
+    )
+    assert answers == [Appended((1, 2)), VersionConflict(shared, 1, 2)]
+    assert await trial.written(shared) == [(A, 1), (A, 2)]
+    assert await trial.written(left) == [(A, 2)]
+    assert await trial.ask(GetDetails(right)) == AggregateMissing(right)
+
+
+@requirement(num_shards=8)
+async def keys_on_different_shards_are_refused_and_keys_on_one_are_not(
+    trial: EngineUnderTest,
+) -> None:
+    apart = Write(A, (part(key(1), 1), part(key(2), 1)))
+    refusal = expect(Misrouted, await trial.ask(apart))
+    assert (refusal.is_nothing, refusal.num_shards) == (False, 8)
+    for each in (key(1), key(2)):
+        assert await trial.ask(GetDetails(each)) == AggregateMissing(each)
+    together = Write(A, (part(key(1), 1), part(key(9), 1), part(key(17), 1)))
+    assert await trial.ask(together) == Appended((1, 1, 1))
+
+
+@requirement()
+async def a_part_without_events_keeps_every_part_from_landing(trial: EngineUnderTest) -> None:
+    await trial.land(write(HERE, 1))
+    assert await trial.ask(Write(A, (part(HERE, 2), part(THERE)))) == NoEvents(THERE)
+    assert await trial.written(HERE) == [(A, 1)]
+    assert await trial.land(write(HERE, 2)) == 2
+
+
+@requirement()
+async def a_part_without_events_only_expects_a_version(trial: EngineUnderTest) -> None:
+    def guarded(seq: int, version: int) -> Write:
+        return Write(A, (part(HERE, seq), Part(THERE, (), version, False, False)))
+
+    assert await trial.ask(guarded(1, 1)) == VersionConflict(THERE, 1, 0)
+    assert await trial.ask(guarded(1, 0)) == Appended((1,))
+    assert await trial.ask(GetDetails(THERE)) == AggregateMissing(THERE)
+    await trial.land(write(THERE, 1))
+    assert await trial.ask(guarded(2, 0)) == VersionConflict(THERE, 0, 1)
+    assert await trial.ask(guarded(2, 1)) == Appended((2,))
+    assert (await trial.versions(HERE), await trial.versions(THERE)) == ([1, 2], [1])
+    alone = Write(A, (Part(THERE, (), 1, False, False),))
+    assert await trial.ask(alone) == NoEvents(THERE)
+    await trial.ask(delete(THERE, at=1))
+    assert await trial.ask(guarded(3, 1)) == AggregateMissing(THERE)
+
+
+@requirement()
+async def of_writers_that_expect_what_the_other_changes_one_succeeds(
+    trial: EngineUnderTest,
+) -> None:
+    await trial.land(write(HERE, 1))
+    await trial.land(write(THERE, 1))
+    answers = await trial.ask_all(
+        Write(A, (part(changed, 2, at=1), Part(guarded, (), 1, False, False)))
+        for changed, guarded in ((HERE, THERE), (THERE, HERE))
+    )
+    assert (count(Appended, answers), count(VersionConflict, answers)) == (1, 1)
+
+
+@requirement()
+async def the_first_failing_part_is_the_answer(trial: EngineUnderTest) -> None:
+    await trial.land(write(HERE, 1))
+    await trial.land(write(THERE, 1))
+    taken_then_stale = Write(A, (part(HERE, 1), part(THERE, 2, at=0)))
+    assert await trial.ask(taken_then_stale) == SequenceTaken(HERE, 1, 1)
+    stale_then_taken = Write(A, (part(THERE, 2, at=0), part(HERE, 1)))
+    assert await trial.ask(stale_then_taken) == VersionConflict(THERE, 0, 1)
+
+
+@requirement()
+async def every_version_that_is_not_as_expected_is_told_at_once(trial: EngineUnderTest) -> None:
+    await trial.land(write(HERE, 1))
+    await trial.land(write(THERE, 1))
+    parts = part(HERE, 2, at=0), part(key(3), 2, at=0), Part(THERE, (), 7, False, False)
+    assert await trial.ask(Write(A, parts)) == VersionConflict(HERE, 0, 1, ((THERE, 7, 1),))
+    stale = tuple(DeletePart(each, 9, False, False) for each in (HERE, THERE))
+    assert await trial.ask(Delete(A, stale)) == VersionConflict(HERE, 9, 1, ((THERE, 9, 1),))
+
+
+@requirement()
+async def a_transfer_resent_with_fresh_expected_versions_is_taken(trial: EngineUnderTest) -> None:
+    transfer = Write(A, (part(HERE, 1, at=0), part(THERE, 1, at=0)))
+    await trial.ask(transfer)
+    assert await trial.ask(transfer) == VersionConflict(HERE, 0, 1, ((THERE, 0, 1),))
+    refreshed = Write(A, (part(HERE, 1, at=1), part(THERE, 1, at=1)))
+    assert await trial.ask(refreshed) == SequenceTaken(HERE, 1, 1)
+    assert await trial.written(HERE) == await trial.written(THERE) == [(A, 1)]
+
+
+@requirement()
+async def parts_become_visible_together(trial: EngineUnderTest) -> None:
+    for seq in range(1, 21):
+        pending = trial.ask(Write(A, (part(HERE, seq), part(THERE, seq))))
+
+        async def there_shows_it(seq: int = seq) -> bool:
+            answer = await trial.ask(GetDetails(THERE))
+            return isinstance(answer, Details) and answer.version == seq
+
+        await trial.until(there_shows_it)
+        assert (await trial.details(HERE)).version == seq
+        assert await trial.versions(HERE) == list(range(1, seq + 1))
+        await pending
+
+
+@requirement(controls=(EngineControl.FAIL, EngineControl.RESTART))
+async def parts_fail_together(trial: EngineUnderTest) -> None:
+    await trial.ask(Write(A, (part(HERE, 1), part(THERE, 1))))
+    trial.fail_next()
+    expect(Unknown, await trial.ask(Write(A, (part(HERE, 2), part(THERE, 2)))))
+    for _ in range(2):
+        assert await trial.written(HERE) == await trial.written(THERE) == [(A, 1)]
+        await trial.restart()
+
+
+@requirement()
+async def a_write_of_many_parts_lands_whole(trial: EngineUnderTest) -> None:
+    keys = [key(n) for n in range(200)]
+    answer = await trial.ask(Write(A, tuple(part(each, 1, 2, at=0) for each in keys)))
+    assert answer == Appended((1,) * 200)
+    answers = await trial.ask_all(write(each, 2) for each in keys)
+    assert count(SequenceTaken, answers) == 200

@@ -1,0 +1,233 @@
+"""Random writers do what the fleet never does: several events in a batch, trims and deletes.
+
+They share a few aggregates, and each has a client id. A random writer writes to several aggregates
+at once, sends old writes again, trims, deletes and creates again, while a reader reads all the
+time. Each answer is checked when the engine gives it (``tests/simulation/fleet/disk/expected_log.py``),
+and what was answered is compared with the log at the end.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from random import Random
+from typing import Final, NamedTuple
+from uuid import UUID
+
+from landed.log.client.options import PoolOptions
+from landed.log.client.pool.assign import BreakerState
+from landed.log.client.pool.pool import Pool
+from landed.log.errors import AggregateMissingError, TrimmedError
+from landed.log.rules import (
+    ANY,
+    Delete,
+    DeletePart,
+    Event,
+    FeedRead,
+    Part,
+    Read,
+    ReadFilters,
+    Trim,
+    Write,
+)
+from landed.log.rules.writes import keys_of
+from landed.log.testing.event_loop import sim_loop
+from landed.shared.errors import LandedError
+from landed.shared.ids import AggregateKey, ClientId, EventId
+from tests.simulation.fleet.actors.recording import WatchedLog
+from tests.simulation.fleet.history import History, WriterAct
+from tests.simulation.fleet.plan import RunPlan
+
+HOST: Final = "writer"
+CLIENTS: Final = (
+    ClientId(UUID("9a2de4e2-0000-4000-8000-000000000001")),
+    ClientId(UUID("9a2de4e2-0000-4000-8000-000000000002")),
+)
+_ANSWER_S: Final = 2.0
+_LOOKS_ON: Final = 0.5
+_LOOKS: Final = 4
+_PARTS_MAX: Final = 3
+_EVENTS_MAX: Final = 3
+_OLD_NUMBERS: Final = 0.15
+_DETAILS: Final = 0.4
+_READS: Final = 0.9
+"""A random number below the first asks for details, below the second for a page, above for the feed."""
+_KINDS: Final = ("write", "write", "write", "again", "trim", "delete")
+
+
+class _Kept(NamedTuple):
+    """What a random writer remembers of its aggregates."""
+
+    seqs: dict[AggregateKey, int]
+    """The highest sequence used."""
+    versions: dict[AggregateKey, int]
+    """The newest version heard of."""
+    writes: list[Write]
+
+
+async def run_random_writers(plan: RunPlan, history: History, address: str) -> None:
+    """Run the random writers of a plan until every act is done. Call it on their host."""
+    is_over = asyncio.Event()
+    async with asyncio.TaskGroup() as tasks:
+        reader = tasks.create_task(_keep_reading(plan, history, address, is_over))
+        async with asyncio.TaskGroup() as writers:
+            for number, client_id in enumerate(CLIENTS, start=1):
+                writers.create_task(_run_writer(plan, history, address, number, client_id))
+        is_over.set()
+        await reader
+
+
+async def _run_writer(
+    plan: RunPlan, history: History, address: str, number: int, client_id: ClientId
+) -> None:
+    rng = sim_loop().stream(f"{HOST}/{number}")
+    options = PoolOptions(addresses=(address,), busy_retries=plan.busy_retries)
+    pool = Pool(options, jitter=rng, on_event=history.noter(HOST))
+    log = WatchedLog(pool, history, HOST)
+    kept = _Kept({}, {}, [])
+    try:
+        for _ in range(plan.acts_max):
+            await asyncio.sleep(plan.pause_s * rng.random())
+            request = _draw_act(plan.writer_keys, client_id, kept, rng)
+            act = WriterAct(request)
+            history.random_writes.append(act)
+            async with asyncio.TaskGroup() as both:
+                timeout_s = max(0.001, _ANSWER_S * rng.random())
+                both.create_task(_act(log, history, act, kept, timeout_s))
+                if rng.random() < _LOOKS_ON:
+                    both.create_task(_look_on(pool, plan, keys_of(request), rng))
+    finally:
+        await pool.close()
+
+
+async def _act(
+    log: WatchedLog, history: History, act: WriterAct, kept: _Kept, timeout_s: float
+) -> None:
+    if not isinstance(act.request, Write):  # which the log notes
+        names = " and ".join(history.names[key] for key in keys_of(act.request))
+        keep_from = act.request.keep_from if isinstance(act.request, Trim) else 0
+        what = "writer.trim" if keep_from else "writer.delete"
+        history.note(HOST, what, keys=names, keep_from=keep_from)
+    try:
+        match act.request:
+            case Write() as write:
+                kept.writes.append(write)
+                landed = await log.write(write, timeout_s=timeout_s)
+                if landed.versions:
+                    kept.versions[write.parts[0].key] = landed.versions[0]
+            case Trim() as trim:
+                await log.trim(trim, timeout_s=timeout_s)
+            case Delete() as delete:
+                await log.delete(delete, timeout_s=timeout_s)
+    except LandedError as error:
+        answer = type(error).__name__.removesuffix("Error")
+    else:
+        answer, act.is_told = "done", True
+    if not isinstance(act.request, Write):
+        history.note(HOST, "writer.answered", answer=answer)
+
+
+async def _look_on(pool: Pool, plan: RunPlan, busy: list[AggregateKey], rng: Random) -> None:
+    """Ask for something else and then for what is being changed: a small cache must hold both."""
+    latest_s = plan.faults.latency_s[1] + plan.faults.executor_s[1]
+    others = [key for key in (*plan.writer_keys, *plan.keys) if key not in busy]
+    for _ in range(_LOOKS):
+        for keys in (others, busy):
+            await asyncio.sleep(latest_s * rng.random())
+            if keys:
+                with suppress(LandedError):
+                    await pool.details(rng.choice(keys), timeout_s=_ANSWER_S)
+
+
+def _draw_act(
+    writer_keys: tuple[AggregateKey, ...], client_id: ClientId, kept: _Kept, rng: Random
+) -> Write | Trim | Delete:
+    kind = rng.choice(_KINDS)
+    if kind == "again" and kept.writes:
+        write = rng.choice(kept.writes)
+        # As a writer that has read the newest version: otherwise it is told of a conflict.
+        return write._replace(
+            parts=tuple([part._replace(expected_version=ANY) for part in write.parts])
+        )
+    key = rng.choice(writer_keys)
+    if kind == "trim":
+        return Trim(key, rng.randint(1, kept.versions.get(key, 1) + 1), client_id)
+    chosen = rng.sample(writer_keys, rng.randint(1, min(_PARTS_MAX, len(writer_keys))))
+    if kind == "delete":
+        parts = [
+            DeletePart(one, _guard(one, kept, rng), rng.random() < 0.9, rng.random() < 0.5)
+            for one in chosen[:2]
+        ]
+        return Delete(client_id, tuple(parts))
+    return Write(client_id, tuple([_draw_part(one, kept, rng) for one in chosen]))
+
+
+def _guard(key: AggregateKey, kept: _Kept, rng: Random) -> int | None:
+    return kept.versions.get(key, 0) if rng.random() < 0.2 else ANY
+
+
+def _draw_part(key: AggregateKey, kept: _Kept, rng: Random) -> Part:
+    events = []
+    before = kept.seqs.get(key, 0)
+    for _ in range(rng.randint(1, _EVENTS_MAX)):
+        seq = kept.seqs[key] = kept.seqs.get(key, 0) + rng.choice((1, 1, 2))
+        event_id = EventId(UUID(int=rng.getrandbits(127) | 1))
+        events.append(Event.new(1, b"%d" % seq, client_seq=seq, event_id=event_id))
+    rng.shuffle(events)
+    if before and rng.random() < _OLD_NUMBERS:
+        # Behind one that was not used before: the lowest of a batch is checked.
+        seq = rng.randint(1, before)
+        event_id = EventId(UUID(int=rng.getrandbits(127) | 1))
+        events.append(Event.new(1, b"%d" % seq, client_seq=seq, event_id=event_id))
+    is_enforced = rng.random() < 0.9
+    return Part(key, tuple(events), _guard(key, kept, rng), rng.random() < 0.95, is_enforced)
+
+
+async def _keep_reading(
+    plan: RunPlan, history: History, address: str, is_over: asyncio.Event
+) -> None:
+    """Read the writers' aggregates and accounts all the time, so that caches miss."""
+    rng = sim_loop().stream("visitor")
+    pool = Pool(PoolOptions(addresses=(address,)), jitter=rng, on_event=history.noter("reader"))
+    keys = (*plan.writer_keys, *plan.writer_keys, *plan.keys)
+    after = 0
+    try:
+        while not is_over.is_set():
+            await asyncio.sleep(plan.pause_s * rng.random() / 4)
+            key, kind = rng.choice(keys), rng.random()
+            # From somewhere, as if a page had been read before.
+            since = rng.choice((1, 1, 2, 4)) if _DETAILS <= kind < _READS else 0
+            if _has_no_node(pool):
+                continue
+            try:
+                if since:
+                    await _read(pool, key, since)
+                elif kind < _DETAILS:
+                    await pool.details(key, timeout_s=_ANSWER_S)
+                else:
+                    after = (await pool.feed(FeedRead(after), timeout_s=_ANSWER_S)).next_after
+            except LandedError:
+                continue
+    finally:
+        await pool.close()
+
+
+def _has_no_node(pool: Pool) -> bool:
+    """Whether the pool would refuse without asking a node: so most reads of all runs would end."""
+    nodes = pool.stats().values()
+    return bool(nodes) and all(
+        node.breaker is BreakerState.OPEN and not (node.idle or node.busy or node.dialling)
+        for node in nodes
+    )
+
+
+async def _read(pool: Pool, key: AggregateKey, since: int) -> None:
+    """A page from a version on; from the first one left if that is trimmed."""
+    try:
+        await pool.read(Read(key, ReadFilters(since)), timeout_s=_ANSWER_S)
+    except TrimmedError as trimmed:
+        if trimmed.first_version is not None:
+            filters = ReadFilters(trimmed.first_version)
+            await pool.read(Read(key, filters), timeout_s=_ANSWER_S)
+    except AggregateMissingError:
+        return

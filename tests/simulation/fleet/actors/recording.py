@@ -1,0 +1,237 @@
+"""A log and an engine that write down what they are asked and what comes back, and change nothing.
+
+``WatchedLog`` stands between a replica's loop and its pool, ``WatchedEngine`` between the server
+and the engine: what one was asked once must not reach the other twice. The timeline and most
+coverage marks are made of their notes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from contextvars import ContextVar
+from functools import partial
+from typing import Final
+
+from landed.log.client.log import Log, LogInfo, LogRequest, T, for_decisions
+from landed.log.rules import (
+    Appended,
+    Batch,
+    Busy,
+    Details,
+    LogResponse,
+    NotLeader,
+    Page,
+    Read,
+    Request,
+    Unknown,
+    Write,
+)
+from landed.log.rules.writes import PlainWrite
+from landed.log.storage.interface import Engine, LogIdentity, OnAnswer
+from landed.log.testing.event_loop import sim_loop
+from landed.log.testing.faults import CALM, OLD_POOL, DuplicatedWrites
+from landed.shared.ids import AggregateKey
+from tests.simulation.fleet.disk.faulty_store import SimStore
+from tests.simulation.fleet.history import History, RecordedCall
+
+_ROUNDING_S: Final = 1e-6
+
+CALL: ContextVar[RecordedCall | None] = ContextVar("landed_sim_call", default=None)
+"""The call on whose behalf the log is asked."""
+
+
+class WatchedLog(Log):
+    """Note every request of one replica and its answer."""
+
+    def __init__(
+        self, log: Log, history: History, host: str, *, behind: DuplicatedWrites | None = None
+    ) -> None:
+        self._log = log
+        self._history = history
+        self._host = host
+        self._behind = behind
+
+    def for_decisions(self) -> WatchedLog:
+        """The same, as a decision must see it."""
+        log = for_decisions(self._log)
+        return WatchedLog(log, self._history, self._host, behind=self._behind)
+
+    async def write(self, write: Write, *, timeout_s: float | None = None) -> Appended:
+        call = CALL.get()
+        number = call.number if call else 0
+        if call:
+            call.writes += 1
+        self._check_time(call, timeout_s)
+        event_id = write.parts[0].events[0].event_id
+        self._note("log.write", call=number, parts=parts_of(write), event_id=event_id)
+        try:
+            if self._behind is None:
+                landed = await self._log.write(write, timeout_s=timeout_s)
+            else:
+                again = partial(self._note_again, call, write)
+                landed = await self._behind.write(
+                    self._log, write, timeout_s=timeout_s, again=again
+                )
+        except BaseException as error:
+            self._note_error("log.wrote", number, error, parts=parts_of(write))
+            raise
+        self._note("log.wrote", call=number, answer="landed", versions=landed.versions)
+        return landed
+
+    async def read(self, read: Read, *, timeout_s: float | None = None) -> Page:
+        call = CALL.get()
+        number = call.number if call else 0
+        self._check_time(call, timeout_s)
+        try:
+            page = await self._log.read(read, timeout_s=timeout_s)
+        except BaseException as error:
+            self._note_error("log.read", number, error)
+            raise
+        versions = tuple(batch.version for batch in page.batches)
+        if read.filters.min_client_seq is None:
+            self._note(
+                "log.read",
+                call=number,
+                key=read.key,
+                since=read.filters.from_version,
+                versions=versions,
+                is_cut=page.next_version is not None,
+            )
+        else:
+            self._note(
+                "log.asked_owner",
+                call=number,
+                key=read.key,
+                seq=read.filters.min_client_seq,
+                owner=self._owner(page, read.filters.min_client_seq),
+            )
+        return page
+
+    def read_all(self, read: Read) -> AsyncIterator[Batch]:
+        return self._log.read_all(read)
+
+    async def details(self, key: AggregateKey, *, timeout_s: float | None = None) -> Details:
+        self._note("log.details", key=key)
+        return await self._log.details(key, timeout_s=timeout_s)
+
+    async def ask(self, request: LogRequest, expected: type[T], timeout_s: float | None, /) -> T:
+        return await self._log.ask(request, expected, timeout_s)
+
+    async def info(self, *, timeout_s: float | None = None) -> LogInfo:
+        return await self._log.info(timeout_s=timeout_s)
+
+    async def close(self) -> None:
+        await self._log.close()
+
+    def _check_time(self, call: RecordedCall | None, timeout_s: float | None) -> None:
+        """An attempt has what is left of its call, and no more."""
+        if call is None or timeout_s is None:
+            return
+        if self._history.now() + timeout_s > call.deadline_at + _ROUNDING_S:
+            self._history.broken.append(f"call {call.number} asks for more time than it has")
+
+    def _note(self, what: str, **fields: object) -> None:
+        self._history.note(self._host, what, **fields)
+
+    def _note_again(self, call: RecordedCall | None, write: Write, why: str) -> None:
+        if call is not None and why == OLD_POOL:
+            call.is_resent = True
+        event_id = write.parts[0].events[0].event_id
+        number = call.number if call else 0
+        self._note("log.again", call=number, why=why, parts=parts_of(write), event_id=event_id)
+
+    def _owner(self, page: Page, seq: int) -> str:
+        """Whose the contested sequence is, as the log tells."""
+        call = CALL.get()
+        for batch in page.batches:
+            for event in batch.events:
+                if event.client_seq == seq:
+                    is_own = call is None or event.event_id == call.request.event_id
+                    return "own" if is_own else "other"
+        return "unwritten"
+
+    def _note_error(self, what: str, number: int, error: BaseException, **fields: object) -> None:
+        name = type(error).__name__.removesuffix("Error")
+        self._note(what, call=number, answer=name, detail=str(error), **fields)
+
+
+class WatchedEngine:
+    """Note every write that reaches the engine of one host. Implements ``Engine``.
+
+    Each answer is checked at the moment it is given: nothing is told that is not flushed.
+    """
+
+    def __init__(self, engine: Engine, history: History, host: str, store: SimStore) -> None:
+        self._engine = engine
+        self._history = history
+        self._host = host
+        self._store = store
+        self._rng = sim_loop().stream("doubtful answers")
+        self._doubtful = self._rng.choice((0.0, 0.0, 0.0, 0.1))
+
+    @property
+    def identity(self) -> LogIdentity:
+        return self._engine.identity
+
+    @property
+    def position(self) -> int:
+        return self._engine.position
+
+    @property
+    def not_leader(self) -> NotLeader | None:
+        return self._engine.not_leader
+
+    @property
+    def is_stopped(self) -> bool:
+        return self._engine.is_stopped
+
+    def submit(self, request: Request, done: OnAnswer, /) -> None:
+        self._engine.submit(request, self._watched(request, done))
+
+    def submit_plain(self, write: PlainWrite, done: OnAnswer, /) -> None:
+        self._engine.submit_plain(write, self._watched(write.as_write(), done))
+
+    def _watched(self, request: Request, done: OnAnswer) -> OnAnswer:
+        if self._store.is_dead:
+            return done
+        if isinstance(request, Write):
+            event_id = request.parts[0].events[0].event_id
+            self._history.note(
+                self._host, "engine.took", parts=parts_of(request), event_id=event_id
+            )
+
+        seen = self._store.see(request)
+
+        def checked(answer: LogResponse) -> None:
+            if not self._store.is_dead:
+                self._history.broken += self._store.untrue(request, answer, seen)
+            if isinstance(answer, Busy) and isinstance(request, Write):
+                event_id = request.parts[0].events[0].event_id
+                self._note("engine.busy", parts=parts_of(request), event_id=event_id)
+            done(self._as_told(answer))
+
+        return checked
+
+    def _as_told(self, answer: LogResponse) -> LogResponse:
+        """Now and then what landed is told as unknown, as by a server that gave a flush up."""
+        if (
+            isinstance(answer, Appended)
+            and sim_loop().faults is not CALM
+            and self._rng.random() < self._doubtful
+        ):
+            self._note("engine.doubtful")
+            return Unknown("it may have landed")
+        return answer
+
+    def _note(self, what: str, **fields: object) -> None:
+        self._history.note(self._host, what, **fields)
+
+    async def close(self) -> None:
+        await self._engine.close()
+
+
+def parts_of(write: Write) -> tuple[tuple[AggregateKey, int | None, int], ...]:
+    """What a write insists on: for each part its key, its expected version and its lowest sequence."""
+    return tuple(
+        [(part.key, part.expected_version, part.events[0].client_seq) for part in write.parts]
+    )

@@ -1,0 +1,149 @@
+"""Where a run's log lies: in memory, or in a file of its own that is gone with it.
+
+A disk outlives the server processes that use it. Each has the production store, opened on what the
+process before it left behind: after a crash of the machine that is what had been flushed, and of
+what was being written any part, sector by sector.
+"""
+
+from __future__ import annotations
+
+import shutil
+import tempfile
+from collections.abc import Callable
+from functools import lru_cache
+from pathlib import Path
+from random import Random
+from typing import Final
+from uuid import UUID
+
+from landed.log.limits import Limits
+from landed.log.storage.group_commit.writer import GroupCommitWriter
+from landed.log.storage.interface import LogStore
+from landed.log.storage.memory import MemoryStore
+from landed.shared.clock import Clock
+from landed.shared.instrumentation import EventCallback
+from tests.simulation.fleet.disk.expected_log import Durable
+from tests.simulation.fleet.disk.faulty_store import SimStore
+from tests.simulation.fleet.disk.torn_writes import (
+    DiskImage,
+    read_image,
+    tear,
+    tear_commit,
+    write_image,
+)
+from tests.simulation.fleet.plan import EngineName
+
+_SHARED_MEMORY: Final = Path("/dev/shm")  # folders in it get names of their own
+_FILE: Final = "log.db"
+_PREFERS_LARGE: Final = 0.7
+"""How often a commit of one change is spared for the sake of a larger one."""
+_DIES_OPENING: Final = 0.2
+"""How often a server whose machine crashed dies once more while it recovers the file."""
+
+
+class Disk:
+    """What outlives a server: the same disk can be opened again, and holds what was flushed."""
+
+    def __init__(
+        self, engine: EngineName, limits: Limits | None = None, *, rng: Random | None = None
+    ) -> None:
+        self.limits = limits or Limits()
+        self._rng = rng or Random(0)  # repeatable on purpose
+        self.durable = Durable()
+        """What all server processes committed, as the store itself was told."""
+        self._root: Path | None = None
+        self._starts = 0
+        self._image: DiskImage | None = None
+        self._memory: MemoryStore | None = None
+        if engine == "sqlite":
+            home = _SHARED_MEMORY if _SHARED_MEMORY.is_dir() else None
+            self._root = Path(tempfile.mkdtemp(prefix="landed-sim-", dir=home))
+            self._image = _empty_log()
+        else:
+            self._memory = MemoryStore(self.limits, log_id=UUID(int=1))
+
+    @property
+    def path(self) -> Path | None:
+        """The log file of the latest server process; None if the log is in memory."""
+        return None if self._root is None else self._root / str(self._starts) / _FILE
+
+    def insert(self, *, on_crash: Callable[[], None], note: EventCallback) -> SimStore:
+        """Make the store of a new server process. ``on_crash`` is called when the machine crashes."""
+        return SimStore(self._store(), self, on_crash=on_crash, note=note)
+
+    def _store(self) -> LogStore:
+        if self._memory is not None:
+            return self._memory
+        from landed.log.storage.sqlite import SqliteStore
+
+        path = self._next_path()
+        if self._starts > 1 and self._rng.random() < _DIES_OPENING:
+            path = self._die_opening(path)
+        return SqliteStore(path, limits=self.limits)
+
+    def _next_path(self) -> Path:
+        """A folder for each server process, so that a crashed one cannot touch the files of the next."""
+        before = self.path
+        self._starts += 1
+        path = self.path
+        assert path is not None
+        path.parent.mkdir()
+        image, self._image = self._image, None
+        if image is None:
+            assert before is not None
+            image = read_image(before)
+        write_image(path, image)
+        return path
+
+    def _die_opening(self, path: Path) -> Path:
+        """Recover the file and lose the power in the middle of it: any sectors were copied."""
+        from landed.log.storage.sqlite import SqliteStore
+
+        before = read_image(path)
+        store = SqliteStore(path, limits=self.limits)
+        store.open()
+        recovered = read_image(path)
+        store.close()
+        # The write-ahead log is cut short only when all it holds is flushed to the file.
+        self._image = DiskImage(tear(before.file, recovered.file, self._rng), before.wal)
+        return self._next_path()
+
+    def prefers_large(self) -> bool:
+        """Whether to tear a later commit, of several changes."""
+        return self._rng.random() < _PREFERS_LARGE
+
+    def snapshot(self) -> DiskImage | None:
+        """The bytes as they are now; None if the log is in memory, where a commit has no parts."""
+        return None if self.path is None else read_image(self.path)
+
+    def keep(self, image: DiskImage | None) -> None:
+        """What the next server process finds, whatever a crashed one still does to its own files."""
+        self._image = image
+
+    def keep_torn(self, before: DiskImage, after: DiskImage) -> None:
+        """The next server process finds a commit half written."""
+        self._image = tear_commit(before, after, self._rng)
+
+    async def open(self, *, clock: Clock, note: EventCallback) -> GroupCommitWriter:
+        """Open the log to read it: this engine changes nothing and never crashes."""
+        writer = GroupCommitWriter(self._store(), limits=self.limits, clock=clock, on_event=note)
+        await writer.open()
+        return writer
+
+    def erase(self) -> None:
+        """Leave nothing behind."""
+        if self._root is not None:
+            shutil.rmtree(self._root, ignore_errors=True)
+
+
+@lru_cache(maxsize=1)
+def _empty_log() -> DiskImage:
+    """The bytes of a log in which nothing is yet; making them takes longer than a small world."""
+    from landed.log.storage.sqlite import SqliteStore
+
+    with tempfile.TemporaryDirectory(prefix="landed-sim-") as folder:
+        path = Path(folder) / _FILE
+        store = SqliteStore(path, limits=Limits())
+        store.open()
+        store.close()
+        return read_image(path)

@@ -1,0 +1,171 @@
+"""A server that crashes and is started again on the same disk, and the supervisor that does it.
+
+A process ends with its machine (power, kernel), or because the engine stopped itself over a commit
+in doubt. What a crashed process still does reaches neither the disk nor the network nor the
+timeline.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from random import Random
+from typing import Final
+
+from landed.log.server.listener import Server, serve
+from landed.log.storage.group_commit.flush_gate import FlushGate
+from landed.log.storage.group_commit.writer import GroupCommitWriter
+from landed.log.testing.event_loop import on_host, sim_loop
+from tests.simulation.fleet.actors.recording import WatchedEngine
+from tests.simulation.fleet.actors.server_disk import Disk
+from tests.simulation.fleet.disk.faulty_store import Flaw, SimStore
+from tests.simulation.fleet.history import History
+
+HOST: Final = "server"
+PORT: Final = 10_000
+ADDRESS: Final = f"{HOST}:{PORT}"
+
+
+class _ServerProcess:
+    """One process."""
+
+    def __init__(self, owner: RestartingServer) -> None:
+        self._owner = owner
+        self.ended = asyncio.Event()
+        """The machine has crashed, or the engine has stopped itself."""
+        self.store: SimStore = owner.disk.insert(on_crash=self._crashed, note=owner.noted)
+        self.writer: GroupCommitWriter
+        self._server: Server
+
+    async def begin(self) -> None:
+        """Open what is on the disk and serve it."""
+        clock = sim_loop().clock(HOST)
+        self.writer = GroupCommitWriter(
+            self.store, limits=self._owner.disk.limits, clock=clock, on_event=self._note
+        )
+        await self.writer.open()
+        watched = WatchedEngine(self.writer, self._owner.history, HOST, self.store)
+        self._server = await serve(
+            watched,
+            host=HOST,
+            port=PORT,
+            limits=self._owner.disk.limits,
+            clock=clock,
+            on_event=self._note,
+        )
+
+    def _note(self, name: str, fields: Mapping[str, object]) -> None:
+        if self.store.is_dead:
+            return
+        self._owner.noted(name, fields)
+        if name == "writer.committed":
+            self.store.published()
+        elif name == "writer.stopped":
+            self.ended.set()
+
+    def _crashed(self) -> None:
+        self.ended.set()
+        self._owner.crashed()
+
+    async def close(self, grace_s: float | None = None) -> None:
+        """End it, in good order if it has not crashed."""
+        await self._server.close(grace_s)
+        await self.writer.close()
+
+
+class RestartingServer:
+    """The server of a run, through all its restarts."""
+
+    def __init__(self, disk: Disk, history: History, rng: Random, *, down_s: float) -> None:
+        """``down_s``: the longest time between a crash and the next start."""
+        self.disk = disk
+        self.history = history
+        self.noted = history.noter(HOST)
+        self._rng = rng
+        self._down_s = down_s
+        self._process: _ServerProcess | None = None
+        self._up = asyncio.Event()
+        self._closings: list[asyncio.Task[None]] = []
+        self._supervisor: asyncio.Task[None] | None = None
+
+    @property
+    def gate(self) -> FlushGate | None:
+        """Of the running process's flushes; None while the server is down."""
+        return None if self._process is None else self._process.writer.gate
+
+    async def start(self) -> None:
+        """Start the server, and a supervisor that starts it again."""
+        await self._begin()
+        self._supervisor = asyncio.create_task(self._supervise())
+
+    async def be_up(self) -> None:
+        """Return once the server runs.
+
+        Raises:
+            LandedError: the log cannot be opened any more.
+        """
+        assert self._supervisor is not None
+        waiting = asyncio.create_task(self._up.wait())
+        await asyncio.wait({waiting, self._supervisor}, return_when=asyncio.FIRST_COMPLETED)
+        waiting.cancel()
+        if self._supervisor.done():
+            await self._supervisor
+
+    def crash(self) -> None:
+        """The machine crashes between two commits."""
+        if self._process is not None:
+            self._process.store.crash()
+
+    def set_flaw(self, flaw: Flaw) -> None:
+        """Let something happen to the next commit."""
+        if self._process is not None:
+            self._process.store.flaw = flaw
+
+    def clear_flaws(self) -> None:
+        """Take back whatever was to happen to a commit."""
+        if self._process is not None:
+            self._process.store.flaw = None
+            self._process.writer.gate.slow_s = 0.0
+            self._process.writer.gate.fails_next = None
+
+    def crashed(self) -> None:
+        """The machine has crashed: from now on nothing of it is seen."""
+        is_silent = self._rng.random() < 0.5
+        self.history.note(HOST, "server.crashed", silent=is_silent)
+        sim_loop().network.cut_off(HOST, is_silent=is_silent)
+        process, self._process = self._process, None
+        self._up.clear()
+        if process is not None:
+            with on_host(HOST):
+                self._closings.append(asyncio.create_task(process.close(0)))
+
+    async def close(self) -> None:
+        """End the last process in good order, and wait for the others' tasks."""
+        if self._supervisor is not None:
+            self._supervisor.cancel()
+            await asyncio.wait([self._supervisor])
+        if self._process is not None:
+            await self._process.close()
+        for closing in self._closings:
+            await closing
+
+    async def _begin(self) -> None:
+        with on_host(HOST):
+            process = _ServerProcess(self)
+            await process.begin()
+        self._process = process
+        self._up.set()
+
+    async def _supervise(self) -> None:
+        while True:
+            process = self._process
+            assert process is not None
+            await process.ended.wait()
+            if self._process is process:  # it stopped itself: `landed log serve` exits then
+                self._process = None
+                self._up.clear()
+                await process.close(0)
+            await asyncio.sleep(self._down_s * self._rng.random())
+            sim_loop().network.light(HOST)
+            await self._begin()
+            self.history.note(HOST, "server.started")

@@ -1,0 +1,288 @@
+"""What callers were told: is it true, the same for every copy, and final?"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import Any
+
+from landed.aggregates import Applied, KeyReused, ResponseSource
+from landed.log.rules import Event
+from landed.shared.ids import AggregateKey
+from tests.simulation.fleet.bank.domain import decode, order_of
+from tests.simulation.fleet.history import CallerRequest, History, RecordedCall
+
+# --- Is every answered success in the log, with the version and the balance that were told?
+
+
+def every_success_is_in_the_log(history: History) -> Iterator[str]:
+    """A success speaks of an event that is there, is this order's, and adds up to the balance."""
+    balances = {key: balances_of(history, key) for key in history.truth.batches}
+    for call in history.calls:
+        done = call.done
+        if done is None:
+            continue
+        for key, answer in zip(call.request.targets, done.results, strict=True):
+            told = f"call {call.number} told version {answer.aggregate_version} of {history.names[key]}"
+            landed = history.landed(key, call.request.event_id)
+            if not any(_is_of(call, key, batch.events) for batch in landed):
+                yield f"{told}, but no event of request {call.request.number} is in the log"
+                continue
+            known = balances[key]
+            if not 1 <= answer.aggregate_version <= len(known):
+                yield f"{told}, but it has {len(known)} versions"
+            elif known[answer.aggregate_version - 1] != answer.balance_cents:
+                yield (
+                    f"{told} with balance {answer.balance_cents}, "
+                    f"but it was {known[answer.aggregate_version - 1]}"
+                )
+            elif answer.aggregate_version < landed[0].version:
+                yield f"{told}, which is older than the event at version {landed[0].version}"
+            elif (
+                done.how is not ResponseSource.REBUILT
+                and answer.aggregate_version != landed[0].version
+            ):
+                yield f"{told}, but the event is at version {landed[0].version}"
+
+
+def balances_of(history: History, key: AggregateKey) -> list[int]:
+    """The balance after each version, from the log's bytes alone."""
+    balance = 0
+    balances = []
+    for batch in history.truth.batches[key]:
+        for event in batch.events:
+            balance += decode(event).signed_cents
+        balances.append(balance)
+    return balances
+
+
+def _is_of(call: RecordedCall, key: AggregateKey, events: tuple[Event, ...]) -> bool:
+    return any(order_of(key.id, decode(event)) == call.request.order for event in events)
+
+
+# --- Does every balance fold from the log, and does it keep the domain's one rule?
+
+
+def balances_fold_from_the_log(history: History) -> Iterator[str]:
+    """What a replica showed at a version is what the log adds up to there; never below zero."""
+    for key in history.truth.batches:
+        name = history.names[key]
+        balances = balances_of(history, key)
+        for version, balance in enumerate(balances, start=1):
+            if balance < 0:
+                yield f"{name} is at {balance} cents at version {version}"
+        for look in history.looks:
+            if look.key != key:
+                continue
+            if look.version > len(balances):
+                yield f"{look.replica} showed version {look.version} of {name}, which is not there"
+            elif look.balance_cents != (balances[look.version - 1] if look.version else 0):
+                yield (
+                    f"{look.replica} showed {look.balance_cents} at version {look.version} of "
+                    f"{name}, the log says {balances[look.version - 1]}"
+                )
+
+
+# --- Does a retried request get its original answer?
+
+
+def a_retry_gets_the_original_answer(history: History) -> Iterator[str]:
+    """Within the window every completed call of one request says the same, on any replica.
+
+    Behind the window a scan may still recognise the request; the answer is then rebuilt from a
+    later state, and says so.
+
+    Once a call was answered with a success, no later call may be told anything final but that
+    success: a landed withdrawal is never answered "insufficient funds".
+    """
+    for request in history.requests:
+        yield from _of_one(history, request)
+
+
+def _of_one(history: History, request: CallerRequest) -> Iterator[str]:
+    calls = [call for call in history.calls if call.request is request and call.outcome is not None]
+    calls.sort(key=lambda call: call.ended_at or 0.0)
+    original: RecordedCall | None = None
+    succeeded: RecordedCall | None = None
+    for call in calls:
+        if call.done is not None:
+            succeeded = succeeded or call
+            if _is_excused(history, call):
+                continue
+            original = original or call
+            assert original.done is not None
+            if call.done.results != original.done.results:
+                yield (
+                    f"request {request.number}: call {original.number} was told "
+                    f"{original.done.results}, call {call.number} {call.done.results}"
+                )
+        elif succeeded is not None and _is_final(call) and _is_after(call, succeeded):
+            yield (
+                f"request {request.number}: call {succeeded.number} succeeded, "
+                f"but the later call {call.number} was told {call.outcome}"
+            )
+
+
+def _is_final(call: RecordedCall) -> bool:
+    return call.outcome is not None and not call.outcome.is_retryable
+
+
+def _is_after(call: RecordedCall, earlier: RecordedCall) -> bool:
+    return earlier.ended_at is not None and call.began_at >= earlier.ended_at
+
+
+def _is_excused(history: History, call: RecordedCall) -> bool:
+    if call.done is None or call.done.how is not ResponseSource.REBUILT or call.ended_at is None:
+        return False
+    return call.ended_at > call.request.began_at + history.window_s
+
+
+# --- Is there no event where callers were told that nothing was applied?
+
+_Sent = tuple[Any, Any]
+"""An event id, and what a write with it insists on: for each part its key, expected version and sequence."""
+
+
+def what_is_not_applied_has_no_event(history: History) -> Iterator[str]:
+    """If every call made under an event id ended "not applied", nothing of it is in the log.
+
+    An outcome covers the attempts of its own call, so one call that was cut off, that succeeded or
+    whose outcome is unknown excuses the event. So does a pool that sends again by itself: the loop
+    sees only the answer to the second copy.
+    """
+    for event_id in {request.event_id: None for request in history.requests}:
+        calls = history.calls_of(event_id)
+        if not all(_is_denied(call) for call in calls):
+            continue
+        for key in history.truth.batches:
+            for batch in history.landed(key, event_id):
+                yield (
+                    f"all {len(calls)} calls of event id {event_id} were told 'not applied', but it "
+                    f"is version {batch.version} of {history.names[key]}"
+                )
+
+
+def a_call_told_not_applied_did_not_land(history: History) -> Iterator[str]:
+    """Of a call that ended "not applied" no write is in the log, whatever later calls are told.
+
+    A write is known by its event id, expected versions and sequences. One that another call handed over as
+    well, or that was sent again behind the caller's back, may be there on their account.
+    """
+    denied: dict[object, RecordedCall] = {
+        call.number: call for call in history.calls if _is_denied(call)
+    }
+    senders: defaultdict[_Sent, set[object]] = defaultdict(set)
+    for entry in history.entries:
+        if entry.what in {"log.write", "log.again"}:
+            sender = entry.fields["call"] if entry.what == "log.write" else None
+            senders[entry.fields["event_id"], entry.fields["parts"]].add(sender)
+    for (_event_id, parts), calls in senders.items():
+        call = denied.get(next(iter(calls)))
+        if len(calls) > 1 or call is None:
+            continue
+        # Every part: another attempt may have shared one of them and differ in the next.
+        if all(_is_there(history, call, *part) for part in parts):
+            at = ", ".join(
+                f"of {history.names[key]} behind version {expected}" for key, expected, _ in parts
+            )
+            yield f"call {call.number} was told 'not applied', but its write is there: {at}"
+
+
+def _is_there(
+    history: History, call: RecordedCall, key: AggregateKey, expected: int | None, client_seq: int
+) -> bool:
+    """Not if another wish under the same key stands there: what it insists on may be the same."""
+    return any(
+        expected in (None, batch.version - 1)
+        and batch.events[0].client_seq == client_seq
+        and _is_of(call, key, batch.events)
+        for batch in history.landed(key, call.request.event_id)
+    )
+
+
+def _is_denied(call: RecordedCall) -> bool:
+    """Whether a call that nothing was done behind was told that it changed nothing."""
+    outcome = call.outcome
+    return not call.is_resent and outcome is not None and outcome.applied is Applied.NOT_APPLIED
+
+
+# --- Is "this key is used for another request" said only of keys that were?
+
+
+def key_reused_is_said_of_reused_keys(history: History) -> Iterator[str]:
+    """A caller that used its key for one wish only is never told otherwise."""
+    for call in history.calls:
+        if not isinstance(call.outcome, KeyReused):
+            continue
+        event_id = call.request.event_id
+        wishes = {other.request.order for other in history.calls_of(event_id)}
+        if len(wishes) == 1:
+            yield f"call {call.number} was told that its key is used, and no other request used it"
+
+
+# --- Is "taken" said only to writers whose expected version was right?
+
+
+def taken_is_said_behind_the_guard(history: History) -> Iterator[str]:
+    """The expected version comes before the sequence.
+
+    A write with an expected version that is told "taken" (2002) thus stood at exactly its expected version, so the
+    number it carries was used by the fleet at or below that version. Told otherwise, a writer with
+    a stale view learns of a duplicate where it should learn of a conflict.
+    """
+    for entry in history.entries:
+        if entry.what != "log.wrote" or entry.fields["answer"] != "SequenceTaken":
+            continue
+        parts = entry.fields["parts"]
+        assert isinstance(parts, tuple)
+        if any(expected is None or key not in history.truth.batches for key, expected, _ in parts):
+            continue
+        if not any(seq <= _highest(history, key, expected) for key, expected, seq in parts):
+            yield f"call {entry.fields['call']} was told 'taken' for {parts}, whose expected version was stale"
+
+
+def _highest(history: History, key: AggregateKey, version: int) -> int:
+    """The fleet's highest sequence at or below a version."""
+    return max(
+        (
+            event.client_seq
+            for batch in history.truth.batches.get(key, ())[:version]
+            if batch.client_id == history.service
+            for event in batch.events
+        ),
+        default=0,
+    )
+
+
+# --- Does a read begun after an answer see what was answered?
+
+
+def a_look_sees_what_was_answered_before(history: History) -> Iterator[str]:
+    """A success is durable and readable: a later read, on any replica, shows its version."""
+    for look in history.looks:
+        for call in history.calls:
+            done = call.done
+            if done is None or call.ended_at is None or call.ended_at > look.began_at:
+                continue
+            for key, version in zip(call.request.targets, done.versions, strict=True):
+                if key == look.key and version > look.version:
+                    yield (
+                        f"call {call.number} was told version {version} of "
+                        f"{history.names[key]}; {look.replica} then showed {look.version}"
+                    )
+
+
+# --- Does every request get its answer once nothing goes wrong any more?
+
+
+def every_request_ends_in_calm(history: History) -> Iterator[str]:
+    """Asked for when nothing is late any more, a request is answered for good, and so is a new one.
+
+    Safety alone is easy: a log that refuses everything has it.
+    """
+    for call in history.calls:
+        if call.is_last and (call.outcome is None or call.outcome.is_retryable):
+            yield (
+                f"call {call.number} asked for request {call.request.number} when all was calm and "
+                f"was told {call.outcome}"
+            )

@@ -1,0 +1,223 @@
+"""What the log and its file hold: everything once, whole and in order?"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from uuid import UUID
+
+from landed.aggregates import ResponseSource
+from landed.log.rules import Batch, Delete, Event, FeedKind, Write
+from landed.shared.ids import AggregateKey, ClientId
+from tests.simulation.fleet.actors.foreign_writer import CLIENT
+from tests.simulation.fleet.bank.domain import Transfer, decode
+from tests.simulation.fleet.disk.expected_log import Act
+from tests.simulation.fleet.disk.file_reader import as_filed
+from tests.simulation.fleet.history import History
+
+# --- Do the log's own numbers go up without a gap?
+
+
+def versions_have_no_gap(history: History) -> Iterator[str]:
+    """Versions and event_seq count from 1; a client's enforced sequences rise; stamps never fall."""
+    for key, batches in history.truth.batches.items():
+        name = history.names[key]
+        event_seq = 0
+        last_ms = 0
+        highest: dict[UUID, int] = {}
+        for expected, batch in enumerate(batches, start=1):
+            if batch.version != expected:
+                yield f"{name} has version {batch.version} in place of {expected}"
+            if batch.server_ms < last_ms:
+                yield f"{name} version {expected} is stamped before the one below it"
+            last_ms = batch.server_ms
+            lowest = min(event.client_seq for event in batch.events)
+            if batch.client_id == history.service and lowest <= highest.get(batch.client_id, 0):
+                yield f"{name} version {expected} has sequence {lowest} again"
+            for event in batch.events:
+                event_seq += 1
+                if event.event_seq != event_seq:
+                    yield f"{name} version {expected} has event_seq {event.event_seq}"
+                known = highest.get(batch.client_id, 0)
+                highest[batch.client_id] = max(known, event.client_seq)
+
+
+# --- Does a request's event land at most once on each of its targets?
+
+
+def a_request_lands_at_most_once(history: History) -> Iterator[str]:
+    """Within the window, one event id changes each account at most once.
+
+    Callers never call after the window they were promised, so no repetition is excused.
+    """
+    for key, batches in history.truth.batches.items():
+        versions: Counter[object] = Counter()
+        for batch in batches:
+            if batch.client_id == history.service:
+                for event in batch.events:
+                    versions[event.event_id] += 1
+        for event_id, count in versions.items():
+            if count > 1:
+                yield f"event id {event_id} landed {count} times on {history.names[key]}"
+
+
+# --- Does a transfer land on both accounts or on neither?
+
+
+def a_transfer_lands_whole(history: History) -> Iterator[str]:
+    """A write of two parts is all or nothing."""
+    for request in history.requests:
+        if not isinstance(request.order, Transfer):
+            continue
+        parts = [
+            sum(
+                decode(event).other == other
+                for batch in history.landed(key, request.event_id)
+                for event in batch.events
+            )
+            for key, other in zip(
+                request.targets, (request.order.target, request.order.source), strict=True
+            )
+        ]
+        if parts[0] != parts[1]:
+            yield f"request {request.number} landed {parts[0]} times out and {parts[1]} times in"
+
+
+# --- Does the feed tell every change once, in an order that agrees with each account's?
+
+
+def the_feed_agrees_with_the_log(history: History) -> Iterator[str]:
+    """Positions rise, and the batches told of an account are its batches, in their order."""
+    position = 0
+    told: dict[AggregateKey, list[Batch | None]] = {key: [] for key in history.truth.batches}
+    for entry in history.truth.feed:
+        if entry.position <= position:
+            yield f"feed position {entry.position} comes after {position}"
+        position = entry.position
+        if entry.key in told:  # random writers trim and delete, and are checked entry by entry
+            told[entry.key].append(entry.batch)
+    for key, batches in history.truth.batches.items():
+        if told[key] != list(batches):
+            yield f"the feed tells {len(told[key])} batches of {history.names[key]} otherwise"
+
+
+# --- Does the file itself hold what the engine shows, and what callers were told?
+
+
+def the_file_holds_what_was_told(history: History) -> Iterator[str]:
+    """Rows, not answers: an engine that is wrong may be so in the same way twice.
+
+    Of a run on a disk only.
+    """
+    filed = history.truth.filed
+    if filed is None:
+        return
+    for key, batches in history.truth.batches.items():
+        rows = filed.get(key.packed, [])
+        if rows != [as_filed(batch) for batch in batches]:
+            yield (
+                f"the file holds versions {[row.version for row in rows]} of {history.names[key]}, "
+                f"and {[batch.version for batch in batches]} are shown, or their events differ"
+            )
+    for call in history.calls:
+        done = call.done
+        if done is None or done.how is ResponseSource.REBUILT:
+            continue
+        for key, version in zip(call.request.targets, done.versions, strict=True):
+            if all(row.version != version for row in filed.get(key.packed, [])):
+                yield (
+                    f"call {call.number} was told version {version} of {history.names[key]}, "
+                    "which is not in the file"
+                )
+
+
+# --- Does a write reach the engine at most as often as it was handed to a pool?
+
+
+def a_write_is_sent_at_most_once(history: History) -> Iterator[str]:
+    """A pool never sends again what may have been received.
+
+    What is sent again behind the fleet's back is counted as a sending; the fleet asks its pools not
+    to wait out a busy node. So every arrival has a sending of its own.
+    """
+    handed: Counter[object] = Counter()
+    for entry in history.entries:
+        # Busy is a definite no, after which a pool may ask again.
+        if entry.what in {"log.write", "log.again", "engine.busy"}:
+            handed[entry.fields["parts"], entry.fields["event_id"]] += 1
+        elif entry.what == "engine.took":
+            write = (entry.fields["parts"], entry.fields["event_id"])
+            handed[write] -= 1
+            if handed[write] < 0:
+                yield f"a write with event id {write[1]} reached the engine once too often"
+
+
+# --- Does every event of an unguarded writer land once, in its own order?
+
+
+def an_unguarded_writer_lands_once(history: History) -> Iterator[str]:
+    """Numbers that a writer keeps are enough to make it safe to retry."""
+    for key, batches in history.truth.batches.items():
+        landed = [
+            (event.client_seq, event.event_id)
+            for batch in batches
+            if batch.client_id == CLIENT
+            for event in batch.events
+        ]
+        numbers = [number for number, _ in landed]
+        if numbers != sorted(set(numbers)):
+            yield f"the foreign writer's numbers on {history.names[key]} are {numbers}"
+        for shipped in history.shipped:
+            if shipped.key == key and (shipped.client_seq, shipped.event_id) not in landed:
+                yield f"the foreign writer's event {shipped.client_seq} is not on {history.names[key]}"
+
+
+# --- Is what writers were told in the log, whole, and once?
+
+_Part = tuple[AggregateKey, ClientId, tuple[tuple[object, ...], ...]]
+"""One part of a write, as it can be found again: whatever number the log gave its events."""
+
+
+def what_random_writers_were_told_is_kept(history: History) -> Iterator[str]:
+    """A write of several parts and events is there whole or not at all, and once for its number.
+
+    What was trimmed or deleted since is there all the
+    same, as an entry in the order of changes.
+    """
+    acts = history.truth.acts
+    counts = Counter(_part_of(act) for act in acts if act.batch is not None)
+    enforced: set[_Part] = set()
+    for act in history.random_writes:
+        write = act.request
+        if not isinstance(write, Write):
+            continue
+        parts = [_part(part.key, write.client_id, part.events) for part in write.parts]
+        names = " and ".join(history.names[part.key] for part in write.parts)
+        if len({bool(counts[part]) for part in parts}) > 1:
+            yield f"a write on {names} landed on some of its parts and not on others"
+        if act.is_told and not all(counts[part] for part in parts):
+            yield f"a write on {names} was acknowledged and is not in the log"
+        if any(part.enforce_sequence for part in write.parts):
+            enforced.update(parts)
+    for part in enforced:
+        if counts[part] > 1:
+            yield f"a write with an enforced sequence landed {counts[part]} times on {history.names[part[0]]}"
+    yield from _of_deletes(history)
+
+
+def _of_deletes(history: History) -> Iterator[str]:
+    ended = {act.key for act in history.truth.acts if act.kind is FeedKind.DELETED}
+    for act in history.random_writes:
+        if act.is_told and isinstance(act.request, Delete):
+            for part in act.request.parts:
+                if part.key not in ended:
+                    yield f"{history.names[part.key]} was told to be deleted, and no delete of it is in the log"
+
+
+def _part_of(act: Act) -> _Part:
+    assert act.batch is not None
+    return _part(act.key, act.batch.client_id, act.batch.events)
+
+
+def _part(key: AggregateKey, client_id: ClientId, events: tuple[Event, ...]) -> _Part:
+    return key, client_id, tuple([(event.client_seq, event.event_id) for event in events])

@@ -1,0 +1,60 @@
+"""Many simulated runs over several processes. A run is a function of its seed, so nothing is shared."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import Future, as_completed
+from functools import partial
+from typing import Final
+
+from tests.simulation.fleet.explore import RunReport, explore
+from tests.simulation.fleet.plan import EngineName
+from tests.simulation.fleet.process_pool import worker_processes
+from tests.simulation.fleet.subject import load_subject
+
+SeedsWork = Callable[[range], Iterable[RunReport]]
+
+_SEEDS_AT_ONCE: Final = 25
+"""Half a second of work, so that a failure stops all processes soon."""
+
+
+def explore_together(
+    seeds: range,
+    *,
+    jobs: int,
+    replicas: int | None = 2,
+    engine: EngineName | None = "memory",
+    app: str | None = None,
+) -> Iterator[RunReport]:
+    """``explore`` on ``jobs`` processes; ``app`` names a user's own subject. See ``share``."""
+    work = partial(_explore, replicas=replicas, engine=engine, app=app)
+    yield from share(seeds, work, jobs=jobs, size=_SEEDS_AT_ONCE)
+
+
+def share(seeds: range, work: SeedsWork, *, jobs: int, size: int) -> Iterator[RunReport]:
+    """Run ``work`` on ``jobs`` processes, ``size`` seeds at once. Reports come as they are ready.
+
+    With one job no process is started, and reports come in the order of the seeds. Stop iterating,
+    and what has not begun is not begun any more.
+    """
+    if jobs == 1 or len(seeds) <= size:
+        yield from work(seeds)
+        return
+    chunks = [seeds[at : at + size] for at in range(0, len(seeds), size)]
+    with worker_processes(jobs) as workers:
+        futures: list[Future[list[RunReport]]] = [
+            workers.submit(_listed, work, chunk) for chunk in chunks
+        ]
+        for future in as_completed(futures):
+            yield from future.result()
+
+
+def _listed(work: SeedsWork, seeds: range) -> list[RunReport]:
+    return list(work(seeds))
+
+
+def _explore(
+    seeds: range, *, replicas: int | None, engine: EngineName | None, app: str | None
+) -> Iterator[RunReport]:
+    subject = None if app is None else load_subject(app)
+    return explore(seeds, replicas=replicas, engine=engine, subject=subject)

@@ -1,0 +1,332 @@
+"""What one run is made of, drawn from its seed: every run has other faults.
+
+A run in which everything goes wrong at once explores little, because no request gets far. So each
+kind of fault is off in about half of the runs, and strong, middling or weak in the others.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from functools import partial
+from random import Random
+from typing import Any, Final, Literal
+from uuid import UUID
+
+from landed.aggregates import RetryPolicy
+from landed.log.limits import Limits
+from landed.log.storage.group_commit.timing import UNKNOWN_MS
+from landed.log.testing.faults import CALM, FaultSettings, draw_faults, draw_probability
+from landed.shared.ids import AggregateKey, EventId
+from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Withdrawal, account_key
+from tests.simulation.fleet.disk.faulty_store import Flaw
+from tests.simulation.fleet.history import CallerRequest
+from tests.simulation.fleet.subject import Subject
+
+EngineName = Literal["memory", "sqlite"]
+Views = Literal["own", "slow", "shared"]
+"""Where a replica's aggregate states are: in it, elsewhere, or elsewhere for all replicas together."""
+
+_ON_DISK: Final = 0.2
+"""The share of runs on a disk, where nothing else is said."""
+_SMALL_PAGE: Final = 400
+"""Bytes of a page that ends after three or four batches, so that a history takes several."""
+_ONE_BATCH: Final = 120
+"""Bytes of a page that holds one."""
+_WITH_WRITERS: Final = 0.3
+"""The share of runs with random writers, which trim and delete."""
+_WRITER_KEYS_MAX: Final = 3
+_WRITERS_SERVICE: Final = UUID("bed00000-0000-4000-8000-000000000001")
+_ACCOUNTS_MAX: Final = 3
+_CROWDS: Final = 0.03
+"""The share of runs in which many want the same two accounts at once."""
+_CROWD_MIN: Final = 4
+"""Callers of such a run at least."""
+_CALLERS_MAX: Final = 3
+_REQUESTS_MAX: Final = 3
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RunPlan:
+    """One run before it begins."""
+
+    seed: int
+    engine: EngineName
+    replicas: int
+    subject: Subject | None
+    """What it is about; None: the accounts of the demo."""
+    accounts: tuple[UUID, ...]
+    callers: tuple[tuple[CallerRequest, ...], ...]
+    """The requests of each caller, in its order."""
+    faults: FaultSettings
+    policy: RetryPolicy
+    aggregates_max: int
+    """Accounts a replica's projection holds; below the number of accounts it evicts all the time."""
+    pipeline_depth: int
+    connections_max: int
+    """Requests a pool sends over one connection before the first is answered."""
+    busy_retries: int
+    tries_max: int
+    """How often a caller tries a request."""
+    pause_s: float
+    """Longest pause of a caller between two calls."""
+    patience_s: float
+    """A caller that cancels does so within this time."""
+    unheard: float
+    """How often the answer to a caller is lost on its way, so that it tries again."""
+    cancel: float
+    cancel_at_max: int
+    """How often a call that is cancelled at an await may have waited before; 0: none is."""
+    resend: float
+    """How often a pool sends a write again after "unknown" and shows only the second answer."""
+    copy: float
+    """How often a write that was answered is delivered once more, later."""
+    twice: float
+    """How often a caller sends a request to several replicas at once, or to one several times."""
+    copies: int
+    """How many calls it makes then."""
+    replay: float
+    """How often a caller asks again for what it was already answered."""
+    disturb_every_s: float
+    """Mean time between disturbances; 0 for none."""
+    disturbances: tuple[str, ...]
+    is_mortal: bool
+    """The server may crash and be started again."""
+    limits: Limits
+    """Of the server: caches that hold next to nothing, groups of one, heads that are written early."""
+    down_s: float
+    """Longest time between a crash of the server and its next start."""
+    pauses_s: float
+    """Longest time for which a host stands still."""
+    has_foreign_writer: bool
+    """Another service writes to the same accounts, under its own client id."""
+    writer_keys: tuple[AggregateKey, ...]
+    """Aggregates that random writers write, trim and delete; none in most runs."""
+    acts_max: int
+    """How many acts each random writer does."""
+    views: Views
+    view_way_s: float
+    """Longest way to folded states that do not lie in the replica."""
+
+    @property
+    def keys(self) -> tuple[AggregateKey, ...]:
+        """Every aggregate that a caller's request changes."""
+        if self.subject is None:
+            return tuple([account_key(account) for account in self.accounts])
+        requests = [request for requests in self.callers for request in requests]
+        return tuple(dict.fromkeys(key for request in requests for key in request.targets))
+
+
+def draw(
+    seed: int,
+    *,
+    replicas: int | None = 2,
+    engine: EngineName | None = "memory",
+    subject: Subject | None = None,
+) -> RunPlan:
+    """Draw the plan of a run.
+
+    Args:
+        seed: everything else follows from it.
+        replicas: how many; None: 2 to 5, mostly 2.
+        engine: where the log lies; None: mostly in memory, else on a disk.
+        subject: a user's own commands in place of the demo's accounts.
+    """
+    size = Random(f"{seed}/size")  # apart, so that a size can be chosen
+    drawn_replicas = size.choice((2, 2, 2, 3, 4, 5))
+    is_on_disk = size.random() < _ON_DISK
+    rng = Random(f"{seed}/plan")  # repeatable on purpose
+    harder = Random(f"{seed}/harder")  # apart, so that old seeds keep their callers
+    accounts = tuple(UUID(int=n + 1) for n in range(rng.randint(1, _ACCOUNTS_MAX)))
+    policy = _draw_policy(rng)
+    crashes = _draw_crashes(harder)
+    plan = RunPlan(
+        seed=seed,
+        engine=engine or ("sqlite" if is_on_disk else "memory"),
+        replicas=replicas or drawn_replicas,
+        subject=subject,
+        accounts=accounts,
+        callers=_draw_callers(rng, partial(_draw_wish, rng, accounts, subject)),
+        faults=draw_faults(rng, policy.attempt_timeout_s),
+        policy=policy,
+        aggregates_max=rng.choice((1, 2, 100)),
+        pipeline_depth=rng.choice((1, 2, 16)),
+        connections_max=Random(f"{seed}/pools").choice((1, 2, 10)),  # likewise apart
+        busy_retries=rng.choice((0, 0, 2)),
+        tries_max=rng.choice((2, 4, 6)),
+        pause_s=rng.choice((0.01, 0.2, 2.0)),
+        patience_s=rng.choice((0.002, 0.01, 1.0)),
+        unheard=draw_probability(rng, 0.6),
+        cancel=draw_probability(rng, 0.5),
+        twice=draw_probability(rng, 0.5),
+        copies=2,
+        replay=draw_probability(rng, 0.5),
+        disturb_every_s=harder.choice((0.05, 0.2, 0.5)) if crashes else rng.choice((0.0, 0.2, 3.0)),
+        disturbances=(*_draw_disturbances(rng), *crashes),
+        is_mortal=bool(crashes),
+        limits=_draw_pace(seed, _draw_limits(harder)),
+        down_s=harder.choice((0.01, 0.5, 5.0)),
+        pauses_s=policy.window_s * harder.choice((0.05, 0.5, 2.0)),
+        cancel_at_max=harder.choice((0, 0, 8, 40)),
+        resend=draw_probability(harder, 0.8),
+        copy=draw_probability(harder, 0.3),
+        has_foreign_writer=rng.random() < 0.25 and subject is None,
+        **_draw_writers(seed, is_wanted=subject is None),
+        **_draw_views(seed, policy),
+    )
+    crowd = Random(f"{seed}/crowd")  # likewise apart
+    return crowded(plan, crowd) if crowd.random() < _CROWDS else plan
+
+
+def _draw_policy(rng: Random) -> RetryPolicy:
+    attempt_timeout_s = rng.choice((0.05, 0.5, 5.0))
+    deadline_s = attempt_timeout_s * rng.choice((2.5, 4.0))
+    margin_s = rng.choice((0.0, 1.0))
+    return RetryPolicy(
+        attempts_max=rng.choice((1, 2, 3, 5)),
+        deadline_s=deadline_s,
+        attempt_timeout_s=attempt_timeout_s,
+        backoff_first_s=rng.choice((0.001, 0.05)),
+        window_s=(deadline_s + margin_s) * rng.choice((1.5, 4.0, 10.0)),
+        window_margin_s=margin_s,
+        scan_horizon_s=rng.choice((None, None, None, 3600.0)),
+    )
+
+
+def _draw_disturbances(rng: Random) -> tuple[str, ...]:
+    every = ("wall_step", "reset_host", "restart_replica", "fail_flush", "slow_flush")
+    return tuple(kind for kind in every if rng.random() < 0.4) or (rng.choice(every),)
+
+
+def _draw_crashes(rng: Random) -> tuple[str, ...]:
+    """What ends the server's process or stops a host, in half of the runs."""
+    every = ("crash_server", "pause_host", *Flaw)
+    return () if rng.random() < 0.5 else tuple([str(k) for k in every if rng.random() < 0.4])
+
+
+def _draw_limits(rng: Random) -> Limits:
+    usual = Limits()
+    return replace(
+        usual,
+        cached_heads_max=rng.choice((1, usual.cached_heads_max)),
+        cached_sequences_max=rng.choice((1, usual.cached_sequences_max)),
+        group_writes_max=rng.choice((1, 2, usual.group_writes_max)),
+        replayed_max=rng.choice((1, 4, usual.replayed_max)),
+        readers_max=rng.choice((1, usual.readers_max)),
+    )
+
+
+def _draw_pace(seed: int, limits: Limits) -> Limits:
+    """In some runs heads are written back late, commits have one path from the start, pages are small.
+
+    A commit takes no virtual time, so a limit above ``timing.UNKNOWN_MS`` keeps all of them on the
+    loop's thread; with the usual one the paths change within a run.
+    """
+    rng = Random(f"{seed}/pace")  # apart, so that old seeds keep everything else
+    tight = Random(f"{seed}/tight")  # likewise
+    return replace(
+        limits,
+        queued_writes_max=tight.choice((6, limits.queued_writes_max, limits.queued_writes_max)),
+        replayed_max=rng.choice((*[limits.replayed_max] * 3, 8, 16, 64)),
+        inline_commit_ms=rng.choice((0.0, limits.inline_commit_ms, 2 * UNKNOWN_MS)),
+        inline_lookup_ms=0.0,  # so that more may happen beside a lookup
+        max_response_size=rng.choice((_SMALL_PAGE, limits.max_response_size)),
+        reclaim_after_s=rng.choice((0.05, 1.0, limits.reclaim_after_s)),
+    )
+
+
+def _draw_writers(seed: int, *, is_wanted: bool) -> dict[str, Any]:
+    rng = Random(f"{seed}/garden")  # apart, so that old seeds keep everything else
+    is_there = rng.random() < _WITH_WRITERS and is_wanted
+    writer_keys = rng.randint(1, _WRITER_KEYS_MAX) if is_there else 0
+    return {
+        "writer_keys": tuple(
+            [
+                AggregateKey(_WRITERS_SERVICE, _WRITERS_SERVICE, UUID(int=n + 1))
+                for n in range(writer_keys)
+            ]
+        ),
+        "acts_max": rng.choice((4, 8, 12)) if is_there else 0,
+    }
+
+
+def _draw_views(seed: int, policy: RetryPolicy) -> dict[str, Any]:
+    rng = Random(f"{seed}/views")  # likewise
+    return {
+        "views": rng.choice(("own", "own", "own", "slow", "shared")),
+        "view_way_s": policy.attempt_timeout_s * rng.choice((0.01, 0.1)),
+    }
+
+
+def crowded(plan: RunPlan, rng: Random) -> RunPlan:
+    """Many callers at once, two aggregates, and room for one of them wherever something is kept.
+
+    What needs an aggregate that is dropped while it is busy hardly happens where few are. In half
+    of these runs the server forgets and its threads are slow; in the others it is the replicas'
+    common projection, far away on a network that is fast and loses nothing.
+    """
+    way_s = plan.policy.attempt_timeout_s * rng.choice((0.03, 0.1))
+    accounts = tuple(UUID(int=n + 1) for n in range(2))
+    crowd = replace(
+        plan,
+        accounts=accounts,
+        aggregates_max=1,
+        views="shared",
+        view_way_s=way_s,
+        pause_s=way_s * 4,
+        twice=1.0,
+        copies=4,
+        connections_max=10,
+    )
+    if rng.random() < 0.5:
+        limits = replace(
+            plan.limits, cached_heads_max=1, cached_sequences_max=1, inline_commit_ms=0.0
+        )
+        wish = partial(_draw_wish, rng, accounts, plan.subject)
+        return replace(crowd, callers=_draw_callers(rng, wish, least=_CROWD_MIN), limits=limits)
+    # One of them is wanted most of the time, so that it is there, and the other drives it out.
+    most = (*accounts, accounts[0], accounts[0])
+    wish = partial(_draw_deposit, rng, most, plan.subject)
+    callers = _draw_callers(rng, wish, least=_CROWD_MIN)
+    # One batch a page in half of them, so that folding anew takes several steps.
+    limits = Limits(max_response_size=rng.choice((_ONE_BATCH, Limits().max_response_size)))
+    return replace(crowd, callers=callers, faults=CALM, disturb_every_s=0.0, limits=limits)
+
+
+def _draw_deposit(rng: Random, accounts: tuple[UUID, ...], subject: Subject | None) -> Any:
+    if subject is not None:
+        return subject.wish(rng)
+    return Deposit(rng.choice(accounts), rng.randint(1, 100))
+
+
+def _draw_callers(
+    rng: Random, draw_wish: Callable[[], Any], *, least: int = 1
+) -> tuple[tuple[CallerRequest, ...], ...]:
+    callers: list[tuple[CallerRequest, ...]] = []
+    number = 0
+    for _ in range(rng.randint(least, least + _CALLERS_MAX - 1)):
+        requests: list[CallerRequest] = []
+        for _ in range(rng.randint(1, _REQUESTS_MAX)):
+            number += 1
+            event_id = UUID(int=rng.getrandbits(127) | 1)
+            if requests and rng.random() < 0.05:
+                event_id = requests[-1].event_id  # a caller that breaks the rules of keys
+            requests.append(CallerRequest(number, EventId(event_id), draw_wish()))
+        callers.append(tuple(requests))
+    return tuple(callers)
+
+
+def _draw_wish(rng: Random, accounts: tuple[UUID, ...], subject: Subject | None) -> Any:
+    return _draw_order(rng, accounts) if subject is None else subject.wish(rng)
+
+
+def _draw_order(rng: Random, accounts: tuple[UUID, ...]) -> BankOrder:
+    account = rng.choice(accounts)
+    cents = rng.randint(1, 100)
+    kind = rng.random()
+    if kind < 0.5:
+        return Deposit(account, cents)
+    if kind < 0.7 or len(accounts) < 2:
+        return Withdrawal(account, cents)
+    other = rng.choice([one for one in accounts if one != account])
+    return Transfer(account, other, cents)
