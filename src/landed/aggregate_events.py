@@ -30,23 +30,23 @@ from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import LedgerConnection, transact
 from landed.effects.declaring.events import ReceivedEvent, T
 from landed.effects.declaring.functions import Taken, taken
+from landed.effects.declaring.registry import Handler, Registry
 from landed.effects.queue.subscriptions import Subscription, event_topic, handlers_by_type
+from landed.effects.runtime import Runtime
 from landed.effects.sending.context import WorkerContext
+from landed.effects.transactions.under_session import in_transaction
 from landed.log.client.log import Log, LogInfo
 from landed.log.errors import NoFeedError, UndecodableEventError
 from landed.log.rules import FeedEntry, FeedPage, FeedRead
 from landed.shared.clock import SystemClock
 from landed.shared.errors import ConfigurationError
-from landed.webhooks.background import Background
 from landed.webhooks.declaring.event_type import check_of
-from landed.webhooks.declaring.registry import Handler, Registry
 from landed.webhooks.deliveries.classify import AcceptedEvent
 from landed.webhooks.deliveries.events import DeliveredEvent, IdentityRule, Verified
 from landed.webhooks.deliveries.producers import EventType, Invalid, Producer, SchemaCheck
 from landed.webhooks.deliveries.signatures import StandardScheme
 from landed.webhooks.records import cursors
 from landed.webhooks.records.receipts import NewReceipt, keep, new_receipt
-from landed.webhooks.source import in_transaction
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -144,12 +144,14 @@ class _Handler(NamedTuple):
 class AggregateHandlers:
     """The handlers that one application registered with ``@landed.on``."""
 
-    def __init__(self, name: str, background: Background, log: ProgramLog) -> None:
-        self._names = Names(name)
-        self._background = background
+    def __init__(self, runtime: Runtime, log: ProgramLog) -> None:
+        self._names = Names(runtime.name)
+        self._runtime = runtime
         self._log = log
         self._handlers: list[_Handler] = []
         log.on_first_use = self._open_cursor
+        runtime.declarations.append(self._declare)
+        runtime.on_prepare.append(lambda db, _: self._schedule_backfills(db))
 
     def on(
         self,
@@ -169,7 +171,7 @@ class AggregateHandlers:
 
         def register(function: F) -> F:
             spec = taken(function, name=name, limits=limits)
-            self._background.check_open(spec.name)
+            self._runtime.check_not_started(spec.name)
             check = _find_model_check(spec)
             for one in found:
                 one.kind.check()
@@ -178,7 +180,7 @@ class AggregateHandlers:
 
         return register
 
-    def declare(self, registry: Registry) -> None:
+    def _declare(self, registry: Registry) -> None:
         """Add the source, its handlers and the feed follower to a registry."""
         types = {one.event_type for one in self._handlers}
         registry.add_producer(
@@ -192,7 +194,7 @@ class AggregateHandlers:
             )
         )
         for one in self._handlers:
-            call = in_transaction(one.function, self._background.sessions, one.function.call)
+            call = in_transaction(one.function, self._runtime.sessions, one.function.call)
             registry.add_handler(
                 Handler(
                     name=one.name,
@@ -203,19 +205,14 @@ class AggregateHandlers:
                 )
             )
         registry.agent_factories.append(partial(_FeedFollower, self._names, self._log, registry))
-
-    def subscriptions(self) -> list[Subscription]:
-        """Return the handlers in the form in which other releases learn of them."""
-        return [
+        registry.subscriptions += [
             Subscription(event_topic(SOURCE, one.event_type), one.name, one.name.partition("/")[0])
             for one in self._handlers
         ]
 
-    def register(self, conn: Connection) -> None:
+    def _schedule_backfills(self, db: LedgerConnection) -> None:
         """Schedule the backfills of new handlers, in the transaction that subscribes them."""
-        cursor = _decode_cursor(
-            cursors.lock(self._background.ledger.ledger_context.on(conn), SOURCE)
-        )
+        cursor = _decode_cursor(cursors.lock(db, SOURCE))
         for one in self._handlers:
             if one.from_start and cursor.handlers.get(one.name) is False:
                 raise ConfigurationError(
@@ -225,7 +222,7 @@ class AggregateHandlers:
             if one.from_start and one.name not in cursor.handlers:
                 cursor.backfills[one.name] = 0
             cursor.handlers.setdefault(one.name, one.from_start)
-        cursors.save(self._background.ledger.ledger_context.on(conn), SOURCE, _encode(cursor))
+        cursors.save(db, SOURCE, _encode(cursor))
 
     async def start(self) -> None:
         """Open the log, so that a log that cannot be followed is reported at startup."""
@@ -233,8 +230,8 @@ class AggregateHandlers:
 
     async def _open_cursor(self, log: Log) -> None:
         """Fix the point from which events are handled, before this process can write one."""
-        background = self._background
-        if background.world is not None:
+        runtime = self._runtime
+        if runtime.borrowed is not None:
             return
         try:
             info = await log.info()
@@ -245,15 +242,15 @@ class AggregateHandlers:
             ) from None
 
         def start_here(conn: Connection) -> None:
-            _start_cursor(info, background.ledger.ledger_context.on(conn))
+            _start_cursor(info, runtime.ledger_context.on(conn))
 
-        await asyncio.to_thread(background.prepare)
-        await asyncio.to_thread(transact, background.ledger.engine, start_here)
+        await asyncio.to_thread(runtime.prepare)
+        await asyncio.to_thread(transact, runtime.engine, start_here)
 
     async def start_in_test(self, database: LedgerDatabase) -> None:
         """Skip the events of earlier tests, since the log is not rolled back with the test's transaction."""
         info = await self._log.ask(lambda log: log.info())
-        await database.transact(lambda db: self.register(db.conn))
+        await database.transact(self._schedule_backfills)
         await database.transact(partial(_start_cursor, info))
 
     def _validate(self, event: DeliveredEvent) -> None:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from datetime import timedelta, tzinfo
-from functools import cached_property, lru_cache
+from functools import cached_property, lru_cache, partial
 from typing import (
     TYPE_CHECKING,
     Any,
@@ -39,8 +40,13 @@ from landed.decisions import (
 from landed.effects.database.engines import check_worker_engine, watch_engine
 from landed.effects.declaring.cron import CronSchedule
 from landed.effects.declaring.limits import LimitOptions
+from landed.effects.declaring.registry import Registry
 from landed.effects.effect import Effect
 from landed.effects.job import Job
+from landed.effects.queue.agent import GRACE_S
+from landed.effects.records import contracts
+from landed.effects.rules.retention_periods import InstallationDelays
+from landed.effects.runtime import Runtime, Secrets
 from landed.effects.topic import Topic
 from landed.idempotency.key_store import KeyStore
 from landed.idempotency.once import (
@@ -56,8 +62,10 @@ from landed.shared.clock import SystemClock
 from landed.shared.errors import ConfigurationError
 from landed.shared.payload_keys import hold
 from landed.views import check_routes, refuse_routed, view
-from landed.webhooks.background import Background
-from landed.webhooks.source import OrderBy, Source
+from landed.webhooks.records.names import record_release
+from landed.webhooks.source import Intake, OrderBy, Source
+from landed.webhooks.todo.hook import TodoHook
+from landed.webhooks.worker import Worker, create_worker
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -71,7 +79,6 @@ if TYPE_CHECKING:
     from landed.gateway import Gateway
     from landed.idempotency.contract import Capabilities
     from landed.idempotency.key_store import Database
-    from landed.webhooks.ledger import Ledger
     from landed.webhooks.vendors import Provider
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -163,6 +170,10 @@ class Landed:
         self._gateway: Gateway | None = None
         self._is_mounted = self._is_running = False
         self._has_worker = True
+        self._effects: dict[str, Effect[Any]] = {}
+        self._jobs: dict[str, Job[Any]] = {}
+        self._topics: dict[str, Topic] = {}
+        self._feed: AggregateHandlers | None = None
 
     @overload
     def once(self, function: F, /) -> F: ...
@@ -242,7 +253,7 @@ class Landed:
         install(
             app,
             self.lifespan,
-            lambda: self.asgi(auth=auth) if self._has_background or self._gateway else None,
+            lambda: self.asgi(auth=auth) if self._has_runtime or self._gateway else None,
         )
 
     def key_router(
@@ -396,10 +407,16 @@ class Landed:
 
     async def close(self) -> None:
         """Let go of what was opened. A program that ends need not call it: what was answered is durable."""
-        if self._has_background:
-            await self.background.close()
+        await self._close_runtime()
         if self._log is not None:
             await self._log.close()
+
+    async def _close_runtime(self) -> None:
+        if self._has_runtime:
+            await self.intake.close()
+            for api in {effect.api for effect in self._effects.values() if effect.api}:
+                await api.pools.aclose()
+            await asyncio.to_thread(self.runtime.close)
 
     # --- Events in, effects out -------------------------------------------------------------------
 
@@ -440,7 +457,7 @@ class Landed:
         if isinstance(provider, type):
             raise ConfigurationError(f"write landed.webhooks({provider.__name__}())")
         source = Source(
-            self.background,
+            self.intake,
             provider if name is None else provider.renamed(name),
             ignore=ignore,
             order_by=order_by,
@@ -449,7 +466,7 @@ class Landed:
             rate_limit=rate_limit,
             max_event_age=max_event_age,
         )
-        self.background.add_source(source)
+        self.intake.add(source)
         return source
 
     @overload
@@ -503,8 +520,11 @@ class Landed:
 
         def declare(function: Callable[..., Any]) -> Effect[Any]:
             used = None if is_bare else api
-            effect: Effect[Any] = Effect(self.background, function, used, **options)
-            self.background.add(effect)
+            effect: Effect[Any] = Effect(self.runtime, function, used, **options)
+            self._register(effect)
+            self._effects[effect.name] = effect
+            if used is not None:
+                self.runtime.secrets[used] = Secrets(used.load, used.use_fake, is_outbound=True)
             return effect
 
         return declare(api) if is_bare else declare
@@ -555,9 +575,10 @@ class Landed:
         def declare(found: Callable[..., Any]) -> Job[Any]:
             schedule = CronSchedule.parse(name or found.__name__, cron, timezone, catch_up=catch_up)
             job: Job[Any] = Job(
-                self.background, found, name=name, key=key, schedule=schedule, limits=limits
+                self.runtime, found, name=name, key=key, schedule=schedule, limits=limits
             )
-            self.background.add(job)
+            self._register(job)
+            self._jobs[job.name] = job
             return job
 
         return declare if function is None else declare(function)
@@ -589,9 +610,21 @@ class Landed:
             ConfigurationError: An argument is invalid. A missing URL or secret is reported at startup.
         """
         topic = Topic(
-            self.background, name, url_or_sink, secret=secret, on_failure=on_failure, limits=limits
+            self.runtime, name, url_or_sink, secret=secret, on_failure=on_failure, limits=limits
         )
-        return self.background.add_topic(topic)
+        self.runtime.check_not_started(name)
+        if self._topics.setdefault(name, topic) is not topic:
+            raise ConfigurationError(f"Outbox {name} is declared twice. Rename one of them.")
+        self.runtime.declarations.append(topic.declare)
+        self.runtime.secrets[topic] = Secrets(topic.load, topic.use_fake, is_outbound=True)
+        return topic
+
+    def _register(self, function: Effect[Any] | Job[Any]) -> None:
+        name = function.name
+        self.runtime.check_not_started(name)
+        if name in self._effects or name in self._jobs:
+            raise ConfigurationError(f"Two functions are called {name}. Give one another name=.")
+        self.runtime.declarations.append(function.declare)
 
     # --- Pages that work without a network --------------------------------------------------------
 
@@ -646,13 +679,9 @@ class Landed:
         Raises:
             ConfigurationError: An event, an option or the function's signature is invalid.
         """
-        return self._aggregate_handlers.on(events, name=name, from_start=from_start, limits=limits)
-
-    @cached_property
-    def _aggregate_handlers(self) -> AggregateHandlers:
-        handlers = AggregateHandlers(self.name, self.background, self._aggregates())
-        self.background.feed = handlers
-        return handlers
+        if self._feed is None:
+            self._feed = AggregateHandlers(self.runtime, self._aggregates())
+        return self._feed.on(events, name=name, from_start=from_start, limits=limits)
 
     def on_incident(self, function: F) -> F:
         """Register a function to call with each incident, in the form that ``landed incidents list --json`` prints.
@@ -660,17 +689,38 @@ class Landed:
         It may send a message or call a pager. It is called by a worker, at the first, tenth, hundredth …
         of one cause; if it raises it is called again.
         """
-        self.background.incident_hooks.append(function)
+        self.runtime.check_not_started(getattr(function, "__name__", repr(function)))
+        hook = TodoHook(self.runtime, function)
+        self.runtime.declarations.append(lambda registry: registry.alert_sinks.append(hook))
         return function
 
-    async def start(self) -> Ledger:
-        """Check everything that is declared and make the tables, as ``lifespan`` does; returns ``ledger``."""
-        return await self.background.start()
+    async def start(self) -> None:
+        """Load secrets, validate all registrations and create missing tables. Starts no worker.
 
-    @property
-    def ledger(self) -> Ledger:
-        """What remembers events and effects underneath; declare everything before you ask for it."""
-        return self.background.ledger
+        Raises:
+            ConfigurationError: A secret is missing, or a registration cannot work.
+            StorageError: The database failed.
+        """
+        self.runtime.load_secrets(os.environ)
+        await self.runtime.off_loop(self.runtime.prepare)
+        if self._feed is not None:
+            await self._feed.start()
+
+    def worker(
+        self,
+        *,
+        queues: Iterable[str] | None = None,
+        concurrency: int | None = None,
+        grace_s: float = GRACE_S,
+    ) -> Worker:
+        """Create a worker to ``run`` and ``stop`` yourself, after ``start``. ``lifespan`` runs one for you.
+
+        Args:
+            queues: The queues to run, as in ``landed worker --queues``. Defaults to all.
+            concurrency: The slots that handlers and jobs share. Also caps the attempts per API.
+            grace_s: Seconds that running work may take after ``stop``.
+        """
+        return create_worker(self.runtime, queues=queues, concurrency=concurrency, grace_s=grace_s)
 
     @asynccontextmanager
     async def lifespan(self, app: object = None) -> AsyncIterator[None]:
@@ -691,11 +741,14 @@ class Landed:
             stack.callback(setattr, self, "_is_running", False)
             if self._log is not None or isinstance(self._database, str):
                 await stack.enter_async_context(self._aggregates().on_this_loop())
-            if self._has_background and self._has_worker:
-                await stack.enter_async_context(self.background.working())
-            elif self._has_background:
-                await self.background.start()
-                stack.push_async_callback(self.background.close)
+            if self._has_runtime and self.runtime.borrowed is None:
+                await self.start()
+                stack.push_async_callback(self._close_runtime)
+                if self._has_worker:
+                    worker = self.worker()
+                    running = asyncio.create_task(worker.run(), name="landed worker")
+                    stack.push_async_callback(lambda: running)
+                    stack.callback(worker.stop)
             if self._response_ttl is not None:
                 erasing = asyncio.create_task(self._erase_every_hour(self._response_ttl))
                 stack.push_async_callback(asyncio.wait, [erasing])
@@ -723,30 +776,39 @@ class Landed:
         self._is_mounted = True
         if self._gateway is not None and isinstance(self._database, str):
             return self._gateway  # a log only: there are no webhooks and no effects
-        console = Console(self.name, self.background, auth=auth, only=only, queues=queues)
+        console = Console(self.intake, auth=auth, only=only, queues=queues)
         if self._gateway is None or only == "page":
             return console
         return self._gateway.beside(console)
 
     @cached_property
-    def background(self) -> Background:
+    def runtime(self) -> Runtime:
+        """The registry and connection pool behind webhooks, jobs, effects and outboxes. Internal."""
         sessions = self._key_store.sessions
         if sessions is None:
             raise ConfigurationError(
                 f'events and effects need your sessionmaker: Landed("{self.name}", sessionmaker(engine))'
             )
-        self._key_store.background = found = Background(
-            self.name,
-            sessions,
-            auto_migrate=self._auto_migrate,
-            worker_engine=self._worker_engine,
-            retention=self._retention,
+        runtime = self._key_store.runtime = Runtime(
+            self.name, sessions, auto_migrate=self._auto_migrate, worker_engine=self._worker_engine
         )
-        return found
+        runtime.declarations.append(self._declare_retention)
+        runtime.on_open.append(contracts.register_all)
+        runtime.on_prepare.append(partial(record_release, runtime))
+        return runtime
+
+    @cached_property
+    def intake(self) -> Intake:
+        """The webhook sources and their receiver. Internal."""
+        return Intake(self.runtime)
+
+    def _declare_retention(self, registry: Registry) -> None:
+        if self._retention is not None:
+            registry.installation = InstallationDelays(operator_s=self._retention.total_seconds())
 
     @property
-    def _has_background(self) -> bool:
-        return "background" in vars(self)
+    def _has_runtime(self) -> bool:
+        return "runtime" in vars(self)
 
     def _once_of(self, function: Callable[..., Any]) -> OnceFunction:
         return self._once.get(function) or self._declared(function)

@@ -14,10 +14,10 @@ from sqlalchemy import Connection, Engine, event, update
 
 from landed.effects.database import migrations
 from landed.effects.database.session import LedgerContext, open_engine, transact
+from landed.effects.declaring.registry import Handler, Registry
 from landed.testing import crash_at
 from landed.webhooks import StandardScheme
 from landed.webhooks.declaring.event_type import event_types
-from landed.webhooks.declaring.registry import Handler, Registry
 from landed.webhooks.deliveries.events import IdentityRule
 from landed.webhooks.deliveries.producers import Producer
 from landed.webhooks.operations import actions

@@ -68,7 +68,7 @@ class Program:
 
     async def work(self) -> None:
         """Do what is due, until nothing is."""
-        await self.landed.ledger.worker().run_until_idle()
+        await self.landed.worker().run_until_idle()
 
     def notes(self) -> list[str]:
         """The program's own rows, oldest first."""

@@ -18,6 +18,7 @@ from landed.effects.database.tables import attempts, reconciliations, reviews
 from landed.effects.database.tables import effects as effect_rows
 from landed.effects.declaring.calls import Ask, Call, SealAsk
 from landed.effects.declaring.effect_type import EffectType, Ordering
+from landed.effects.declaring.registry import Registry
 from landed.effects.reconciling.reconciler import Reconciler
 from landed.effects.reconciling.rescuer import Rescuer
 from landed.effects.records import contracts, effect_view, effects
@@ -29,7 +30,6 @@ from landed.effects.sending.context import WorkerContext, WorkerSettings
 from landed.effects.sending.executor import Executor
 from landed.effects.sending.rate_limit import RateLimiter
 from landed.shared.clock import MonotonicMs, WallMs
-from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.operations.housekeeping import Housekeeper
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import LedgerDb

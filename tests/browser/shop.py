@@ -102,8 +102,8 @@ class Shop:
             conn.execute(update(outbox).where(outbox.c.state == "queued").values(tries=9))
             conn.execute(update(schedule).where(schedule.c.ready_at > 0).values(ready_at=1))
 
-        transact(self.landed.ledger.engine, work)
-        self.landed.ledger.notify()
+        transact(self.landed.runtime.engine, work)
+        self.landed.runtime.notify()
 
 
 class Till:

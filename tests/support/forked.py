@@ -44,7 +44,6 @@ LIBRARIES: Final = [
     "landed.log.storage.postgres",
     "landed.log.storage.sqlite",
     "landed.shared.http_server",
-    "landed.webhooks.background",
     "demo.accounts",
     "demo.run",
     "psycopg",

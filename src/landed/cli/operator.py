@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 
     from landed.app import Landed
     from landed.effects.database.session import LedgerContext
+    from landed.effects.declaring.registry import Registry
     from landed.shared.ids import AggregateKey
-    from landed.webhooks.declaring.registry import Registry
     from landed.webhooks.operations.actions import Action, ActionResult
 
 T = TypeVar("T")
@@ -179,7 +179,7 @@ class OpenedDatabase(NamedTuple):
         """
         if self.app is None:
             raise ConfigurationError("This command needs your application. Pass --app MODULE:APP.")
-        return self.app.ledger.registry
+        return self.app.runtime.registry
 
 
 def target_of(database: str | None, app: str | None) -> tuple[str | None, str | None]:
@@ -211,7 +211,7 @@ def connected(database: str | None, app: str | None) -> Iterator[tuple[Engine, L
     database, app = target_of(database, app)
     loaded = None if app is None else load_app(app)
     if loaded is not None:
-        engine = loaded.ledger.engine
+        engine = loaded.runtime.engine
     elif database is not None:
         engine = open_engine(database)
     else:
@@ -240,8 +240,8 @@ def opened(database: str | None, app: str | None = None) -> Iterator[OpenedDatab
         if loaded is None:
             context = LedgerContext(name, load_digest_key(None) or digest_key(engine))
         else:
-            loaded.ledger.prepare(auto_migrate=False)
-            context = loaded.ledger.ledger_context
+            loaded.runtime.open(auto_migrate=False)
+            context = loaded.runtime.ledger_context
         yield OpenedDatabase(engine, context, loaded)
 
 

@@ -24,13 +24,13 @@ from landed.effects.database.session import read, transact
 from landed.effects.errors import ActionRejectedError
 from landed.shared.payload_keys import held
 from landed.shared.static_files import PAGE_HEADERS, shared_files, static_file
-from landed.webhooks.background import Background
 from landed.webhooks.operations.actions import Action
 from landed.webhooks.operations.explain import stories
 from landed.webhooks.operations.looking import note_stories
 from landed.webhooks.operations.lookup import subjects_named, subjects_of
 from landed.webhooks.replays.backfill import RunContext
 from landed.webhooks.replays.one_event import again, foresee
+from landed.webhooks.source import Intake
 from landed.webhooks.todo import Press, ReasonMissingError, Todo, decide, metrics
 
 R = TypeVar("R")
@@ -47,8 +47,7 @@ class Console:
     """``POST /VENDOR`` takes deliveries; everything else is the page's.
 
     Args:
-        name: the program's.
-        background: what it does without a request.
+        intake: The application's webhook sources and runtime.
         auth: who may see the page.
         only: serve one of the two.
         queues: files of devices' queues on this machine, whose refused events are listed as well.
@@ -56,19 +55,19 @@ class Console:
 
     def __init__(
         self,
-        name: str,
-        background: Background,
+        intake: Intake,
         *,
         auth: Callable[[Request], object] | None,
         only: Literal["webhooks", "page"] | None,
         queues: Sequence[str | Path] = (),
     ) -> None:
         self._devices = DeviceQueues(queues)
-        self._name = name
-        self._background = background
+        self._name = intake.runtime.name
+        self._intake = intake
+        self._runtime = intake.runtime
         self._auth = auth
         self._only = only
-        self._pages = _DEVELOPERS_PAGES if background.is_dev else _PAGES
+        self._pages = _DEVELOPERS_PAGES if intake.runtime.is_dev else _PAGES
 
     async def __call__(
         self,
@@ -79,8 +78,8 @@ class Console:
         if scope["type"] != "http":
             return
         path = scope["path"].removeprefix(scope.get("root_path", "")).strip("/")
-        if path in self._background.sources and self._only != "page":
-            receiving = await self._background.receiving()
+        if path in self._intake.sources and self._only != "page":
+            receiving = await self._intake.app()
             await receiving(scope, receive, send)
         elif self._only == "webhooks":
             await PlainTextResponse("nobody delivers here", 404)(scope, receive, send)
@@ -113,13 +112,11 @@ class Console:
                 text = asked.get("q", "").strip()
                 await self._looked(who, lambda conn: subjects_named(conn, text))
                 return JSONResponse({"found": await self._read(lambda t: t.find(text))})
-            case ["api", "events"] if self._background.is_dev:
+            case ["api", "events"] if self._runtime.is_dev:
                 told = {"program": self._name, "total": await self._read(lambda t: t.total())}
-                return JSONResponse({**await Events(self._background).all(), **told})
+                return JSONResponse({**await Events(self._intake).all(), **told})
             case ["api", "live"]:
-                live = Live(
-                    self._read, Events(self._background) if self._background.is_dev else None
-                )
+                live = Live(self._read, Events(self._intake) if self._runtime.is_dev else None)
                 return StreamingResponse(live.lines(), media_type="text/event-stream")
             case _:
                 name = self._pages.get(path) or path.removeprefix("static/")
@@ -150,10 +147,10 @@ class Console:
                 case ["api", "handled", id]:
                     why = wish.get("why", "").strip()
                     status, told = await self._handled(UUID(id), who, why, key)
-                case ["api", "events"] if self._background.is_dev:
-                    status, told = await Events(self._background).send(wish, key)
-                case ["api", "events", id, "again"] if self._background.is_dev:
-                    status, told = await Events(self._background).again(id)
+                case ["api", "events"] if self._runtime.is_dev:
+                    status, told = await Events(self._intake).send(wish, key)
+                case ["api", "events", id, "again"] if self._runtime.is_dev:
+                    status, told = await Events(self._intake).again(id)
                 case _:
                     status, told = 404, {"title": "there is no such button"}
         except (ValueError, KeyError, TypeError, AttributeError):
@@ -161,28 +158,28 @@ class Console:
         return JSONResponse(told, status)
 
     async def _decided(self, id: str, press: Press) -> tuple[int, Json]:
-        await asyncio.to_thread(self._background.prepare)
-        ledger = self._background.ledger
+        await asyncio.to_thread(self._runtime.prepare)
+        runtime = self._runtime
 
         def work(conn: Connection) -> Json:
-            db = ledger.ledger_context.on(conn)
-            return decide(db, ledger.registry, id, press, self._devices)
+            db = runtime.ledger_context.on(conn)
+            return decide(db, runtime.registry, id, press, self._devices)
 
         try:
-            entry = await asyncio.to_thread(transact, ledger.engine, work)
+            entry = await asyncio.to_thread(transact, runtime.engine, work)
         except ReasonMissingError as e:
             return 422, {"title": str(e)}
         except ActionRejectedError as e:
             return 409, {"title": str(e), "matter": await self._read(lambda t: t.after_all(id))}
-        ledger.notify()
+        runtime.notify()
         return 200, {"matter": entry}
 
     async def _handled(self, id: UUID, who: str, why: str, key: str) -> tuple[int, Json]:
         """An event that was handled, to be handled again; without a reason only what that would do."""
-        await asyncio.to_thread(self._background.prepare)
-        ledger = self._background.ledger
+        await asyncio.to_thread(self._runtime.prepare)
+        runtime = self._runtime
         context = RunContext(
-            engine=ledger.engine, ledger_context=ledger.ledger_context, registry=ledger.registry
+            engine=runtime.engine, ledger_context=runtime.ledger_context, registry=runtime.registry
         )
         action = Action(action_id=uuid5(id, f"{who}/{key}"), actor=who, reason=why)
         try:
@@ -191,35 +188,35 @@ class Console:
             await again(context, action, id)
         except ActionRejectedError as e:
             return 409, {"title": str(e)}
-        ledger.notify()
+        runtime.notify()
         return 200, {"by": who, "why": why}
 
     async def _looked(self, who: str, at: Callable[[Connection], Collection[UUID]]) -> None:
         """Write down who reads which stories, where contents are encrypted: errors may quote them."""
         if held().newest is None:
             return
-        await asyncio.to_thread(self._background.prepare)
-        ledger = self._background.ledger
+        await asyncio.to_thread(self._runtime.prepare)
+        runtime = self._runtime
         action = Action(action_id=uuid4(), actor=who, reason="on the page")
 
         def note(conn: Connection) -> None:
-            db = ledger.ledger_context.on(conn)
+            db = runtime.ledger_context.on(conn)
             told = stories(db, at(conn))
             note_stories(db, action, {story.id: story.kind for story in told.values()})
 
-        await asyncio.to_thread(transact, ledger.engine, note)
+        await asyncio.to_thread(transact, runtime.engine, note)
 
     async def _read(self, work: Callable[[Todo], R]) -> R:
-        await asyncio.to_thread(self._background.prepare)
-        ledger = self._background.ledger
+        await asyncio.to_thread(self._runtime.prepare)
+        runtime = self._runtime
 
         def run(conn: Connection) -> R:
-            return work(Todo(ledger.ledger_context.on(conn), self._devices))
+            return work(Todo(runtime.ledger_context.on(conn), self._devices))
 
-        return await asyncio.to_thread(read, ledger.engine, run)
+        return await asyncio.to_thread(read, runtime.engine, run)
 
     async def _who(self, request: Request) -> str | None:
-        if self._background.is_dev and is_local(request):
+        if self._runtime.is_dev and is_local(request):
             return "you"
         found = None if self._auth is None else self._auth(request)
         return _operator_name(await found if inspect.isawaitable(found) else found)

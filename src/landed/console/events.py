@@ -28,11 +28,10 @@ from landed.effects.queue.outbox import OUTBOX, queue_of
 from landed.effects.records.effect_view import EffectView, views
 from landed.effects.rules.states import TERMINAL
 from landed.shared.payload_keys import StoredPayload, UnreadablePayload, if_readable
-from landed.webhooks.background import Background
 from landed.webhooks.deliveries.events import RejectedDelivery
 from landed.webhooks.operations.explain import StoryLine, function_name, stories
 from landed.webhooks.receiving.receive import word_of
-from landed.webhooks.source import Source
+from landed.webhooks.source import Intake, Source
 from landed.webhooks.todo.reading import format_timeline
 from landed.webhooks.todo.sentences import moment
 
@@ -70,12 +69,13 @@ class Events:
     ``state`` (``done``, ``failed``, ``waiting``, ``ignored``), ``says``, ``payload``, ``story`` and ``error``.
     """
 
-    def __init__(self, background: Background) -> None:
-        self._background = background
+    def __init__(self, intake: Intake) -> None:
+        self._intake = intake
+        self._runtime = intake.runtime
 
     async def all(self) -> Json:
         """The newest events, the newest first; the types that are handled, and an example of each."""
-        sources = self._background.sources
+        sources = self._intake.sources
         return {
             "events": await self.read(),
             "vendors": list(sources),
@@ -97,7 +97,7 @@ class Events:
             if ids is not None:
                 newest = newest.where(receipts.c.receipt_id.in_(ids))
             rows = conn.execute(newest.order_by(receipts.c.received_at.desc()).limit(SHOWN)).all()
-            told = _stories(self._background.ledger.ledger_context.on(conn), rows)
+            told = _stories(self._runtime.ledger_context.on(conn), rows)
             return [self._event(row, told[row.receipt_id]) for row in rows]
 
         return await self._transact(work)
@@ -115,9 +115,9 @@ class Events:
         payload = wish.get("payload") or {}
         type = first.type if first else wish.get("type") or str(payload.get("type", ""))
         vendor = first.namespace if first else wish.get("vendor") or self._vendor_of(type)
-        source = self._background.sources.get(vendor)
+        source = self._intake.sources.get(vendor)
         if source is None:
-            there_are = ", ".join(self._background.sources) or "none"
+            there_are = ", ".join(self._intake.sources) or "none"
             return 404, {"title": f"no webhooks of {vendor!r} are taken; there are: {there_are}"}
         id = f"evt_dev_{hashlib.sha256(key.encode()).hexdigest()[:12]}"
         if "data" in wish:
@@ -132,7 +132,7 @@ class Events:
             headers, body = source.vendor.sign_document(
                 type, payload, first.event_id if is_same else id, body=sent
             )
-        receiving = await self._background.receiving()
+        receiving = await self._intake.app()
         lines = {name.lower(): [value] for name, value in headers.items()}
         answer = await receiving.intake.receive(vendor, lines, body)
         if isinstance(answer, RejectedDelivery):
@@ -152,7 +152,7 @@ class Events:
         if first is None:
             return 404, {"title": "there is no such event"}
 
-        context = self._background.ledger.ledger_context
+        context = self._runtime.ledger_context
 
         def work(conn: Connection) -> None:
             mine = [first.receipt_id, *_caused(conn, [first.receipt_id])]
@@ -167,7 +167,7 @@ class Events:
             conn.execute(update(due).where(effects).values(ready_at=context.on(conn).now))
 
         await self._transact(work)
-        self._background.ledger.notify()
+        self._runtime.notify()
         return 200, await self._handled(first.receipt_id)
 
     async def _handled(self, id: UUID) -> Json:
@@ -192,13 +192,13 @@ class Events:
         )
 
     def _vendor_of(self, type: str) -> str:
-        sources = self._background.sources
+        sources = self._intake.sources
         return next(
             (name for name, one in sources.items() if type in one.types), next(iter(sources), "")
         )
 
     def _event(self, row: Row[Any], told: _Told) -> Json:
-        source = self._background.sources.get(row.namespace)
+        source = self._intake.sources.get(row.namespace)
         if row.disposition == "ignored":
             state = "ignored"
             says = f'Nothing handles it: write @{row.namespace}.on("{row.type}")'
@@ -218,13 +218,13 @@ class Events:
             "state": state,
             "says": says,
             "payload": None if source is None else _document(source, row.body),
-            "story": format_timeline(told.lines, self._background.ledger.ledger_context.now_us()),
+            "story": format_timeline(told.lines, self._runtime.ledger_context.now_us()),
             "error": told.failure,
         }
 
     async def _transact(self, work: Callable[[Connection], R]) -> R:
-        await asyncio.to_thread(self._background.prepare)
-        engine = self._background.ledger.engine
+        await asyncio.to_thread(self._runtime.prepare)
+        engine = self._runtime.engine
         return await asyncio.to_thread(transact, engine, work, is_durable=False)
 
 

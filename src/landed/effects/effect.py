@@ -6,12 +6,13 @@ import asyncio
 import inspect
 import json
 import logging
+import time
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from functools import partial
-from typing import Any, Concatenate, Final, Generic, ParamSpec, Protocol, TypeVar, Unpack, overload
+from typing import Any, Concatenate, Final, Generic, ParamSpec, TypeVar, Unpack, overload
 
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
@@ -23,8 +24,11 @@ from landed.effects.declaring.events import Settlement
 from landed.effects.declaring.findings import Found, InProgress, NotFound, Tombstoned
 from landed.effects.declaring.functions import Arguments, Taken, delay, taken, uses_parameter
 from landed.effects.declaring.limits import LimitOptions
-from landed.effects.declaring.registry import EffectRegistry
+from landed.effects.declaring.registry import Registry
+from landed.effects.queue.subscriptions import Subscription, effect_topic
+from landed.effects.records import settle
 from landed.effects.records.effect_view import EffectView, view_by_key
+from landed.effects.records.effects import effect_queue
 from landed.effects.rules.answers import (
     AttemptAnswer,
     Inconclusive,
@@ -35,54 +39,27 @@ from landed.effects.rules.answers import (
 from landed.effects.rules.contract import Ambiguity, Contract, Lookup, Seal, check_contract
 from landed.effects.rules.ordering import Order, OrderPolicy
 from landed.effects.rules.states import TERMINAL, EffectReason, EffectState, Finality
+from landed.effects.runtime import Runtime
 from landed.effects.sending.api import Api, Smtp, told
 from landed.effects.sending.client import ApiClient, Recorder, SyncApiClient, Unrestricted
 from landed.effects.sending.observation import conclude_attempt, encode_result
 from landed.effects.sending.sdk_errors import classify_error
 from landed.effects.transactions.soon import within
-from landed.effects.transactions.tx import Tx
-from landed.effects.transactions.under_session import is_open
+from landed.effects.transactions.under_session import in_transaction, is_open
 from landed.shared.errors import ConfigurationError, NotSentError
 from landed.shared.payload_keys import readable
 from landed.shared.refused import Rejected
 from landed.shared.threads import on_thread
 
 _LOG: Final = logging.getLogger("landed")
+_POLL_S: Final = 0.05
 _TIMEOUT_SHARE: Final = 0.97
 """The function times out just before its attempt does, so that the outcome table still applies."""
 _SHARED_FIELDS: Final = ("concurrency", "rate_per_s", "evidence_events")
 """Contract fields that apply to a provider as a whole, and not to one effect."""
 
 P = ParamSpec("P")
-R = TypeVar("R")
 F = TypeVar("F", bound=Callable[..., Any])
-
-
-class Program(Protocol):
-    """What an effect needs of the program that declares it."""
-
-    def prepare(self) -> None:
-        """Declare everything, and make the tables."""
-
-    def tx(self, session: Session) -> Tx:
-        """The session's transaction, begun if nothing did yet."""
-
-    async def settled(
-        self,
-        effect_type: EffectType[Any],
-        key: str,
-        arguments: Any,
-        *,
-        wait: float,
-        order: Order | None,
-    ) -> Settlement:
-        """Ask for an effect in a transaction of its own; how it stands once it is settled, or in time."""
-
-    async def query(self, work: Callable[[LedgerConnection], R]) -> R:
-        """Read committed data in a transaction of its own."""
-
-    def query_sync(self, work: Callable[[LedgerConnection], R]) -> R:
-        """Run ``query`` without an event loop."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -128,7 +105,7 @@ class Effect(Generic[P]):
 
     def __init__(
         self,
-        program: Program,
+        runtime: Runtime,
         function: Callable[Concatenate[Any, P], Any],
         api: Api | None,
         *,
@@ -141,7 +118,7 @@ class Effect(Generic[P]):
         latest_wins: bool = False,
         **limits: Unpack[LimitOptions],
     ) -> None:
-        self._program = program
+        self._runtime = runtime
         self._function: Taken = taken(function, name=name, limits=limits)
         self.name = self._function.name
         self.api = api
@@ -264,7 +241,7 @@ class Effect(Generic[P]):
         order = self._order_of(document)
 
         def enqueue(session: Session) -> Enqueued:
-            found = self._program.tx(session).request(
+            found = self._runtime.join(session).request(
                 self._declared(),
                 key,
                 document,
@@ -316,11 +293,20 @@ class Effect(Generic[P]):
                 f"`{self.name}.later(db, …)`, or call it before or after"
             )
         key, document = self._arguments.kept(args, kwargs)
-        return self.result(
-            await self._program.settled(
-                self._declared(), key, document, wait=wait, order=self._order_of(document)
-            )
+        runtime, order = self._runtime, self._order_of(document)
+        await runtime.transact(
+            lambda tx: tx.request(self._declared(), key, document, order=order), cause=settle.CALL
         )
+        if runtime.run_queue is not None:
+            await runtime.run_queue(effect_queue(self._provider.name))
+            wait = 0.0
+        deadline = time.monotonic() + wait
+        while True:
+            result = await self.get(key)
+            assert result is not None, "it was just committed"
+            if result.state in TERMINAL or time.monotonic() >= deadline:
+                return result
+            await asyncio.sleep(_POLL_S)
 
     @overload
     def now_sync(self, /, *args: P.args, **kwargs: P.kwargs) -> Result: ...
@@ -337,11 +323,11 @@ class Effect(Generic[P]):
 
     async def get(self, key: object, /) -> Result | None:
         """Return the committed state of the effect with this key, or ``None`` if there is none."""
-        return await self._program.query(partial(self._find, str(key)))
+        return await self._runtime.query(partial(self._find, str(key)))
 
     def get_sync(self, key: object, /) -> Result | None:
         """Call ``get`` from synchronous code."""
-        return self._program.query_sync(partial(self._find, str(key)))
+        return self._runtime.query_sync(partial(self._find, str(key)))
 
     def _find(self, key: str, db: LedgerConnection) -> Result | None:
         found = view_by_key(db, self._provider.name, self.name, key)
@@ -360,7 +346,7 @@ class Effect(Generic[P]):
         with the ``tombstone`` function if there is one. ``done`` reports how these end.
         """
         return within(
-            db, lambda session: self._program.tx(session).cancel(self._declared(), str(key))
+            db, lambda session: self._runtime.join(session).cancel(self._declared(), str(key))
         )
 
     @overload
@@ -377,7 +363,7 @@ class Effect(Generic[P]):
         wait = delay({"after": after}) or timedelta(0)
 
         def move(session: Session) -> bool:
-            return self._program.tx(session).reschedule(self._declared(), str(key), after=wait)
+            return self._runtime.join(session).reschedule(self._declared(), str(key), after=wait)
 
         return within(db, move)
 
@@ -458,13 +444,13 @@ class Effect(Generic[P]):
 
     def _declared(self) -> EffectType[Any]:
         if self.type is None:
-            self._program.prepare()
-        assert self.type is not None, "declared with the program's ledger"
+            self._runtime.prepare()
+        assert self.type is not None, "set when the registry is built"
         return self.type
 
     # --- What the program calls -----------------------------------------------------------------
 
-    def declare(self, registry: EffectRegistry) -> EffectType[Any]:
+    def declare(self, registry: Registry) -> EffectType[Any]:
         """Register the effect with the worker.
 
         Raises:
@@ -496,7 +482,15 @@ class Effect(Generic[P]):
         )
         registry.add_effect_type(kind, warnings)
         self.type = kind
+        registry.abouts[self.name] = self.about
+        for function in self.handlers:
+            name, call = f"{self.name}.{function.name}", partial(self._call_done, function)
+            kind.settled_handlers[name] = in_transaction(function, self._runtime.sessions, call)
+            registry.subscriptions.append(Subscription(effect_topic(self.name), name, name))
         return kind
+
+    def _call_done(self, function: Taken, session: object, ended: Settlement) -> Any:
+        return function.call(session, self.result(ended))
 
     def _contract(self) -> Contract:
         """Return the provider's contract with what this effect adds to it."""

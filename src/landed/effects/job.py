@@ -27,10 +27,13 @@ from landed.effects.database.session import LedgerConnection
 from landed.effects.declaring.cron import CronSchedule
 from landed.effects.declaring.functions import Arguments, Taken, delay, taken
 from landed.effects.declaring.limits import LimitOptions
-from landed.effects.effect import Enqueued, Program
+from landed.effects.declaring.registry import Handler, Registry
+from landed.effects.effect import Enqueued
 from landed.effects.queue import outbox
+from landed.effects.runtime import Runtime
 from landed.effects.transactions.soon import within
 from landed.effects.transactions.tx import Tx
+from landed.effects.transactions.under_session import in_transaction
 from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import canonical_json
 
@@ -71,7 +74,7 @@ class Job(Generic[P]):
 
     def __init__(
         self,
-        program: Program,
+        runtime: Runtime,
         function: Callable[Concatenate[D, P], Any],
         *,
         name: str | None = None,
@@ -79,7 +82,7 @@ class Job(Generic[P]):
         schedule: CronSchedule | None = None,
         limits: LimitOptions | None = None,
     ) -> None:
-        self._program = program
+        self._runtime = runtime
         self.function: Taken = taken(function, name=name, limits=limits)
         self.name = self.function.name
         self.schedule = schedule
@@ -142,7 +145,7 @@ class Job(Generic[P]):
         key, document = self._arguments.kept(args, kwargs)
 
         def enqueue(session: Session) -> Enqueued:
-            tx = self._program.tx(session)
+            tx = self._runtime.join(session)
             found, created = tx.do_once(self.name, key, canonical_json(document), after=after)
             return Enqueued(key=key, created=created, state=_STATES[found.state])
 
@@ -160,7 +163,7 @@ class Job(Generic[P]):
         """
         stored_key = self._stored_key(key)
         return within(
-            db, lambda session: self._program.tx(session).cancel_job(self.name, stored_key)
+            db, lambda session: self._runtime.join(session).cancel_job(self.name, stored_key)
         )
 
     @overload
@@ -181,17 +184,25 @@ class Job(Generic[P]):
         stored_key, wait = self._stored_key(key), delay({"after": after}) or timedelta(0)
 
         def move(session: Session) -> bool:
-            return self._program.tx(session).reschedule_job(self.name, stored_key, after=wait)
+            return self._runtime.join(session).reschedule_job(self.name, stored_key, after=wait)
 
         return within(db, move)
 
     async def get(self, key: object, /) -> JobStatus | None:
         """Return the committed state of a job, or ``None`` if the key was never enqueued."""
-        return await self._program.query(partial(self._status, self._stored_key(key)))
+        return await self._runtime.query(partial(self._status, self._stored_key(key)))
 
     def get_sync(self, key: object, /) -> JobStatus | None:
         """Run :meth:`get` without an event loop."""
-        return self._program.query_sync(partial(self._status, self._stored_key(key)))
+        return self._runtime.query_sync(partial(self._status, self._stored_key(key)))
+
+    def declare(self, registry: Registry) -> None:
+        """Add the job and its schedule to the registry."""
+        run = in_transaction(self.function, self._runtime.sessions, self.run)
+        registry.jobs[self.name] = Handler(name=self.name, function=run, mismatch=self.mismatch)
+        registry.abouts[self.name] = self.about
+        if self.schedule is not None:
+            registry.schedules[self.name] = self.schedule
 
     def run(self, session: Any, arguments: bytes) -> Any:
         """Call the function with stored arguments."""

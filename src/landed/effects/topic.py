@@ -15,12 +15,13 @@ from sqlalchemy.orm import Session
 
 from landed.effects.declaring.effect_type import to_json
 from landed.effects.declaring.limits import LimitOptions, Limits
-from landed.effects.declaring.registry import Destination
-from landed.effects.effect import Program
+from landed.effects.declaring.registry import Destination, Registry
 from landed.effects.publishing.custom_sink import CustomSink
 from landed.effects.publishing.http_sink import HttpSink
+from landed.effects.publishing.log_sink import LogSink
 from landed.effects.publishing.publisher import PublishingSettings
 from landed.effects.publishing.sink import AsyncSink, OutgoingMessage, SendResult, Sink
+from landed.effects.runtime import Runtime
 from landed.effects.transactions.soon import within
 from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import NotExactError, canonical_json
@@ -32,7 +33,7 @@ class Topic:
 
     def __init__(
         self,
-        program: Program,
+        runtime: Runtime,
         name: str,
         url_or_sink: str | Sink | None,
         *,
@@ -50,7 +51,7 @@ class Topic:
                 f'Outbox {name}: on_failure={on_failure!r} is invalid. Pass "block" or "skip".'
             )
         self.name = name
-        self._program = program
+        self._runtime = runtime
         self._on_failure = on_failure
         self._secrets = [secret] if isinstance(secret, str) else secret
         self._url = url_or_sink if isinstance(url_or_sink, str) else None
@@ -99,7 +100,7 @@ class Topic:
         order_key = None if key is None else str(key)
 
         def store(session: Session) -> UUID:
-            return self._program.tx(session).publish(type, document, to=self.name, key=order_key)
+            return self._runtime.join(session).publish(type, document, to=self.name, key=order_key)
 
         return within(db, store)
 
@@ -133,14 +134,19 @@ class Topic:
         timeout_s = self._limits.timeout_s or PublishingSettings().timeout_s
         self.sink = HttpSink(url, keys=keys, timeout_s=timeout_s)
 
-    def destination(self) -> Destination:
-        """Return the registry entry of this outbox."""
-        return Destination(
+    def use_fake(self) -> None:
+        """Log the messages instead of sending them, for development mode."""
+        self.sink = LogSink()
+
+    def declare(self, registry: Registry) -> None:
+        """Add the outbox to the registry."""
+        destination = Destination(
             name=self.name,
             sink=_CurrentSink(self),
             blocks_on_failure=self._on_failure == "block",
             limits=self._limits,
         )
+        registry.add_destination(destination)
 
     def _check_sink(self, sink: object) -> None:
         if inspect.isclass(sink) or not callable(getattr(sink, "send", None)):

@@ -167,10 +167,10 @@ class _Route:
                     "from Landed. Use functools.wraps in that decorator."
                 )
             check_app(request.app)  # for an application whose lifespan did not run
-            if (background := self.once.store.unprepared()) is not None:
+            if (runtime := self.once.store.unprepared()) is not None:
                 # Tests may override the session. If this database matters, later() reports the failure.
                 with suppress(StorageError):
-                    await asyncio.to_thread(background.prepare)
+                    await asyncio.to_thread(runtime.prepare)
             exempt_from_thread_limit()
             await exchange.wait_for_duplicates()
             try:

@@ -8,13 +8,14 @@ import time
 from collections.abc import Mapping
 from datetime import timedelta
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final
 from uuid import UUID
 
 from sqlalchemy import Connection, Engine, inspect
 from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession, async_sessionmaker
 from sqlalchemy.orm import InstanceState, Session, scoped_session, sessionmaker
 
+from landed.effects.runtime import Runtime
 from landed.effects.transactions.under_session import session_factory
 from landed.idempotency.status import erase
 from landed.idempotency.tables import check_tables, create_tables
@@ -85,16 +86,6 @@ def scope_of(application: str, caller: str | None) -> str:
     return digest_parts(*(name.encode() for name in names)).hex()
 
 
-class Preparing(Protocol):
-    """The tables for effects and jobs, which an idempotent function may enqueue."""
-
-    @property
-    def is_prepared(self) -> bool: ...
-
-    def prepare(self) -> None:
-        """Create the tables."""
-
-
 class KeyStore:
     """The idempotency keys of one application.
 
@@ -126,7 +117,7 @@ class KeyStore:
             )
         self.sessions = database
         self.turns = Turns()
-        self.background: Preparing | None = None
+        self.runtime: Runtime | None = None
         """Its tables must exist before a function's transaction takes SQLite's write lock."""
 
     @property
@@ -174,15 +165,13 @@ class KeyStore:
         """
         return scope_of(self.name, None if caller is None else name_of(caller))
 
-    def unprepared(self) -> Preparing | None:
-        """Return ``background`` if its tables still have to be created."""
-        background = self.background
-        if background is None or background.is_prepared or self.sessions is None:
+    def unprepared(self) -> Runtime | None:
+        """Return the runtime if its tables still have to be created."""
+        runtime = self.runtime
+        if runtime is None or runtime.is_prepared or self.sessions is None:
             return None
         # A test's connection may hold SQLite's write lock already.
-        return (
-            background if isinstance(self.sessions.kw.get("bind"), Engine | AsyncEngine) else None
-        )
+        return runtime if isinstance(self.sessions.kw.get("bind"), Engine | AsyncEngine) else None
 
     async def purge_responses(self, older_than: timedelta) -> int:
         """Erase responses that were stored longer ago, and return their number. The keys stay."""

@@ -236,8 +236,8 @@ class OnceFunction:
         Raises:
             IdempotencyError: the key was rejected, or the database is busy.
         """
-        if (background := self.store.unprepared()) is not None:
-            background.prepare()
+        if (runtime := self.store.unprepared()) is not None:
+            runtime.prepare()
         turn = request.key and self.store.turns.taken(_turn_name(request), wait_s=self.wait)
         call = _Call(self, request, arguments, render, render_error, is_retrying)
         with turn or nullcontext():
@@ -256,8 +256,8 @@ class OnceFunction:
         is_retrying: bool = False,
     ) -> Result:
         """Call an async function like ``run``."""
-        if (background := self.store.unprepared()) is not None:
-            await asyncio.to_thread(background.prepare)
+        if (runtime := self.store.unprepared()) is not None:
+            await asyncio.to_thread(runtime.prepare)
         turn = request.key and self.store.turns.taken_async(_turn_name(request), wait_s=self.wait)
         call = _Call(self, request, arguments, render, render_error, is_retrying)
         result: Result

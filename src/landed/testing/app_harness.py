@@ -27,31 +27,23 @@ from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import DATABASE_CLOCK, LedgerConnection, LedgerContext
 from landed.effects.database.tables import schedule
 from landed.effects.database.tables.sending import DIGEST_KEY
-from landed.effects.declaring.effect_type import EffectType
-from landed.effects.declaring.events import Settlement
 from landed.effects.effect import Effect
 from landed.effects.publishing.sink import Delivered, OutgoingMessage
 from landed.effects.queue import subscriptions
 from landed.effects.queue.agent import Agent, shielded
 from landed.effects.queue.reviews import ALERT_QUEUE
-from landed.effects.records import contracts, settle
-from landed.effects.records.effect_view import view_by_key
-from landed.effects.records.effects import Cause, effect_queue
+from landed.effects.records import contracts
 from landed.effects.rules.answers import Success
 from landed.effects.sending.api import Smtp
-from landed.effects.sending.context import WorkerContext
 from landed.effects.topic import Topic
-from landed.effects.transactions.tx import Tx
 from landed.shared.clock import MonotonicMs, SystemClock, WallMs
 from landed.shared.errors import ConfigurationError
 from landed.testing.network import is_database_port, watch_network
 from landed.webhooks.deliveries.events import RejectedDelivery
-from landed.webhooks.handling.events import settlement_of
 from landed.webhooks.handling.failures import FailedHandling
 from landed.webhooks.receiving.in_transaction import receive_within
 from landed.webhooks.replays.agent import ReplayAgent
 from landed.webhooks.source import Source
-from landed.webhooks.worker import agents_of
 
 R = TypeVar("R")
 Answer = httpx.Response | Exception | Callable[[httpx.Request], httpx.Response]
@@ -90,16 +82,13 @@ async def harness(
         now: An aware datetime at which Landed's clock starts. Only :meth:`Harness.settle` advances it.
         allow_hosts: Hosts that effects may really connect to, such as a local fake of a provider.
     """
-    background, sessions = landed.background, landed.background.sessions
+    sessions = landed.runtime.sessions
     configuration = dict(sessions.kw)
     with ExitStack() as stack:
         stack.callback(sessions.kw.update, configuration)
         stack.callback(sessions.kw.clear)
-        stack.callback(background.forget_ledger)
         sessions.configure(bind=conn, join_transaction_mode="create_savepoint")
-        background.ledger_on(str(configuration["bind"].url))
         made = Harness(landed, conn, now=now, allow_hosts=allow_hosts)
-        stack.enter_context(patch.object(background, "world", made))
         await made._start(stack)
         yield made
 
@@ -115,9 +104,7 @@ class Harness:
         now: datetime | None,
         allow_hosts: Iterable[str],
     ) -> None:
-        self._background = landed.background
-        self._name = landed.name
-        self._registry = landed.background.ledger.registry
+        self._landed = landed
         self._conn = conn
         start_s = SystemClock().wall_ms() / 1000 if now is None else now.timestamp()
         self._clock = _Clock(int(start_s * 1_000_000))
@@ -127,7 +114,7 @@ class Harness:
             for address in (host, *(str(info[4][0]) for info in socket.getaddrinfo(host, None)))
         }
         self._sent: list[tuple[str, Mapping[str, Any]]] = []
-        self._sinks = {name: _RecordingSink() for name in self._background.topics}
+        self._sinks = {name: _RecordingSink() for name in self._landed._topics}
         self._answers: dict[str, Answer] = {}
         self._errors: list[BaseException] = []
         self._working = asyncio.Lock()
@@ -183,44 +170,6 @@ class Harness:
             self._clock.us = max(self._clock.us, next_us)
             step_us = _STEP_US if await self._work(self._agents) else step_us * 2
 
-    # --- Called by the application, in place of its own connections ---------------------------------
-
-    async def settled(
-        self,
-        effect_type: EffectType[Any],
-        key: str,
-        arguments: Any,
-        *,
-        wait: float,
-        **options: Any,
-    ) -> Settlement:
-        """Implement ``effect.now``: enqueue the effect, and run its recipient's queue."""
-        del wait  # the clock does not advance
-
-        def enqueue(db: LedgerConnection) -> None:
-            tx = Tx(db, self._registry, cause=Cause(kind=settle.CALL, id=str(db.new_id())))
-            tx.request(effect_type, key, arguments, **options)
-
-        await self._database.transact(enqueue)
-        queue = effect_queue(effect_type.recipient)
-        await self._work([agent for agent in self._agents if agent.name == queue])
-        return cast("Settlement", await self._find(effect_type, key))
-
-    async def _find(self, effect_type: EffectType[Any], key: str) -> Settlement | None:
-        """Read the state of an effect."""
-        found = await self.query(
-            lambda db: view_by_key(db, effect_type.recipient, effect_type.name, key)
-        )
-        return None if found is None else settlement_of(found)
-
-    async def query(self, work: Callable[[LedgerConnection], R]) -> R:
-        """Read on the test's connection."""
-        return await _run(self._conn, lambda conn: work(self._database.context.on(conn)))
-
-    def query_sync(self, work: Callable[[LedgerConnection], R]) -> R:
-        """Run ``query`` without awaiting. The test's connection must be synchronous."""
-        return work(self._database.context.on(_sync(self._conn)))
-
     # --- Setup ------------------------------------------------------------------------------------
 
     async def _start(self, stack: ExitStack) -> None:
@@ -228,51 +177,51 @@ class Harness:
         conn = _sync(self._conn)
         event.listen(conn, "before_cursor_execute", self._clock.rewrite, retval=True)
         stack.callback(event.remove, conn, "before_cursor_execute", self._clock.rewrite)
-        context = self._background.ledger.ledger_context = await _run(self._conn, self._prepare)
+        runtime = self._landed.runtime
+        context = await _run(self._conn, self._create_tables)
         self._database = _SavepointDatabase(self._conn, context)
-        if self._background.feed is not None:
-            await self._background.feed.start_in_test(self._database)
-        for name, topic in self._background.topics.items():
+        stack.enter_context(runtime.borrow(self._database))
+        stack.enter_context(patch.object(runtime, "note", self._note))
+        # The same jitter in every run.
+        stack.enter_context(patch.object(runtime, "chance", random.Random(0)))  # noqa: S311
+        runtime.run_queue = self._run_queue
+        self._registry = runtime.registry
+        await self._database.transact(self._register)
+        if self._landed._feed is not None:
+            await self._landed._feed.start_in_test(self._database)
+        for name, topic in self._landed._topics.items():
             stack.enter_context(patch.object(topic, "sink", self._sinks[name]))
-        for effect in self._background.effects.values():
+        for effect in self._landed._effects.values():
             if effect.api is not None:
                 transport = httpx.MockTransport(self._respond)
                 stack.enter_context(patch.object(effect.api, "transport", transport))
             for role in ("sender", "looker", "sealer"):
                 if (function := getattr(effect.type, role)) is not None:
                     setattr(effect.type, role, partial(self._call_effect, effect, role, function))
-        worker_context = WorkerContext(
-            engine=conn.engine,
-            ledger_context=context,
-            registry=self._registry,
-            worker="harness",
-            note=self._note,
-            chance=random.Random(0),  # noqa: S311  # the same jitter in every run
-            make_database=lambda *_: self._database,
-        )
         # One attempt at a time, since effects may read from the one connection. Replays and alerts need
         # connections of their own.
         self._agents = [
             agent
-            for agent in agents_of(worker_context, slots=1)
+            for agent in self._landed.worker(concurrency=1).agents
             if agent.name != ALERT_QUEUE and not isinstance(agent, ReplayAgent)
         ]
 
-    def _prepare(self, conn: Connection) -> LedgerContext:
+    def _create_tables(self, conn: Connection) -> LedgerContext:
         migrations.migrate_within(conn, migrations.LEDGER)
         # Python's SQLite driver begins a transaction at the first write. An earlier savepoint would commit.
         conn.execute(delete(schedule).where(false()))
         key = metadata.read(conn, DIGEST_KEY)
         assert key is not None, "created with the tables"
-        context = _SimulatedContext(self._name, key.encode(), self._clock)
-        for kind in self._registry.effect_types.values():
-            contracts.register(context.on(conn), kind.recipient, kind.contract)
-        feed = self._background.feed
-        subscribed = self._background._subscriptions() + (feed.subscriptions() if feed else [])
-        subscriptions.register(conn, subscribed)
-        return context
+        return _SimulatedContext(self._landed.name, key.encode(), self._clock)
+
+    def _register(self, db: LedgerConnection) -> None:
+        contracts.register_all(db, self._registry)
+        subscriptions.register(db.conn, self._registry.subscriptions)
 
     # --- Working ----------------------------------------------------------------------------------
+
+    async def _run_queue(self, queue: str) -> None:
+        await self._work([agent for agent in self._agents if agent.name == queue])
 
     async def _work(self, agents: Sequence[Agent]) -> bool:
         """Run the loops until none has due work. Return whether there was any."""

@@ -171,7 +171,7 @@ class _ProgramRun:
     def __init__(self, app: Any, *, crashes_at: int | None) -> None:
         self.app = app
         self.landed: Landed = app if isinstance(app, Landed) else app.landed
-        self.url: URL = self.landed.background.sessions.kw["bind"].url
+        self.url: URL = self.landed.runtime.sessions.kw["bind"].url
         self.passed: list[Boundary] = []
         self.sent_within: list[str] = []
         self.has_begun = False
@@ -241,9 +241,9 @@ async def _run_program(
             run.has_begun = True
         await settle(landed)
 
-    started = await landed.start()
+    await landed.start()
     _instrument(landed)
-    for engine in (started.engine, landed.background.sessions.kw["bind"]):
+    for engine in (landed.runtime.engine, landed.runtime.sessions.kw["bind"]):
         _runs[id(engine.dialect)] = run
     others = asyncio.all_tasks()
     token = _current_run.set(run)
@@ -278,10 +278,10 @@ async def _close(landed: Landed) -> None:
     try:
         await landed.close()
     finally:
-        for topic in landed.background.topics.values():
+        for topic in landed._topics.values():
             if topic.sink is not None:
                 await topic.sink.close()
-        await _call(lambda engine: engine.dispose(), landed.background.sessions.kw["bind"])
+        await _call(lambda engine: engine.dispose(), landed.runtime.sessions.kw["bind"])
 
 
 def _unfinished(db: LedgerConnection) -> str | None:
@@ -299,11 +299,11 @@ def _unfinished(db: LedgerConnection) -> str | None:
 async def _examine(run: _ProgramRun, boundary: Boundary | None, of: int, check: Step[Any]) -> None:
     """Check the state after a run, and close the application."""
     _runs.clear()  # what `check` commits is no boundary
-    background = run.landed.background
+    runtime = run.landed.runtime
     try:
         if run.sent_within:
             raise BoundaryError(boundary, of, "a handler sends nothing", run.sent_within[0])
-        broken = await background.query(broken_invariants)
+        broken = await runtime.query(broken_invariants)
         if broken:
             first = broken[0]
             more = f", and {len(broken) - 1} more" if len(broken) > 1 else ""
@@ -319,7 +319,7 @@ async def _examine(run: _ProgramRun, boundary: Boundary | None, of: int, check: 
         except Exception as error:
             error.add_note(f"after a crash at: {boundary}" if boundary else "without any crash")
             raise
-        if unfinished := await background.query(_unfinished):
+        if unfinished := await runtime.query(_unfinished):
             raise BoundaryError(boundary, of, "every handler and job commits", unfinished)
     finally:
         await _close(run.landed)
@@ -330,8 +330,7 @@ async def _examine(run: _ProgramRun, boundary: Boundary | None, of: int, check: 
 
 def _instrument(landed: Landed) -> None:
     """Make the application's effects and sinks pass boundaries where they await."""
-    started = landed.background.ledger
-    registry = started.registry
+    registry = landed.runtime.registry
     for effect_type in registry.effect_types.values():
         for role in ("sender", "looker", "sealer"):
             function = getattr(effect_type, role)
@@ -339,13 +338,7 @@ def _instrument(landed: Landed) -> None:
                 setattr(effect_type, role, _stepping(function, effect_type.name))
     for name, destination in registry.destinations.items():
         registry.destinations[name] = replace(destination, sink=_Sink(destination.sink, name))
-    wait = started.wait
-
-    async def work_then_wait(*args: Any, **kwargs: Any) -> Any:
-        await started.worker().run_until_idle()  # `effect.now` needs a worker
-        return await wait(*args, **kwargs)
-
-    vars(started)["wait"] = work_then_wait
+    landed.runtime.run_queue = lambda _: landed.worker().run_until_idle()  # for `effect.now`
 
 
 class _Sink:

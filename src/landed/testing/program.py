@@ -27,7 +27,7 @@ async def deliver(landed: Landed, source: str, type: str, data: Any, *, id: str 
         AssertionError: The application did not acknowledge it.
     """
     await landed.start()
-    headers, body = landed.background.sources[source].vendor.sign(type, data, id)
+    headers, body = landed.intake.sources[source].vendor.sign(type, data, id)
     transport = httpx.ASGITransport(landed.asgi(only="webhooks"))
     async with httpx.AsyncClient(transport=transport, base_url="http://test") as client:
         response = await client.post(f"/{source}", content=body, headers=headers)
@@ -40,19 +40,19 @@ async def settle(landed: Landed) -> None:
     Work that was enqueued with ``after=`` runs last, earliest first. No other worker may use the database,
     because its attempts would count as abandoned.
     """
-    started = await landed.start()
+    await landed.start()
 
     async def pass_time(work: Any) -> Any:
         token = is_time_passing.set(True)
         try:
-            return await asyncio.to_thread(transact, started.engine, work)
+            return await asyncio.to_thread(transact, landed.runtime.engine, work)
         finally:
             is_time_passing.reset(token)
 
     for _ in range(_DELAYS_MAX):
         for _ in range(_ROUNDS):
             await pass_time(_expire_leases)
-            if await started.worker().run_until_idle() == 0:
+            if await landed.worker().run_until_idle() == 0:
                 break
         if not await pass_time(_end_next_delay):
             break

@@ -2,30 +2,34 @@
 
 from __future__ import annotations
 
+import asyncio
 import inspect
 import math
+import os
 import re
 import typing
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from datetime import timedelta
-from functools import partial
+from functools import cache, partial
+from threading import Lock
 from typing import Any, Final, Protocol, TypeVar, Unpack
 from uuid import UUID
 
-from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
-from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
 
 from landed.effects.declaring.events import ReceivedEvent
 from landed.effects.declaring.functions import Taken, taken
-from landed.effects.declaring.limits import LimitOptions, Limits
+from landed.effects.declaring.limits import LimitOptions
+from landed.effects.declaring.registry import Handler, Registry
 from landed.effects.queue.subscriptions import Subscription, event_topic
-from landed.effects.transactions.tx import Tx
-from landed.effects.transactions.under_session import opened, session_factory, session_in
+from landed.effects.runtime import Runtime, Secrets
+from landed.effects.transactions.under_session import (
+    in_transaction,
+)
 from landed.shared.errors import ConfigurationError
-from landed.webhooks.declaring.declarations import Declarations
 from landed.webhooks.declaring.event_type import check_of
-from landed.webhooks.declaring.registry import Handler
 from landed.webhooks.deliveries.events import (
     DeliveredEvent,
     IdentityRule,
@@ -34,18 +38,22 @@ from landed.webhooks.deliveries.events import (
 from landed.webhooks.deliveries.producers import (
     EventType,
     Invalid,
+    Producer,
     SchemaCheck,
     UnsupportedVersionError,
 )
-from landed.webhooks.handling.in_session import InSession
-from landed.webhooks.receiving.asgi import HttpResponse, answer_challenge, respond, with_query
+from landed.webhooks.receiving.asgi import (
+    HttpResponse,
+    WebhookApp,
+    answer_challenge,
+    respond,
+    with_query,
+)
 from landed.webhooks.receiving.parsing import Headers, read_vendor_events
 from landed.webhooks.receiving.receive import Receiver
 from landed.webhooks.vendors import Provider
 
 F = TypeVar("F", bound=Callable[..., Any])
-Sessions = sessionmaker[Session] | async_sessionmaker[AsyncSession]
-"""The application's session factory."""
 OrderBy = str | Callable[[ReceivedEvent[Any]], object]
 """A template over ``event.object``, such as ``"{customer}"``, or a function of the event."""
 
@@ -71,22 +79,6 @@ class WebhookResponse:
     status_code: int
     headers: Mapping[str, str]
     body: bytes
-
-
-class Application(Protocol):
-    """The part of the application that a source uses."""
-
-    def check_open(self, name: str) -> None:
-        """Raise ``ConfigurationError`` if the application has already started."""
-
-    def tx(self, session: Session) -> Tx:
-        """Join a session's transaction."""
-
-    def receiver(self) -> Receiver:
-        """Return the receiver. Starts the application if necessary."""
-
-    async def receiver_async(self) -> Receiver:
-        """Return the receiver without blocking the event loop."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,7 +107,7 @@ class Source:
 
     def __init__(
         self,
-        application: Application,
+        intake: Intake,
         vendor: Provider,
         *,
         ignore: Iterable[str] = (),
@@ -127,7 +119,7 @@ class Source:
     ) -> None:
         self.vendor = vendor
         self.name = name = vendor.name
-        self._application = application
+        self._intake = intake
         self._handlers: list[_Handler] = []
         self._ignore = frozenset(_strings(name, "ignore", ignore))
         self._order_by = _order_function(name, order_by)
@@ -185,7 +177,7 @@ class Source:
 
         def declare(function: F) -> F:
             spec = taken(function, name=name, limits=limits)
-            self._application.check_open(spec.name)
+            self._intake.runtime.check_not_started(spec.name)
             if len(spec.parameters) != 1:
                 raise ConfigurationError(
                     f"{spec.name} handles an event: write `{spec.name}(event: ReceivedEvent, "
@@ -223,7 +215,7 @@ class Source:
         """
         if db is not None and not isinstance(db, AsyncSession):
             raise TypeError("receive() takes an AsyncSession. With a Session, call receive_sync().")
-        receiver = await self._application.receiver_async()
+        receiver = (await self._intake.app()).intake
         if db is not None:
             return await db.run_sync(
                 lambda sync: self.receive_sync(headers, body, sync, query=query)
@@ -248,10 +240,10 @@ class Source:
                 "receive_sync() takes a Session. With an AsyncSession, await receive()."
             )
         lines = _header_lines(headers, body, query)
-        receiver = self._application.receiver()
+        receiver = self._intake.app_sync().intake
         response = answer_challenge(receiver, self.name, lines, body)
         if response is None:
-            conn = None if db is None else self._application.tx(db).conn
+            conn = None if db is None else self._intake.runtime.join(db).conn
             response = respond(
                 receiver, self.name, receiver.receive_sync(self.name, lines, body, conn)
             )
@@ -262,8 +254,7 @@ class Source:
         """The handled event types, in order of registration."""
         return list(dict.fromkeys(handler.type for handler in self._handlers))
 
-    def subscriptions(self) -> list[Subscription]:
-        """Return the handlers in the form in which other releases learn of them."""
+    def _subscriptions(self) -> list[Subscription]:
         return [
             Subscription(
                 event_topic(self.name, handler.type, handler.version),
@@ -274,11 +265,12 @@ class Source:
             for handler in self._handlers
         ]
 
-    def declare(self, ledger: Declarations, sessions: Sessions) -> None:
+    def declare(self, registry: Registry) -> None:
         """Add the source and its handlers to the registry."""
         vendor, types = self.vendor, self.types
-        ledger.producer(
-            self.name,
+        sessions = self._intake.runtime.sessions
+        producer = Producer(
+            namespace=self.name,
             authentication=vendor,
             types={type: EventType(name=type, validate=self._validate) for type in types},
             ignore=self._ignore | (set(vendor.ignored) - set(types)),
@@ -295,8 +287,10 @@ class Source:
             max_age_s=self._max_age_s,
             retry_s=self._max_age_s,  # no later retry is accepted
         )
+        registry.add_producer(producer)
+        registry.subscriptions += self._subscriptions()
         for handler in self._handlers:
-            ledger.registry.add_handler(
+            registry.add_handler(
                 Handler(
                     name=handler.name_as(self.name, handler.function.name),
                     function=in_transaction(handler.function, sessions, handler.call),
@@ -457,61 +451,60 @@ def _response(response: HttpResponse) -> WebhookResponse:
     return WebhookResponse(status, {name.decode(): value.decode() for name, value in headers}, body)
 
 
-def in_transaction(
-    function: Taken, sessions: Sessions, call: Callable[[Any, Any], Any]
-) -> Callable[..., Any]:
-    """Make a handler of a ledger out of ``call``, which calls the function with (session, argument).
+class Intake:
+    """An application's webhook sources, and the receiver that they share."""
 
-    Raises:
-        ConfigurationError: the program has another kind of sessions.
-    """
-    sessions = session_factory(sessions, function.session_class)
-    if isinstance(sessions, async_sessionmaker):
-        if not function.is_async:
-            raise _other_kind(function, "async", "async def")
+    def __init__(self, runtime: Runtime) -> None:
+        self.runtime = runtime
+        self.sources: dict[str, Source] = {}
+        self._app: WebhookApp | None = None
+        self._lock = Lock()
 
-        async def run_async(session: AsyncSession, argument: Any) -> None:
-            returned = call(session, argument)
-            while inspect.isawaitable(returned):  # including `return helper(db)` without `await`
-                returned = await returned
-            _check_finished(returned)
-
-        return InSession(run_async, sessions, function.limits)
-    if function.is_async:
-        raise _other_kind(function, "plain", "def")
-    return _SyncHandler(call, sessions, function.limits)
-
-
-@dataclass(frozen=True)
-class _SyncHandler:
-    """Calls a synchronous function with a session of the application, in the handler's transaction."""
-
-    call: Callable[[Any, Any], Any]
-    sessions: sessionmaker[Session]
-    limits: Limits
-
-    def __call__(self, tx: Tx, argument: Any) -> None:
-        with session_in(tx, self.sessions) as session, opened():
-            _check_finished(self.call(session, argument))
-
-
-def _check_finished(returned: object) -> None:
-    """Raise if a function returned its work instead of doing it, so that it is not marked as done."""
-    if inspect.iscoroutine(returned):
-        returned.close()
-    if (
-        inspect.isawaitable(returned)
-        or inspect.isgenerator(returned)
-        or inspect.isasyncgen(returned)
-    ):
-        raise TypeError(
-            f"The function returned an unfinished {type(returned).__name__}, so its work was not done. "
-            "Remove `yield`. With a synchronous session, write the function and its helpers with `def`."
+    def add(self, source: Source) -> None:
+        """Register a source."""
+        self.runtime.check_not_started(source.name)
+        if self.sources.setdefault(source.name, source) is not source:
+            raise ConfigurationError(
+                f"There is already a source named {source.name!r}. Give the second one another name: "
+                f'landed.webhooks(…, name="{source.name}_2").'
+            )
+        vendor = source.vendor
+        fake = cache(vendor.made_up)  # the same at each start
+        self.runtime.declarations.append(source.declare)
+        self.runtime.secrets[source] = Secrets(
+            vendor.load, lambda: vendor.load(fake()), is_outbound=False
         )
 
+    async def app(self) -> WebhookApp:
+        """Return the ASGI application, which has one path for each source. Starts Landed if necessary."""
+        return self._app or await asyncio.to_thread(self.app_sync)
 
-def _other_kind(function: Taken, kind: str, write: str) -> ConfigurationError:
-    return ConfigurationError(
-        f"{function.name}: Landed was given {'an' if kind == 'async' else 'a'} {kind} sessionmaker, so "
-        f"write `{write} {function.name}`"
-    )
+    def app_sync(self) -> WebhookApp:
+        """Call ``app`` without an event loop."""
+        if self._app is not None:
+            return self._app
+        self.runtime.load_secrets(os.environ)
+        self.runtime.prepare()
+        return self.open()
+
+    def open(self, *, is_grouping: bool = True) -> WebhookApp:
+        """Create the ASGI application, unless it exists. The runtime must be prepared."""
+        runtime = self.runtime
+        with self._lock:
+            self._app = self._app or WebhookApp(
+                Receiver(
+                    runtime.engine,
+                    runtime.ledger_context,
+                    runtime.registry,
+                    note=runtime.note,
+                    is_grouping=is_grouping,
+                    notify=runtime.notify,
+                )
+            )
+            return self._app
+
+    async def close(self) -> None:
+        """Respond to the deliveries in progress, and stop the receiver."""
+        if self._app is not None:
+            await self._app.intake.close()
+            self._app = None

@@ -1,4 +1,4 @@
-"""A worker: all queues of a ledger together, until the stop.
+"""A worker: the loops of all of an application's queues.
 
 Workers need no leader and no session: any number of them may do any queues.
 """
@@ -6,19 +6,23 @@ Workers need no leader and no session: any number of them may do any queues.
 from __future__ import annotations
 
 import asyncio
+import os
+import socket
 from collections.abc import Iterable, Sequence
 
+from landed.effects.database.ledger_database import LedgerDatabase
+from landed.effects.declaring.registry import Registry
 from landed.effects.publishing import publishers
 from landed.effects.queue.agent import GRACE_S, Agent, WorkerRun, run
 from landed.effects.queue.wakeup import Wakeup
 from landed.effects.reconciling.reconciler import Reconciler
 from landed.effects.reconciling.rescuer import Rescuer
+from landed.effects.runtime import Runtime
 from landed.effects.sending.context import WorkerContext
 from landed.effects.sending.executor import Executor
 from landed.effects.sending.rate_limit import RateLimiter
 from landed.shared.errors import ConfigurationError
 from landed.shared.instrumentation import EventCallback
-from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.declaring.retention import check_retention
 from landed.webhooks.handling.handlers import HandlerAgent
 from landed.webhooks.handling.scheduler import Scheduler
@@ -27,13 +31,39 @@ from landed.webhooks.operations.housekeeping import Housekeeper
 from landed.webhooks.replays.agent import ReplayAgent
 
 
+def create_worker(
+    runtime: Runtime,
+    *,
+    queues: Iterable[str] | None = None,
+    concurrency: int | None = None,
+    grace_s: float = GRACE_S,
+) -> Worker:
+    """Return a worker for a prepared runtime. The lifespan, ``landed worker`` and the harness all use this.
+
+    Raises:
+        ConfigurationError: A queue does not exist, or a retention period is too short.
+    """
+    borrowed = runtime.borrowed
+    context = WorkerContext(
+        engine=runtime.engine if borrowed is None else borrowed.engine,
+        ledger_context=runtime.ledger_context,
+        registry=runtime.registry,
+        worker=f"{socket.gethostname()}/{os.getpid()}",
+        note=runtime.note,
+        chance=runtime.chance,
+        make_database=LedgerDatabase if borrowed is None else lambda *_: borrowed,
+    )
+    agents = agents_of(context, queues=queues, slots=concurrency)
+    return Worker(agents, note=runtime.note, grace_s=grace_s, wake_up=runtime.wakeup)
+
+
 def agents_of(
     worker_context: WorkerContext, *, queues: Iterable[str] | None = None, slots: int | None = None
 ) -> list[Agent]:
-    """The agents of a ledger's queues.
+    """Return the loops of an application's queues.
 
     Args:
-        worker_context: the ledger's.
+        worker_context: The state that the loops share.
         queues: which ones; None: all. A name takes every queue that begins with it.
         slots: The slots that handlers and jobs share, and an upper bound on the attempts per recipient.
 

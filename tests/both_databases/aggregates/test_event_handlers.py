@@ -98,14 +98,14 @@ class Cards(Program):
 
     def assert_consistent(self) -> None:
         with self.db.engine.connect() as conn:
-            assert invariants.check(self.landed.ledger.ledger_context.on(conn)) == []
+            assert invariants.check(self.landed.runtime.ledger_context.on(conn)) == []
 
     def kill_at(self, point: str | None) -> None:
         def on_event(name, fields) -> None:
             if name == "crash_point" and fields["point"] == point:
                 raise Killed
 
-        self.landed.ledger.note = on_event
+        self.landed.runtime.note = on_event
 
 
 @asynccontextmanager
@@ -148,7 +148,7 @@ async def test_one_event_causes_one_effect(ledger_db):
         assert receipt.subject == "Card/gift-1"
         assert [effect.state for effect in cards.rows(effects)] == ["confirmed"]
         assert [request.content for request in cards.asked] == [b'{"card":"gift-1"}']
-        assert await cards.landed.ledger.worker().run_until_idle() == 0
+        assert await cards.landed.worker().run_until_idle() == 0
 
 
 @pytest.mark.parametrize(

@@ -126,7 +126,7 @@ def give_up(program: Program, approver: str | None) -> None:
             key="1",
             seen_us=Todo(db).now_us + 10**6,
         )
-        decide(db, program.landed.ledger.registry, incident.cause, press)
+        decide(db, program.landed.runtime.registry, incident.cause, press)
 
     (incident,) = incidents(program)
     program.db.transact(press)

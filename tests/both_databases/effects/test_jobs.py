@@ -57,7 +57,7 @@ def add_cron_job(app: Program, cron: str, *, name: str = "report", **options: An
 
 def new_worker(app: Program, now: Any) -> Any:
     """Return a worker without any state in memory, whose scheduler reads the time from ``now()``."""
-    worker = app.landed.ledger.worker(queues=["handle"])
+    worker = app.landed.worker(queues=["handle"])
     worker.agents[0].now = now
     return worker
 
@@ -92,7 +92,7 @@ async def test_three_workers_that_crash_run_each_tick_once_across_daylight_savin
             for number, cron in enumerate(TICKS[start]):
                 add_cron_job(app, cron, name=f"job{number}")
             await stack.enter_async_context(app)
-            app.landed.ledger.note = crash_sometimes
+            app.landed.runtime.note = crash_sometimes
         workers = [new_worker(app, lambda: now) for app in apps]
         while now < start + timedelta(minutes=170):
             for index in rng.sample(range(3), 3):
@@ -127,7 +127,8 @@ def report(db: Session, tick: datetime) -> None:
     time.sleep(0.3)
 
 async def main():
-    worker = (await landed.start()).worker()
+    await landed.start()
+    worker = landed.worker()
     elapsed = lambda: timedelta(minutes=min(150, 10 * (time.time() - started_s)))
     worker.agents[0].now = lambda: start + elapsed()
     await worker.run()
@@ -252,7 +253,7 @@ async def test_a_pending_job_is_moved_earlier_or_later_even_after_it_was_claimed
     async with Clinic(ledger_db) as app:
         app.call("later", "earlier", after=3 * DAY)
         app.call("later", "later")
-        (agent,) = app.landed.ledger.worker(queues=["handle"]).agents
+        (agent,) = app.landed.worker(queues=["handle"]).agents
         (claimed,) = await agent.take(5)
         assert app.call("reschedule", "later", after=DAY)
         assert app.call("reschedule", "earlier", after=timedelta(0))

@@ -75,7 +75,7 @@ async def test_the_official_library_and_landed_both_accept_what_is_sent(
                 standardwebhooks.Webhook(SECRET).verify(request.body + b" ", headers)
             url = "http://receiver/cloudevents"
             assert (await client.post(url, content=request.body, headers=headers)).is_success
-    await receiver.ledger.worker().run_until_idle()
+    await receiver.worker().run_until_idle()
     await receiver.close()
     engine.dispose()
     assert received == [(str(message_id), {"sku": "ü", "id": 2**60 + 1})]

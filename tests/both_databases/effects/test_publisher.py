@@ -39,7 +39,7 @@ class Shop:
         self.sessions = sessionmaker(db.open())
         self.processes: list[Landed] = []
         self.topic = self.process().outbox("bus", Bus())
-        self.processes[0].background.prepare()
+        self.processes[0].runtime.prepare()
 
     def process(self) -> Landed:
         self.processes.append(Landed(LEDGER, self.sessions))
@@ -59,17 +59,17 @@ def shop(db: LedgerDb) -> Iterator[Shop]:
             yield made
         finally:
             for landed in made.processes:
-                landed.ledger.close()
+                landed.runtime.close()
 
 
 def agent_of(landed: Landed, queue: str, *, note: Any = None, clock: Any = None) -> Any:
     """Start the application and return one loop of its worker, for the test to step through."""
-    landed.background.prepare()
+    landed.runtime.prepare()
     if note is not None:
-        landed.ledger.note = note
+        landed.runtime.note = note
     if clock is not None:
-        object.__setattr__(landed.ledger.ledger_context, "clock", clock)
-    (agent,) = landed.ledger.worker(queues=[queue]).agents
+        object.__setattr__(landed.runtime.ledger_context, "clock", clock)
+    (agent,) = landed.worker(queues=[queue]).agents
     return agent
 
 

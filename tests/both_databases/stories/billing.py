@@ -104,7 +104,7 @@ async def _tombstone(api: ApiClient) -> Found | Tombstoned:
 
 async def run_worker(landed: Landed, *queues: str) -> int:
     """Run the real worker, without its delays, until it is idle. No ``queues`` means all of them."""
-    runtime = landed.ledger
+    runtime = landed.runtime
     context = WorkerContext(
         engine=runtime.engine,
         ledger_context=runtime.ledger_context,
@@ -176,7 +176,7 @@ class Billing:
             set_terms.later(db, event.data.id, event.data.version, event.data.days)
 
         self.collect, self._set_terms = collect, set_terms
-        landed.ledger.note = note  # crash points are reported as log events
+        landed.runtime.note = note  # crash points are reported as log events
         self.client = httpx.AsyncClient(
             transport=httpx.ASGITransport(landed.asgi()), base_url="http://billing"
         )
@@ -204,7 +204,7 @@ class Billing:
     async def recover(self) -> None:
         """Expire the leases and send deadlines of dead workers, and continue their work."""
         for _ in range(3):
-            with self.landed.ledger.engine.begin() as conn:
+            with self.landed.runtime.engine.begin() as conn:
                 conn.execute(update(schedule).values(lease_until=1, ready_at=1))
                 conn.execute(update(effects).values(send_deadline=1))
             await self.work()
@@ -238,7 +238,7 @@ class Billing:
         return self.bus.read_text().split() if self.bus.exists() else []
 
     def check(self) -> None:
-        invariants(self.landed.ledger)
+        invariants(self.landed.runtime)
 
 
 @asynccontextmanager

@@ -109,7 +109,7 @@ async def test_a_worker_that_slept_through_its_rescue_makes_no_second_charge(
         await is_done_once(service)
         assert len({seen.key for seen in bank.requests}) == 1
         assert len(bank.requests) == 2, "the sleeper sent as well, under the same key"
-        with service.landed.ledger.engine.connect() as conn:
+        with service.landed.runtime.engine.connect() as conn:
             first, second = conn.execute(select(attempts).order_by(attempts.c.attempt_no)).all()
         assert (first.outcome, second.outcome) == ("abandoned", "success")
         assert first.late_outcome == "success", "its late answer is on record"
@@ -143,7 +143,7 @@ async def test_a_schedule_that_is_lost_with_the_process_costs_nothing(
     killed(point, ledger_db, bank, bus)
     ledger_db.transact(lambda conn: conn.execute(delete(schedule)))
     async with billing(ledger_db, bank, bus) as service:
-        ledger_context = service.landed.ledger.ledger_context
+        ledger_context = service.landed.runtime.ledger_context
         ledger_db.transact(lambda conn: rebuild.rebuild_schedule(ledger_context.on(conn)))
         await service.recover()
         await is_done_once(service)
@@ -154,7 +154,7 @@ async def test_a_full_disk_is_no_acknowledgement_and_leaves_no_half_rows(
     ledger_db: LedgerDb, bank: FaultyRecipient, bus: Path
 ):
     async with billing(ledger_db, bank, bus) as service:
-        engine = service.landed.ledger.engine
+        engine = service.landed.runtime.engine
         pages = 0
 
         def bound(conn: object) -> None:

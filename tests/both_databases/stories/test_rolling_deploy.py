@@ -154,7 +154,7 @@ class Deployment:
                 await self.deliver(shop, rng.choice(self.events))
             case "one round":  # of the handlers or of the effects, so that work stops halfway
                 queue = rng.choice(["handle", "effect"])
-                await shop.landed.ledger.worker(queues=[queue]).run_until_idle(rounds_max=1)
+                await shop.landed.worker(queues=[queue]).run_until_idle(rounds_max=1)
             case "all at once":
                 await asyncio.gather(*(shop.work() for shop, _ in self.running.values()))
             case "wait":

@@ -147,7 +147,7 @@ def test_broken_invariants_are_told_in_words(ledger_db, monkeypatch):
     ledger_db.transact(lambda conn: conn.execute(delete(schedule)))
     with pytest.raises(AssertionError, match=r"E36"):
         invariants(landed)
-    landed.ledger.close()
+    landed.runtime.close()
 
 
 def test_a_connection_where_none_may_be_is_found(far, client):

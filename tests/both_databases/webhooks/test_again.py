@@ -57,7 +57,7 @@ async def test_handled_events_go_once_more_through_the_corrected_function_and_ch
             await program.deliver("charge.refunded", {}, id)
         await program.work()
         assert (len(program.notes()), len(program.asked)) == (2, 2)
-        ledger = program.landed.ledger
+        ledger = program.landed.runtime
         context = ledger.ledger_context
         run_context = RunContext(
             engine=ledger.engine, ledger_context=context, registry=ledger.registry

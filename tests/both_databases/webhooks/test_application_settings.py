@@ -102,7 +102,7 @@ async def test_arguments_of_finished_jobs_and_effects_are_erased_without_any_web
             for column in (outbox.c.done_at, effects.c.settled_at):
                 conn.execute(update(column.table).values({column: column - int(days * DAY_US)}))
         for _ in range(2):
-            await landed.ledger.worker().run_until_idle()
+            await landed.worker().run_until_idle()
         with ledger_db.engine.connect() as conn:
             jobs = select(outbox.c.message_id).where(outbox.c.body.is_not(None))
             mails = select(effects.c.effect_key).where(effects.c.payload.is_not(None))

@@ -48,7 +48,7 @@ async def test_a_dry_run_reports_effects_and_failures(ledger_db, driver, tmp_pat
         file.write_text(
             "\n".join(json.dumps({"headers": h, "body": b.decode()}) for h, b in deliveries)
         )
-        ledger = app.landed.ledger
+        ledger = app.landed.runtime
         context = RunContext(
             engine=ledger.engine, ledger_context=ledger.ledger_context, registry=ledger.registry
         )

@@ -74,7 +74,7 @@ class Reminding(Program):
 
         self.stripe.on("x")(awaited if self.is_async else plain)
         async with self:
-            worker = self.landed.ledger.worker()
+            worker = self.landed.worker()
             for group in groups:
                 for id in group:
                     assert await self.deliver("x", {"id": id}, f"evt {id}") == 200

@@ -167,8 +167,8 @@ async def test_a_lost_key_loses_payloads_and_nothing_else(ledger_db: LedgerDb) -
     async with program:
         program.landed.run_sync(order, key="o", email=PERSON)
         with program.sessions.begin() as db:
-            program.landed.background.effects["thank"].later(db, "ch_0", to=PERSON)
-            program.landed.background.jobs["remember"].later(db, "ch_0", who=PERSON)
+            program.landed._effects["thank"].later(db, "ch_0", to=PERSON)
+            program.landed._jobs["remember"].later(db, "ch_0", who=PERSON)
         assert await program.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
 
         hold(TWO)
@@ -180,7 +180,7 @@ async def test_a_lost_key_loses_payloads_and_nothing_else(ledger_db: LedgerDb) -
             event = refund("ch_1") if cents is None else refund("ch_1", cents=cents)
             assert await program.deliver("charge.refunded", event, "evt_1") == 200
         with program.sessions.begin() as db:
-            assert not program.landed.background.jobs["remember"].later(db, "ch_0", PERSON).created
+            assert not program.landed._jobs["remember"].later(db, "ch_0", PERSON).created
         await program.work()
         assert (program.notes(), program.asked) == (["ordered"], [])
         found = {entry["kind"]: entry for entry in entries(ledger_db)}
@@ -314,9 +314,9 @@ async def test_a_persons_data_is_erased_everywhere_and_nothing_is_done_twice_for
         with pytest.raises(Rejected, match="answer-erased"):
             program.landed.run_sync(order, key="o", email=PERSON)
         with program.sessions.begin() as db:
-            again = program.landed.background.effects["thank"].later(db, "ch_1", to=PERSON)
+            again = program.landed._effects["thank"].later(db, "ch_1", to=PERSON)
             assert not again.created
-            assert not program.landed.background.jobs["remember"].later(db, "ch_1", PERSON).created
+            assert not program.landed._jobs["remember"].later(db, "ch_1", PERSON).created
         await program.work()
         assert program.notes() == done
     with ledger_db.engine.connect() as conn:

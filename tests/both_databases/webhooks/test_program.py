@@ -184,7 +184,7 @@ async def test_what_is_to_be_done_after_a_while_waits_also_when_the_schedule_is_
     async with program:
         with program.sessions.begin() as db:
             remind.later(db, 7, after=timedelta(hours=1))
-        ledger = program.landed.ledger
+        ledger = program.landed.runtime
         ledger_db.transact(lambda conn: rebuild_schedule(ledger.ledger_context.on(conn)))
         await program.work()
         assert not program.asked
@@ -219,7 +219,7 @@ async def test_a_job_is_done_once_in_the_programs_database_or_cancelled_for_good
             assert expire.cancel(db, 3)
             assert not expire.cancel(db, 4), "there is none"
             assert expire.later(db, 3, after=timedelta(hours=1)).state == "cancelled"
-        ledger = program.landed.ledger
+        ledger = program.landed.runtime
         ledger_db.transact(lambda conn: rebuild_schedule(ledger.ledger_context.on(conn)))
         await program.work()
         assert program.notes() == ["1 late"]
@@ -383,9 +383,9 @@ def test_a_renamed_function_stops_the_start_with_the_two_ways_out(
             if by == "landed worker":
                 app.main(["worker", "renamed_shop:landed", "--once"], standalone_mode=False)
             else:
-                program.landed.background.prepare()
+                program.landed.runtime.prepare()
         finally:
-            program.landed.ledger.close()
+            program.landed.runtime.close()
             program.sessions.kw["bind"].dispose()
 
     start("refund")
@@ -410,9 +410,9 @@ def test_what_is_no_new_name_for_an_old_function_starts_at_once(
         def handle(event: ReceivedEvent, db: Session) -> None: ...
 
         try:
-            program.landed.background.prepare()
+            program.landed.runtime.prepare()
         finally:
-            program.landed.ledger.close()
+            program.landed.runtime.close()
             program.sessions.kw["bind"].dispose()
 
     start("charge.refunded", "paid_back")
@@ -493,4 +493,4 @@ def test_an_effect_without_an_api_needs_no_parentheses() -> None:
     def mail(api: object, order: int) -> None: ...
 
     assert (mail.name, mail.api) == ("mail", None)
-    assert landed.background.effects == {"mail": mail}
+    assert landed._effects == {"mail": mail}

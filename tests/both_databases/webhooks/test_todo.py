@@ -184,7 +184,7 @@ async def test_a_worker_tells_a_monitor_how_many_things_need_a_person(
     landed = declared(ledger_db)
     await landed.start()
     async with (
-        worker.answering(landed, landed.ledger.worker(), "127.0.0.1:0"),
+        worker.answering(landed, landed.worker(), "127.0.0.1:0"),
         httpx.AsyncClient() as client,
     ):
         url = capsys.readouterr().err.split()[-1]

@@ -19,7 +19,7 @@ from sqlalchemy import func, select
 from landed.effects.database.tables import effects as effect_rows
 from landed.effects.database.tables import schedule as schedule_rows
 from landed.effects.declaring.effect_type import Ordering
-from landed.effects.declaring.registry import EffectRegistry
+from landed.effects.declaring.registry import Registry
 from landed.effects.queue import agent as workers_agent
 from landed.effects.queue import schedule
 from landed.effects.queue.agent import (
@@ -38,7 +38,6 @@ from landed.effects.sending.context import WorkerContext, WorkerSettings
 from landed.effects.sending.rate_limit import RateLimiter
 from landed.shared.errors import ConfigurationError, StorageError
 from landed.shared.instrumentation import ignore_event
-from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.producers import Producer
 from landed.webhooks.deliveries.signatures import StandardScheme
 from landed.webhooks.operations import invariants, rebuild
@@ -455,7 +454,7 @@ def test_questions_come_ever_more_slowly_up_to_a_cap(ledger_db):
     worker_context = WorkerContext(
         engine=ledger_db.engine,
         ledger_context=ledger_db.ledger_context,
-        registry=EffectRegistry(),
+        registry=Registry(),
         worker="w",
         chance=random.Random(3),
         worker_settings=WorkerSettings(question_us=1_000, question_max_us=100_000),
@@ -670,7 +669,7 @@ def _state(db, effect_id) -> EffectState:
 def test_landed_work_says_in_one_line_that_it_would_forget_too_early(ledger_db, tmp_path):
     app = APP + (
         "\nfrom landed.effects.rules.retention_periods import RetentionLimits\n"
-        "landed.ledger.retention(limits=RetentionLimits(payloads_s=86400.0))\n"
+        "landed.runtime.retention(limits=RetentionLimits(payloads_s=86400.0))\n"
     )
     worker = landed("worker", "shop_app:landed", folder=tmp_path, url=ledger_db.url, app=app)
     out, err = worker.communicate(timeout=120)

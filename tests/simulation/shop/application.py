@@ -15,6 +15,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, ApiClient, Contract, Found, Landed, NotFound, ReceivedEvent, Tombstoned
+from landed.effects.database.session import LedgerContext
 from landed.effects.sending.context import WorkerContext
 from landed.providers import CloudEvents
 from landed.shared.instrumentation import EventCallback, ignore_event
@@ -172,8 +173,9 @@ class Shop:
     # --- What the simulation replaces: time, randomness, crash points and the worker's loop
 
     def _start(self, clock: SimulatedClock, note: EventCallback) -> None:
-        runtime = self.landed.ledger
-        runtime._clock, runtime._digest_key, runtime.note = clock, DIGEST_KEY, note
+        runtime = self.landed.runtime
+        runtime.ledger_context = LedgerContext(runtime.name, DIGEST_KEY, clock)
+        runtime.note = note
         runtime.engine = self.engine = database_file().engine
         runtime.chance.seed(0)
         # Hours instead of weeks, so that erasure happens within a run.
@@ -183,10 +185,10 @@ class Shop:
             registry.producers[name] = replace(
                 producer, retry_s=PRODUCER_RETRY_S, transit_s=PRODUCER_TRANSIT_S
             )
-        self.landed.background.load({})
-        self.landed.background.prepare()
+        self.landed.runtime.load_secrets({})
+        self.landed.runtime.prepare()
         self.context = runtime.ledger_context
-        self.worker = runtime.worker(concurrency=1)
+        self.worker = self.landed.worker(concurrency=1)
         other = WorkerContext(
             engine=self.engine,
             ledger_context=self.context,

@@ -14,8 +14,9 @@ from landed.fastapi.body import RecordedBody
 
 async def test_who_leaves_while_a_button_is_pressed_is_no_error():
     """Guards against a traceback in the log for each connection that breaks."""
-    background = cast("Any", SimpleNamespace(is_dev=False, sources=frozenset()))
-    console = Console("shop", background, auth=lambda _request: "you", only=None)
+    runtime = SimpleNamespace(name="shop", is_dev=False)
+    intake = cast("Any", SimpleNamespace(runtime=runtime, sources={}))
+    console = Console(intake, auth=lambda _request: "you", only=None)
     sent: list[Any] = []
     scope = {
         "type": "http",

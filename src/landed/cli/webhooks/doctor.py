@@ -12,7 +12,7 @@ from landed.cli.operator import Answer, OpenedDatabase, opened, with_options
 if TYPE_CHECKING:
     from sqlalchemy import Connection
 
-    from landed.webhooks.declaring.registry import Registry
+    from landed.effects.declaring.registry import Registry
 
 
 OPEN_S: Final = 60.0

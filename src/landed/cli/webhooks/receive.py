@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
@@ -80,17 +79,13 @@ async def _receive(
     is_grouping: bool,
     auto_migrate: bool,
 ) -> None:
-    from landed.webhooks.receiving import Receiver, WebhookApp
-
-    background = app.background
-    background.load(os.environ, calls_apis=False)
+    runtime = app.runtime
+    runtime.note = note
+    runtime.auto_migrate &= auto_migrate
+    runtime.load_secrets(os.environ, is_sending=False)
     try:
-        await background.off_loop(partial(background.prepare, auto_migrate=auto_migrate))
-        core = app.ledger
-        receiver = Receiver(
-            core.engine, core.ledger_context, core.registry, note=note, is_grouping=is_grouping
-        )
-        await _serve(WebhookApp(receiver), address)
+        await runtime.off_loop(runtime.prepare)
+        await _serve(app.intake.open(is_grouping=is_grouping), address)
     finally:
         await app.close()
 

@@ -267,7 +267,7 @@ def _go(db: OpenedDatabase, id: UUID) -> Answer:
         measure(db, row, "before")
     with _bar() as shown:
         progress = asyncio.run(
-            go(_run_context(db, note=db.app.ledger.note), id, _source(db, row), shown=shown)
+            go(_run_context(db, note=db.app.runtime.note), id, _source(db, row), shown=shown)
         )
     if progress.state == "completed":
         measure(db, row, "after")
@@ -327,7 +327,7 @@ def _source(db: OpenedDatabase, row: RowMapping) -> RunSource:
 def _load_secrets(db: OpenedDatabase) -> None:
     """Load the secrets that verify the deliveries in a file."""
     assert db.app is not None, "the source was found in its registry"
-    db.app.background.load(os.environ, calls_apis=False)
+    db.app.runtime.load_secrets(os.environ, is_sending=False)
 
 
 def _selected(db: OpenedDatabase, since: str, until: str | None) -> dict[str, Any]:

@@ -46,7 +46,7 @@ def explain(
     """
     from landed.webhooks.declaring.retention import periods_of
 
-    registry = load_app(target).ledger.registry
+    registry = load_app(target).runtime.registry
     delays = _delays(registry.installation, backlog, operator, look_back, audit, legal)
     periods = periods_of(registry, delays)
     lines: list[str] = []
@@ -87,7 +87,7 @@ def check(
     """
     from landed.webhooks.declaring.retention import unsafe
 
-    registry = load_app(target).ledger.registry
+    registry = load_app(target).runtime.registry
     limits = replace(
         registry.limits,
         **_given(receipts_s=receipts, effects_s=effects, payloads_s=payloads),

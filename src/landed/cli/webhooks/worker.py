@@ -6,11 +6,9 @@ import asyncio
 import json
 import os
 import signal
-import socket
 import threading
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
-from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final, NamedTuple
 
 import typer
@@ -37,7 +35,6 @@ class WorkOptions(NamedTuple):
     is_once: bool
     grace_s: float
     as_json: bool
-    auto_migrate: bool
     admin: str | None = None
 
 
@@ -100,41 +97,32 @@ def worker(
             "--admin serves metrics while a worker runs. Omit --once to use it."
         )
     app = load_app(target)
-    app.background.load(os.environ)
-    note = _both(app.ledger.note, log_to(log_format, SystemClock(), is_verbose=verbose))
+    app.runtime.load_secrets(os.environ)
+    log = log_to(log_format, SystemClock(), is_verbose=verbose)
+    app.runtime.note = _both(app.runtime.note, log)
+    app.runtime.auto_migrate &= not no_migrate
     options = WorkOptions(
         queues=None if queues is None else tuple(filter(None, map(str.strip, queues.split(",")))),
         concurrency=concurrency,
         is_once=once,
         grace_s=grace,
         as_json=as_json,
-        auto_migrate=not no_migrate,
         admin=admin,
     )
     with suppress(asyncio.CancelledError):  # by a second signal
-        asyncio.run(_work(app, options, note))
+        asyncio.run(_work(app, options))
 
 
-async def _work(app: Landed, options: WorkOptions, note: EventCallback) -> None:
-    from landed.effects.sending.context import WorkerContext
-    from landed.webhooks.worker import Worker, agents_of, queue_of
+async def _work(app: Landed, options: WorkOptions) -> None:
+    from landed.webhooks.worker import queue_of
 
     # First of all, so that a signal during the start is handled too.
     ending = _Ending(options.grace_s)
     try:
-        background = app.background
-        await background.off_loop(partial(background.prepare, auto_migrate=options.auto_migrate))
-        core = app.ledger
-        context = WorkerContext(
-            engine=core.engine,
-            ledger_context=core.ledger_context,
-            registry=core.registry,
-            worker=f"{socket.gethostname()}/{os.getpid()}",
-            note=note,
-            chance=core.chance,
+        await app.start()
+        worker = app.worker(
+            queues=options.queues, concurrency=options.concurrency, grace_s=options.grace_s
         )
-        agents = agents_of(context, queues=options.queues, slots=options.concurrency)
-        worker = Worker(agents, note=note, grace_s=options.grace_s)
         ending.stops(worker)
         if options.is_once:
             done = await worker.run_until_idle()
@@ -142,7 +130,7 @@ async def _work(app: Landed, options: WorkOptions, note: EventCallback) -> None:
                 json.dumps({"done": done}) if options.as_json else f"landed worker: {done} done"
             )
             return
-        names = [queue_of(agent) for agent in agents]
+        names = [queue_of(agent) for agent in worker.agents]
         typer.echo(
             json.dumps({"working": app.name, "queues": names})
             if options.as_json
@@ -197,10 +185,9 @@ async def answering(app: Landed, worker: Worker, address: str | None) -> AsyncIt
 
 def count_todo(app: Landed) -> int:
     """How many things need a person."""
-    from landed.effects.database.session import read
     from landed.webhooks.todo import Todo
 
-    return read(app.ledger.engine, lambda conn: Todo(app.ledger.ledger_context.on(conn)).total())
+    return app.runtime.query_sync(lambda db: Todo(db).total())
 
 
 class _Ending:

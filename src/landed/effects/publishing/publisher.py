@@ -16,7 +16,7 @@ from typing import NamedTuple, assert_never, cast
 from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import LedgerConnection, jittered_us
 from landed.effects.declaring.limits import Limits
-from landed.effects.declaring.registry import EffectRegistry
+from landed.effects.declaring.registry import Registry
 from landed.effects.publishing.alerts import AllSinks
 from landed.effects.publishing.log_sink import LogSink
 from landed.effects.publishing.sink import (
@@ -274,7 +274,7 @@ class Publisher:
 
 def publishers(
     database: LedgerDatabase,
-    registry: EffectRegistry,
+    registry: Registry,
     *,
     owner: str,
     chance: random.Random,

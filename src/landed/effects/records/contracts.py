@@ -6,7 +6,9 @@ from sqlalchemy import Connection, select
 
 from landed.effects.database.session import LedgerConnection, insert_into
 from landed.effects.database.tables import contracts
+from landed.effects.declaring.registry import Registry
 from landed.effects.rules.contract import Contract, contract_of
+from landed.shared.errors import ConfigurationError
 
 
 def register(db: LedgerConnection, recipient: str, contract: Contract) -> bytes:
@@ -37,3 +39,18 @@ def load_all(conn: Connection) -> dict[bytes, Contract]:
     """Every contract that an effect may still be bound to, by digest."""
     rows = conn.execute(select(contracts.c.digest, contracts.c.declaration))
     return {row.digest: contract_of(row.declaration) for row in rows}
+
+
+def register_all(db: LedgerConnection, registry: Registry) -> None:
+    """Store the application's contracts, and load the earlier ones that open effects are bound to."""
+    for recipient in registry.recipients.values():
+        register(db, recipient.name, recipient.contract)
+    for kind in registry.effect_types.values():
+        if kind.contract is not registry.recipients[kind.recipient].contract:
+            register(db, kind.recipient, kind.contract)
+    try:
+        registry.contracts.update(load_all(db.conn))
+    except ValueError as e:
+        raise ConfigurationError(
+            f"A stored contract was written by a newer version of Landed ({e}). Upgrade Landed."
+        ) from None

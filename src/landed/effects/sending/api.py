@@ -102,6 +102,10 @@ class Api:
         """Replaces the network in tests and in development."""
         self.pools = ConnectionPools()
 
+    def use_fake(self) -> None:
+        """Print requests and respond with 200 instead of sending them, for development mode."""
+        self.transport = httpx.MockTransport(_fake_response)
+
     def load(self, environ: Mapping[str, str]) -> None:
         """Check at startup that the credentials are available.
 
@@ -243,3 +247,10 @@ def _add_idempotency(name: str, contract: Contract, ttl: object) -> Contract:
         if is_series_set
         else min(contract.series_max_s, ttl_s / 2),
     )
+
+
+def _fake_response(request: httpx.Request) -> httpx.Response:
+    line = f"{request.method} {request.url} {request.content.decode(errors='replace')}"
+    print(f"pretended: {line}", flush=True)  # noqa: T201  # `landed dev` shows these requests
+    # A browser that is redirected to the provider's page arrives at the page that sends test events.
+    return httpx.Response(200, json={"id": "pretended", "url": "/landed/dev"})

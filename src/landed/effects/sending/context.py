@@ -12,7 +12,7 @@ from sqlalchemy import Connection, Engine
 from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import LedgerConnection, LedgerContext, jittered_us
 from landed.effects.declaring.effect_type import EffectType
-from landed.effects.declaring.registry import EffectRegistry
+from landed.effects.declaring.registry import Registry
 from landed.effects.records import contracts, settle
 from landed.effects.records.effect_view import EffectView
 from landed.effects.rules.contract import Contract
@@ -47,7 +47,7 @@ class WorkerContext:
 
     engine: Engine
     ledger_context: LedgerContext
-    registry: EffectRegistry
+    registry: Registry
     worker: str
     """Written to attempts and leases; shown, never compared with anything."""
     note: EventCallback = ignore_event

@@ -19,7 +19,7 @@ from sqlalchemy.orm import Session
 from landed.effects.database.session import LedgerConnection, as_retry
 from landed.effects.declaring.effect_type import EffectType, to_json
 from landed.effects.declaring.events import ReceivedEvent, TransportRef
-from landed.effects.declaring.registry import Destination, EffectRegistry
+from landed.effects.declaring.registry import Destination, Registry
 from landed.effects.errors import PayloadMismatchError, ScheduleMismatchError
 from landed.effects.queue import outbox, reviews
 from landed.effects.records import changes, effects, settle
@@ -46,7 +46,7 @@ class Tx:
     def __init__(
         self,
         db: LedgerConnection,
-        registry: EffectRegistry,
+        registry: Registry,
         *,
         cause: effects.Cause,
         event: ReceivedEvent[Any] | None = None,

@@ -9,16 +9,24 @@ from __future__ import annotations
 
 import copy
 import functools
-from collections.abc import Iterator
+import inspect
+from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from dataclasses import dataclass
 from typing import Any, Final, cast
 
 from sqlalchemy import Connection, Engine
+from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
 
+from landed.effects.declaring.functions import Taken
+from landed.effects.declaring.limits import Limits
 from landed.effects.transactions.tx import Tx
 from landed.shared.errors import ConfigurationError
+
+Sessions = sessionmaker[Session] | async_sessionmaker[AsyncSession]
+"""The application's session factory."""
 
 _TX: Final = "landed.tx"
 _OPEN: Final[ContextVar[bool]] = ContextVar("landed_transaction_is_open", default=False)
@@ -143,3 +151,75 @@ def lent(session: Session) -> Tx | None:
     """The transaction that the session was given; None for a session of the program's own."""
     found = session.info.get(_TX)
     return found if isinstance(found, Tx) else None
+
+
+@dataclass(frozen=True)
+class InSession:
+    """An async handler of (session, argument)."""
+
+    function: Callable[[AsyncSession, Any], Coroutine[Any, Any, object]]
+    sessions: async_sessionmaker[AsyncSession]
+    limits: Limits
+
+    def __call__(self, *_: object) -> None:
+        raise AssertionError("run_in_session runs it")
+
+
+def in_transaction(
+    function: Taken, sessions: Sessions, call: Callable[[Any, Any], Any]
+) -> Callable[..., Any]:
+    """Wrap ``call(session, argument)`` so that a worker can run it in a session of the application.
+
+    Raises:
+        ConfigurationError: The function is async and the sessions are not, or the reverse.
+    """
+    sessions = session_factory(sessions, function.session_class)
+    if isinstance(sessions, async_sessionmaker):
+        if not function.is_async:
+            raise _other_kind(function, "async", "async def")
+
+        async def run_async(session: AsyncSession, argument: Any) -> None:
+            returned = call(session, argument)
+            while inspect.isawaitable(returned):  # including `return helper(db)` without `await`
+                returned = await returned
+            _check_finished(returned)
+
+        return InSession(run_async, sessions, function.limits)
+    if function.is_async:
+        raise _other_kind(function, "plain", "def")
+    return _SyncHandler(call, sessions, function.limits)
+
+
+@dataclass(frozen=True)
+class _SyncHandler:
+    """Calls a synchronous function with a session of the application, in the handler's transaction."""
+
+    call: Callable[[Any, Any], Any]
+    sessions: sessionmaker[Session]
+    limits: Limits
+
+    def __call__(self, tx: Tx, argument: Any) -> None:
+        with session_in(tx, self.sessions) as session, opened():
+            _check_finished(self.call(session, argument))
+
+
+def _check_finished(returned: object) -> None:
+    """Raise if a function returned its work instead of doing it, so that it is not marked as done."""
+    if inspect.iscoroutine(returned):
+        returned.close()
+    if (
+        inspect.isawaitable(returned)
+        or inspect.isgenerator(returned)
+        or inspect.isasyncgen(returned)
+    ):
+        raise TypeError(
+            f"The function returned an unfinished {type(returned).__name__}, so its work was not done. "
+            "Remove `yield`. With a synchronous session, write the function and its helpers with `def`."
+        )
+
+
+def _other_kind(function: Taken, kind: str, write: str) -> ConfigurationError:
+    return ConfigurationError(
+        f"{function.name}: Landed was given {'an' if kind == 'async' else 'a'} {kind} sessionmaker, so "
+        f"write `{write} {function.name}`"
+    )

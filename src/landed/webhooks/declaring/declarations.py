@@ -6,12 +6,11 @@ import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
-from landed.effects.declaring.registry import Destination, Recipient
+from landed.effects.declaring.registry import Destination, Handler, Recipient, Registry
 from landed.effects.rules.contract import Contract
 from landed.effects.rules.retention_periods import InstallationDelays, RetentionLimits
 from landed.shared.errors import ConfigurationError
 from landed.webhooks.declaring.event_type import Declared, event_types
-from landed.webhooks.declaring.registry import Handler, Registry
 from landed.webhooks.deliveries.events import IdentityRule
 from landed.webhooks.deliveries.producers import PayloadPolicy, Producer, When
 from landed.webhooks.deliveries.signatures import Authentication, Sender

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
+from landed.effects.declaring.registry import Registry
 from landed.effects.rules.contract import Contract
 from landed.effects.rules.retention_periods import (
     DAY_S,
@@ -20,7 +21,6 @@ from landed.effects.rules.retention_periods import (
     receipt_retention,
 )
 from landed.shared.errors import ConfigurationError
-from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.producers import Producer
 from landed.webhooks.records.retention import RetentionPolicy
 

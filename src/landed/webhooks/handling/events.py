@@ -12,10 +12,10 @@ from sqlalchemy import Connection, select
 from landed.effects.database.statements import Prepared
 from landed.effects.database.tables import payloads, receipts
 from landed.effects.declaring.events import ReceivedEvent, Settlement, TransportRef
+from landed.effects.declaring.registry import Handler, Registry
 from landed.effects.records.effect_view import EffectView
 from landed.shared.errors import ConfigurationError
 from landed.shared.payload_keys import readable
-from landed.webhooks.declaring.registry import Handler, Registry
 from landed.webhooks.deliveries.classify import QuarantinedEvent, read_data
 from landed.webhooks.deliveries.events import split_query
 from landed.webhooks.deliveries.producers import Invalid, Producer

@@ -14,13 +14,13 @@ from sqlalchemy.exc import DBAPIError, SQLAlchemyError
 
 from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import LedgerConnection, is_retryable
+from landed.effects.declaring.registry import Registry
 from landed.effects.errors import RetryTransactionError
 from landed.effects.queue import schedule
 from landed.effects.queue.agent import QueueAgent, WorkerRun
 from landed.effects.queue.leases import Leases
 from landed.shared.errors import ConfigurationError, StorageError
 from landed.shared.instrumentation import EventCallback, ignore_event
-from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.handling.failed_jobs import FailedJobs
 from landed.webhooks.handling.in_session import HandlerError
 from landed.webhooks.handling.jobs import Job, load

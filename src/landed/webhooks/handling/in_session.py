@@ -7,8 +7,7 @@ pool of ours would break the program's own: its connections belong to the loop t
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine
-from dataclasses import dataclass
+from collections.abc import Callable
 from typing import Any
 
 from sqlalchemy import Connection, delete, false
@@ -19,13 +18,18 @@ from sqlalchemy.util import await_only
 
 from landed.effects.database.session import LedgerContext, as_retry, failure_of
 from landed.effects.database.tables import schedule
-from landed.effects.declaring.limits import Limits
+from landed.effects.declaring.registry import Registry
 from landed.effects.errors import RetryTransactionError
 from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
-from landed.effects.transactions.under_session import UnderSession, commit_session, lend, opened
+from landed.effects.transactions.under_session import (
+    InSession,
+    UnderSession,
+    commit_session,
+    lend,
+    opened,
+)
 from landed.shared.instrumentation import EventCallback
-from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.handling.jobs import Job
 from landed.webhooks.handling.transaction import HandlerTransaction
 
@@ -36,18 +40,6 @@ class HandlerError(Exception):
     def __init__(self, cause: BaseException) -> None:
         super().__init__(f"{type(cause).__name__}: {cause}")
         self.cause = cause
-
-
-@dataclass(frozen=True)
-class InSession:
-    """An async handler of (session, argument)."""
-
-    function: Callable[[AsyncSession, Any], Coroutine[Any, Any, object]]
-    sessions: async_sessionmaker[AsyncSession]
-    limits: Limits
-
-    def __call__(self, *_: object) -> None:
-        raise AssertionError("run_in_session runs it")
 
 
 async def run_in_session(

@@ -11,6 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from landed.effects.database.session import LedgerConnection
+from landed.effects.declaring.registry import Handler, Registry
 from landed.effects.queue import outbox, schedule
 from landed.effects.queue.unreadable import wait_for_key
 from landed.effects.records import effect_view, effects
@@ -18,7 +19,6 @@ from landed.shared.errors import ConfigurationError
 from landed.shared.instrumentation import EventCallback
 from landed.shared.payload_keys import PayloadUnreadableError, readable
 from landed.shared.tracing import SpanUpdater, span
-from landed.webhooks.declaring.registry import Handler, Registry
 from landed.webhooks.handling.events import event_of, settlement_of, stored_rows
 from landed.webhooks.records.unclaimed import report_unrunnable
 

@@ -15,13 +15,14 @@ from sqlalchemy.exc import SQLAlchemyError
 
 from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import is_postgres
+from landed.effects.declaring.registry import Registry
 from landed.effects.errors import RetryTransactionError
 from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
+from landed.effects.transactions.under_session import InSession
 from landed.shared.instrumentation import EventCallback
 from landed.shared.threads import on_thread
-from landed.webhooks.declaring.registry import Registry
-from landed.webhooks.handling.in_session import HandlerError, InSession, run_in_session
+from landed.webhooks.handling.in_session import HandlerError, run_in_session
 from landed.webhooks.handling.jobs import Job
 from landed.webhooks.handling.transaction import HandlerTransaction
 

@@ -18,10 +18,10 @@ from landed.effects.database import metadata
 from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import LedgerConnection
 from landed.effects.declaring.cron import CronSchedule
+from landed.effects.declaring.registry import Registry
 from landed.effects.job import enqueue_tick
 from landed.effects.records.effects import Cause
 from landed.effects.transactions.tx import Tx
-from landed.webhooks.declaring.registry import Registry
 
 _LOG: Final = logging.getLogger("landed")
 _CURSOR: Final = "cron/"

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass, field
 
+from landed.effects.declaring.registry import Handler, Registry
 from landed.effects.queue.schedule import Destinations
-from landed.webhooks.declaring.registry import Handler, Registry
 from landed.webhooks.handling.settings import HandlingSettings
 
 

@@ -12,13 +12,13 @@ from uuid import UUID
 
 from landed.effects.database import receiving_time, stored_time
 from landed.effects.database.session import LedgerConnection
+from landed.effects.declaring.registry import Registry
 from landed.effects.queue import reviews
 from landed.effects.records import deadlines, settle
 from landed.effects.records.effect_view import EffectView, view, views
 from landed.effects.rules.states import EffectReason, EffectState
 from landed.effects.sending.context import WorkerContext
 from landed.effects.sending.rate_limit import RateLimiter
-from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.declaring.retention import policy_of
 from landed.webhooks.records import rejections, retention, runs, unclaimed
 

@@ -10,8 +10,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
+from landed.effects.declaring.registry import Registry
 from landed.effects.records.origins import LIVE
-from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.classify import (
     TYPE_IGNORED,
     QuarantinedEvent,

@@ -9,7 +9,7 @@ from sqlalchemy import Connection, Engine, select
 
 from landed.effects.database.session import insert_into, transact
 from landed.effects.database.tables import forms
-from landed.webhooks.declaring.registry import Registry
+from landed.effects.declaring.registry import Registry
 from landed.webhooks.deliveries.classify import form_name
 from landed.webhooks.deliveries.producers import Paths
 

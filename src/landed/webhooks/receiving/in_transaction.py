@@ -15,8 +15,8 @@ from landed.effects.database.session import (
     is_postgres,
     raise_durability,
 )
+from landed.effects.declaring.registry import Registry
 from landed.shared.instrumentation import EventCallback
-from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.events import RejectedDelivery
 from landed.webhooks.receiving.admission import (
     AdmittedDelivery,

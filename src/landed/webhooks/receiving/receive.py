@@ -16,11 +16,11 @@ from sqlalchemy import Connection, Engine
 
 from landed.effects.database import receiving_time
 from landed.effects.database.session import LedgerContext, transact
+from landed.effects.declaring.registry import Registry
 from landed.effects.queue.wakeup import Notify, silent
 from landed.shared.errors import ConfigurationError, LandedError
 from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.shared.tracing import SpanUpdater, span
-from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.events import RejectedDelivery
 from landed.webhooks.deliveries.producers import HEADERS_MAX, Paths
 from landed.webhooks.receiving import fingerprint_forms

@@ -5,7 +5,7 @@ from __future__ import annotations
 from sqlalchemy import Connection, Engine
 
 from landed.effects.database.session import transact
-from landed.webhooks.declaring.registry import Registry
+from landed.effects.declaring.registry import Registry
 from landed.webhooks.declaring.retention import periods_of
 from landed.webhooks.records.retention import replay_floor
 

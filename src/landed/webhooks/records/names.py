@@ -6,16 +6,22 @@ key, and what waits under the old one would never be done.
 
 from __future__ import annotations
 
+import logging
 import os
 from collections.abc import Collection, Mapping
 from typing import Final, NamedTuple
 
 from sqlalchemy import Connection, select, update
 
-from landed.effects.database import metadata
+from landed.effects.database import metadata, stored_time
+from landed.effects.database.session import LedgerConnection
 from landed.effects.database.tables import meta
+from landed.effects.declaring.registry import Registry
 from landed.effects.queue import subscriptions
+from landed.effects.runtime import Runtime
+from landed.shared.errors import ConfigurationError
 
+_LOG: Final = logging.getLogger("landed")
 _PREFIX: Final = "function/"
 _ABOUT: Final = "about/"
 _IN_USE, _RETIRED = "in use", "retired"
@@ -32,6 +38,47 @@ class Renamed(NamedTuple):
 
     gone: tuple[str, ...]
     new: tuple[str, ...]
+
+
+def record_release(runtime: Runtime, db: LedgerConnection, registry: Registry) -> None:
+    """Store the names and subscriptions of this release's functions.
+
+    Raises:
+        ConfigurationError: A function seems to have been renamed.
+    """
+    conn = db.conn
+    handlers = (*registry.handlers, *registry.settled_handlers())
+    declared = {
+        *(f"effect {kind.name}" for kind in registry.effect_types.values()),
+        *(f"job {name}" for name in registry.jobs),
+        *(f"outbox {name}" for name in registry.destinations),
+        # Without the event type: a function that now handles another type was not renamed.
+        *(f"handler {name.partition('/')[0]}" for name in handlers),
+    }
+    aliases = {f"handler {name}" for one in registry.subscriptions for name in one.former_names}
+    retire_aliases(conn, aliases - declared)
+    gone, new = compare(conn, declared)
+    if gone and new and not runtime.is_dev:  # renames are frequent in development
+        function = gone[0].partition(" ")[2].partition("/")[0].rpartition(".")[2]
+        raise ConfigurationError(
+            f"The application no longer has {', '.join(gone)}, and has for the first time "
+            f"{', '.join(new)}. A renamed function would run again for every key. If it was renamed, "
+            f'keep its name with name="{function}". If it was removed, run: landed admin '
+            f'remove-handler "{gone[0]}" --app MODULE:APP'
+        )
+    if gone:
+        # This may be a rollback to the previous release, which must start. It repeats no work.
+        _LOG.warning("This release does not have %s, so that work waits.", ", ".join(gone))
+    remember(conn, declared)
+    if runtime.is_dev:  # no other release runs at the same time
+        subscriptions.remove(conn)
+    subscriptions.register(conn, registry.subscriptions)
+    remember_abouts(conn, registry.abouts)
+    if declared and not runtime.has_secrets and metadata.read(conn, stored_time.NEWEST) is None:
+        _LOG.warning(
+            "Enqueued work will wait, because no worker has ever run. Call landed.install(app), or "
+            "start `landed worker MODULE:APP` beside this process."
+        )
 
 
 def compare(conn: Connection, declared: Collection[str]) -> Renamed:

@@ -16,9 +16,9 @@ from sqlalchemy import Engine, RowMapping, select
 
 from landed.effects.database.session import LedgerConnection, read
 from landed.effects.database.tables import payloads, receipts
+from landed.effects.declaring.registry import Handler, Registry
 from landed.effects.queue import outbox
 from landed.effects.records.origins import origin_of
-from landed.webhooks.declaring.registry import Handler, Registry
 from landed.webhooks.deliveries.classify import TYPE_IGNORED
 from landed.webhooks.records.quarantine import reclassify, stored_event
 from landed.webhooks.records.receipts import (

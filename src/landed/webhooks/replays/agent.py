@@ -9,8 +9,8 @@ from uuid import UUID
 from sqlalchemy import Engine, RowMapping
 
 from landed.effects.database.session import read
+from landed.effects.declaring.registry import Registry
 from landed.effects.sending.context import WorkerContext
-from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.receiving.admission import DeliveryVerifier
 from landed.webhooks.records import runs
 from landed.webhooks.replays.again import HandledEvents

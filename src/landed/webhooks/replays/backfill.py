@@ -18,12 +18,12 @@ from sqlalchemy import Engine, RowMapping, func, select
 
 from landed.effects.database.session import LedgerConnection, LedgerContext, transact
 from landed.effects.database.tables import effects, outbox, schedule
+from landed.effects.declaring.registry import Registry
 from landed.effects.errors import ActionRejectedError, CeilingReachedError, TooOldError
 from landed.effects.records.deadlines import IS_IN_DOUBT
 from landed.effects.records.origins import LIVE, origin_of
 from landed.effects.rules.states import EffectState
 from landed.shared.instrumentation import EventCallback, ignore_event
-from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.events import RejectedDelivery
 from landed.webhooks.receiving.admission import AdmittedDelivery, DeliveryVerifier, RefusedDelivery
 from landed.webhooks.receiving.ed25519 import find_check

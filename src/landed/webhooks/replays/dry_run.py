@@ -18,9 +18,10 @@ from landed.effects.records import effects
 from landed.effects.records.origins import LIVE
 from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
+from landed.effects.transactions.under_session import InSession
 from landed.webhooks.deliveries.events import RejectedDelivery
 from landed.webhooks.handling.events import StoredEvent, event_of, stored_rows
-from landed.webhooks.handling.in_session import InSession, run_discarded
+from landed.webhooks.handling.in_session import run_discarded
 from landed.webhooks.receiving.admission import AdmittedDelivery, RefusedDelivery
 from landed.webhooks.records import runs
 from landed.webhooks.records.receipts import KeptReceipt

@@ -16,6 +16,7 @@ from sqlalchemy import Connection, RowMapping, select
 from landed.effects.database.session import LedgerConnection, is_postgres
 from landed.effects.database.tables import actions, receipts, reviews
 from landed.effects.database.tables import outbox as outbox_rows
+from landed.effects.declaring.registry import Registry
 from landed.effects.errors import ActionRejectedError
 from landed.effects.queue import outbox
 from landed.effects.queue.reviews import IS_OPEN, close_subjects, regroup, work_again
@@ -23,7 +24,6 @@ from landed.effects.records import contracts
 from landed.effects.records.effect_view import EffectView, view
 from landed.effects.records.settle import Delays
 from landed.effects.rules.states import EffectState
-from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.producers import Producer
 from landed.webhooks.operations import effect_actions
 from landed.webhooks.operations.actions import (

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from landed.effects.declaring.registry import EffectRegistry
+from landed.effects.declaring.registry import Registry
 from landed.effects.rules import answers
 from landed.effects.rules.contract import (
     Ambiguity,
@@ -203,9 +203,9 @@ def test_a_contract_of_another_version_is_not_guessed_at():
 
 def test_an_event_that_proves_an_effect_type_of_another_name_stops_the_start():
     """A name that was misspelt is told at the start: else no event would ever settle a doubt."""
-    registry = EffectRegistry()
+    registry = Registry()
     paid = EvidenceEvent("charge.succeeded", proves="chrage")
     charge = registry.add_recipient("acme", replace(FINE, evidence_events=(paid,)))
     charge.effect("charge", dict).send(lambda call: call)
     with pytest.raises(ConfigurationError, match="'chrage'"):
-        registry.freeze_effects()
+        registry.freeze()

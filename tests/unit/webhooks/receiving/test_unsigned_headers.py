@@ -9,9 +9,9 @@ import json
 
 import pytest
 
+from landed.effects.declaring.registry import Registry
 from landed.shared.errors import ConfigurationError
 from landed.shared.signing_key import SigningKey
-from landed.webhooks.declaring.registry import Registry
 from landed.webhooks.deliveries.events import IdentityRule, RejectedDelivery
 from landed.webhooks.deliveries.producers import EventType, Producer
 from landed.webhooks.deliveries.signatures import HmacScheme, StandardScheme
