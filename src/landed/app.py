@@ -769,7 +769,7 @@ class Landed:
                 whose ``is_authenticated``, if it has one, is ``True``. Any other result gets a 403.
                 Without it the dashboard is closed.
             only: one of the two, where the page must not be public; browsers' queues are beside the webhooks.
-            queues: files of ``landed.offline.Queue`` on this machine; the page lists what they cannot send.
+            queues: files of ``landed.offline.DeviceQueue`` on this machine; the page lists what they cannot send.
         """
         from landed.console import Console  # noqa: PLC0415  # needs a web framework
 

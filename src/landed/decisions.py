@@ -1,4 +1,4 @@
-"""``@landed.once`` on functions that decide on typed aggregates, instead of writing to a session."""
+"""Support for ``@landed.once`` functions that take aggregates instead of a session."""
 
 from __future__ import annotations
 
@@ -37,9 +37,11 @@ _ENCODE: Final = msgspec.msgpack.Encoder().encode
 _DECODE: Final = msgspec.msgpack.Decoder(StoredResponse).decode
 
 _DIALECT: Final[Any] = PGDialect_psycopg
-NO_LOG: Final = 'say where aggregates live: Landed(..., log="postgresql://user@host/database")'
+NO_LOG: Final = (
+    'Aggregates need a log. Pass its URL: Landed(..., log="postgresql://user@host/database").'
+)
 EXPECT_VERSION: Final = "expect_version"
-"""An argument of every function that decides: the version of its first aggregate that the caller saw."""
+"""An optional argument of every such function: the expected version of its first aggregate."""
 _LIBPQ_NAMES: Final = {
     "database": "dbname",
     "ssl": "sslmode",
@@ -63,26 +65,31 @@ AsyncRenderError = Callable[[Exception], Awaitable[StoredResponse | None] | Stor
 
 @dataclass(frozen=True, kw_only=True)
 class DecidingFunction(OnceFunction):
-    """One declared function. It may be called several times, on fresh copies: it does no I/O."""
+    """A registered function that takes aggregates.
+
+    It may run several times per request, on fresh copies, so it must not perform I/O.
+    """
 
     aggregates: Mapping[str, type[Aggregate]]
-    """Its parameters that are aggregates. Their callers give an id."""
+    """The parameters that are aggregates. Callers pass an id for each."""
     log: ProgramLog
     told: Any
-    """What it returns, by its annotation."""
+    """The function's return annotation."""
 
     @property
     def promised(self) -> Any:
-        """See ``OnceFunction.promised``. Without a value the answer is the aggregate."""
+        """The type that the stored response is converted to, or None for an aggregate."""
         is_aggregate = isinstance(self.told, type) and issubclass(self.told, Aggregate)
         return None if is_aggregate else self.told
 
     @property
     def writes_events(self) -> bool:
+        """Always true, because the function writes to the log."""
         return True
 
     @property
     def is_djangos(self) -> bool:
+        """Always false, because the function does not use Django's ORM."""
         return False
 
     @property
@@ -100,7 +107,7 @@ class DecidingFunction(OnceFunction):
         session: Session | None = None,  # noqa: ARG002  # aggregates need none
         is_retrying: bool = False,  # noqa: ARG002  # conflicts are always retried
     ) -> Result:
-        """See ``OnceFunction.run``."""
+        """Run the function idempotently from synchronous code and return its result."""
         return self.log.run_sync(
             lambda store: self.act(store, request, arguments, render, render_error)
         )
@@ -115,7 +122,7 @@ class DecidingFunction(OnceFunction):
         is_retrying: bool = False,  # noqa: ARG002
         before_run: Callable[[], None] | None = None,
     ) -> Result:
-        """See ``OnceFunction.run_async``. ``before_run`` is called before each run of the function."""
+        """Run the function idempotently, calling ``before_run`` before each attempt."""
         return await self.log.run(
             lambda store: self.act(store, request, arguments, render, render_error, before_run)
         )
@@ -131,7 +138,7 @@ class DecidingFunction(OnceFunction):
         return _DECODE(stored) if is_found else None
 
     def value_of(self, response: StoredResponse) -> Any:
-        """See ``OnceFunction.value_of``. An aggregate is returned as a read-only instance."""
+        """Decode a stored response. An aggregate is returned as a read-only instance."""
         if isinstance(self.told, type) and issubclass(self.told, Aggregate):
             return from_dict(self.told, super().value_of(response))
         return super().value_of(response)
@@ -207,13 +214,16 @@ def _refuse_changed(aggregate: Aggregate, expected: int) -> None:
     if aggregate.version != expected:
         raise Rejected(
             "changed",
-            f"it was changed meanwhile: it has version {aggregate.version}, and you saw {expected}",
+            (
+                "The aggregate was modified by another request. Its version is "
+                f"{aggregate.version}, but version {expected} was expected."
+            ),
             version=aggregate.version,
         )
 
 
 def aggregates_of(function: Callable[..., Any]) -> dict[str, type[Aggregate]]:
-    """The parameters of a function that are aggregates; empty: it is not one of ours."""
+    """Return the function's parameters that are annotated with an aggregate class."""
     hints = hints_of(function, is_whole=False)
     return {
         name: kind
@@ -225,10 +235,10 @@ def aggregates_of(function: Callable[..., Any]) -> dict[str, type[Aggregate]]:
 def declare_deciding(
     keys: KeyStore, log: ProgramLog, function: Callable[..., Any], options: Options
 ) -> DecidingFunction:
-    """Read what a deciding function takes and gives.
+    """Inspect and validate a function that takes aggregates.
 
     Raises:
-        ConfigurationError: an event cannot be stored, or it takes a session as well.
+        ConfigurationError: An event cannot be stored, or the function also takes a session.
     """
     if options.get("fence") is not None:
         raise ConfigurationError(
@@ -245,8 +255,8 @@ def declare_deciding(
         plain = typing.get_args(annotation)[0] if _is_annotated(annotation) else annotation
         if isinstance(plain, type) and plain.__name__ in ("Session", "AsyncSession"):
             raise ConfigurationError(
-                f"{function.__name__} takes a session and an aggregate, which cannot change together: "
-                "use one of them, or two functions"
+                f"{function.__name__} takes a session and an aggregate, which cannot be "
+                "committed atomically. Take only one of them, or split the function in two."
             )
         if parameter.name in aggregates:
             more = typing.get_args(annotation)[1:] if _is_annotated(annotation) else ()
@@ -254,7 +264,7 @@ def declare_deciding(
         parameters.append(parameter.replace(annotation=annotation))
     told = hints.get("return", inspect.Signature.empty)
     if told is type(None):
-        told = next(iter(aggregates.values()))  # which is what it answers then
+        told = next(iter(aggregates.values()))  # a function that returns None responds with this
     is_aggregate = isinstance(told, type) and issubclass(told, Aggregate)
     return DecidingFunction(
         store=keys,
@@ -292,10 +302,10 @@ def log_beside(engine: Engine | AsyncEngine | None) -> str | None:
 
 
 def log_beside_django() -> str:
-    """``log_beside`` for a project of Django, which says by its settings where its rows are.
+    """Return the URL of the log for a Django project, derived from its database settings.
 
     Raises:
-        ConfigurationError: they are neither on SQLite nor on PostgreSQL.
+        ConfigurationError: The database is neither SQLite nor PostgreSQL.
     """
     from landed.django import database_url  # noqa: PLC0415  # optional
 
@@ -306,12 +316,12 @@ def log_beside_django() -> str:
 
 
 def log_at(url: URL) -> str | None:
-    """``log_beside`` for a database's address."""
+    """Return the URL of the log for a database URL, or None if there is no default."""
     if url.get_backend_name() == "sqlite":
         path = url.database or ":memory:"
         return "memory:" if "memory" in path.partition(":")[2] else f"sqlite:///{quote(path)}-log"
     if url.get_backend_name() != "postgresql" or not url.database:
-        return None  # another database; or only a function of the program knows which
+        return None  # unsupported database, or its name is only known to a connection hook
     return _libpq_url(_DIALECT().create_connect_args(url)[1])
 
 
@@ -361,7 +371,7 @@ def _is_annotated(annotation: Any) -> bool:
 
 
 def _shown(returned: Any) -> Any:
-    """What a function returns, with aggregates as what they hold."""
+    """Return the value with every aggregate in it converted to a dict."""
     if isinstance(returned, Aggregate):
         return returned.as_dict()
     if isinstance(returned, dict):

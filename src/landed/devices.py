@@ -1,4 +1,4 @@
-"""Devices' queues on this machine, as far as they need a person: beside what the database says does."""
+"""Incidents for blocked events in device queues on this machine."""
 
 from __future__ import annotations
 
@@ -16,24 +16,24 @@ _NO_ID: Final = re.compile(r"[^\w.-]+")
 
 
 class DeviceQueues:
-    """Queues that devices on this machine write, while their programs run or not.
+    """The device queues on this machine. The applications that own them need not be running.
 
     Args:
-        paths: of their files. One that is not there yet has nothing that needs a person.
+        paths: The queue files. Files that do not exist yet are ignored.
     """
 
     def __init__(self, paths: Sequence[str | Path]) -> None:
         self._paths = [Path(path) for path in paths]
 
     def entries(self) -> list[OtherEntry]:
-        """What they cannot send."""
+        """Return one incident for each blocked event."""
         return [_entry(path, one) for path, one in self._blocked()]
 
     def decide(self, id: str, do: str, why: str) -> None:
-        """Do what a person says; the device's program meets it when it syncs next.
+        """Resume or abandon a blocked event. The device applies the change on its next sync.
 
         Raises:
-            ActionRejectedError: the event is no longer in the way.
+            ActionRejectedError: The event is no longer blocked.
         """
         for path, one in self._blocked():
             if _id(path, one) == id:
@@ -43,7 +43,7 @@ class DeviceQueues:
                     else:
                         queue.abandon(one.event.client_seq, why)
                 return
-        raise ActionRejectedError("It has ended by itself since you looked. Yours was not taken.")
+        raise ActionRejectedError("The event is no longer blocked, so your action was not applied.")
 
     def _blocked(self) -> list[tuple[Path, BlockedEvent]]:
         there = [path for path in self._paths if path.is_file()]
@@ -56,13 +56,16 @@ def _id(path: Path, one: BlockedEvent) -> str:
 
 def _entry(path: Path, one: BlockedEvent) -> OtherEntry:
     behind = one.queued - 1
-    waiting = {0: "Nothing waits behind it", 1: "One later event waits behind it"}.get(
-        behind, f"{behind:,} later events of the same thing wait behind it"
+    waiting = {0: "No later events are waiting", 1: "One later event is waiting"}.get(
+        behind, f"{behind:,} later events of the same aggregate are waiting"
     )
     told = Told(
         "device",
         f"{path.stem}/{one.event.client_seq}",
-        {"detail": f"The log refused it. {waiting} on the device", "options": f"--queue {path}"},
+        {
+            "detail": f"The log rejected the event. {waiting} on the device",
+            "options": f"--queue {path}",
+        },
         {"text": one.reason, "where": None},
         plain_values(one.event.value),
     )

@@ -19,7 +19,7 @@ from landed import Landed, connect
 from landed.effects.database.session import transact
 from landed.effects.database.tables import outbox, schedule
 from landed.log.errors import InvalidWriteError
-from landed.offline import Queue, status_of
+from landed.offline import DeviceQueue, status_of
 from landed.shared.ids import AggregateKey
 from landed.webhooks import Api, ReceivedEvent, Stripe
 from tests.support import serving
@@ -121,7 +121,7 @@ class Till:
 
     def _sell(self, sales: tuple[int, ...]) -> None:
         key = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
-        with Queue.open(self.path) as queue:
+        with DeviceQueue.open(self.path) as queue:
             for sale in sales:
                 queue.enqueue(key, 1, json.dumps({"sale": sale, "cents": 1200}).encode())
             queue.sync(self._opened, timeout_s=30)

@@ -1,7 +1,7 @@
-"""State that follows from events, and commands that are safe to retry.
+"""Event-sourced aggregates, and commands that are safe to retry.
 
-Start with aggregate.py, classes whose methods are events, and deciding.py, which lets functions decide on
-them once for each key. For more control: commands/loop.py runs one command; projections/ keeps the state.
+``Aggregate`` and ``event`` define entities for use with ``@landed.once``. ``SafeLoop`` is the
+lower-level API, which executes a ``Command`` against your own event encoding and projection.
 """
 
 from landed.aggregates.aggregate import Aggregate, event

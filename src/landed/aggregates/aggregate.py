@@ -1,4 +1,4 @@
-"""``Aggregate``: a class whose event methods say what happened, and whose attributes follow from them."""
+"""The ``Aggregate`` base class and the ``event`` decorator."""
 
 from __future__ import annotations
 
@@ -56,6 +56,7 @@ class ClassEvent:
         return ClassEvent(self.method, owner) if instance is None else MethodType(self, instance)
 
     def __call__(self, instance: Aggregate, /, *args: Any, **kwargs: Any) -> None:
+        """Apply the event to an instance and record it."""
         instance._happen(self.method, args, kwargs)
 
 
@@ -92,7 +93,7 @@ def event(method: Any = None, /, *, name: str = "", upcast: Upcast | None = None
     def decorate(function: Callable[..., None]) -> Any:
         if inspect.iscoroutinefunction(function) or inspect.isgeneratorfunction(function):
             raise ConfigurationError(
-                f"The event {function.__qualname__} would never run. Write it as a plain `def`, "
+                f"The event {function.__qualname__} would never run. Define it with `def`, "
                 "without `async` or `yield`."
             )
         return ClassEvent(EventMethod(name or function.__name__, function, upcast), Aggregate)
@@ -154,8 +155,10 @@ class Aggregate:
                 known = cls._methods.get(method.name, method).function
                 if known.__name__ != method.function.__name__:
                     raise ConfigurationError(
-                        f"{cls.__name__}: {known.__name__} and {method.function.__name__} are both "
-                        f"called {method.name!r} in the log"
+                        f"{cls.__name__}: the methods {known.__name__} and "
+                        f"{method.function.__name__} have the same event name "
+                        f"{method.name!r}. Give one of them another name with "
+                        "@event(name=...)."
                     )
                 cls._methods[method.name] = method
 
@@ -172,14 +175,14 @@ class Aggregate:
         object.__setattr__(self, name, value)
 
     def as_dict(self) -> dict[str, Any]:
-        """Its id, the version it has once this has landed, and its public attributes."""
+        """Return the id, the version including any recorded events, and the public attributes."""
         state = self._data | {n: value for n, value in vars(self).items() if n[0] != "_"}
         version = state.pop("version") + bool(self._happened)
         return {"id": state.pop("id"), "version": version, **state}
 
     @classmethod
     def __get_pydantic_core_schema__(cls, _kind: Any, schema_of: Callable[[Any], Any]) -> Any:
-        """Let a route say ``-> Card``. Pydantic asks for this, so it is there."""
+        """Return the Pydantic schema, so that a route can be annotated with ``-> Card``."""
         from pydantic_core import core_schema  # noqa: PLC0415  # optional
 
         as_json = schema_of(dict[str, Any])
@@ -191,17 +194,18 @@ class Aggregate:
 
     @classmethod
     def check(cls) -> None:
-        """Find out now whether every event can be stored, and what there is before the first.
+        """Validate the class definition.
 
         Raises:
-            ConfigurationError: an argument has no annotation, or one that JSON cannot hold; or an attribute has
-                no value.
+            ConfigurationError: An event argument has no annotation or cannot be stored as JSON, or
+                an attribute has no initial value.
         """
         own = cls.__mro__[: cls.__mro__.index(Aggregate)]
         for name in [name for kind in own for name in inspect.get_annotations(kind)]:
             if not hasattr(cls, name):
                 raise ConfigurationError(
-                    f"{cls.__name__}.{name} has no value before anything happened: write one, as `{name}: int = 0`"
+                    f"{cls.__name__}.{name} has no initial value. Add one, for example "
+                    f"`{name}: int = 0`."
                 )
         for name in cls._methods:
             cls._type_of(name)
@@ -434,18 +438,18 @@ def _restore(value: Any, hint: Any, initial: Any) -> Any:
 
 
 def told(stored: bytes) -> tuple[str, dict[str, Any]]:
-    """A stored event's name and its arguments as JSON has them."""
+    """Return the name and the JSON-decoded arguments of a stored event."""
     name, data, _ = split_event(stored)
     return name, msgspec.json.decode(data)
 
 
 def news_of(state: Aggregate) -> list[bytes]:
-    """What happened to it since it was read, as the log is to keep it."""
+    """Return the encoded events that were recorded since the state was loaded."""
     return state._happened or []
 
 
 def at_version(state: A, version: int) -> A:
-    """Say how far a state is that has been made from the log."""
+    """Set the version of a state that was built from the log, and return the state."""
     object.__setattr__(state, "version", version)
     return state
 
@@ -463,11 +467,13 @@ def _event_type(cls: type[Aggregate], declared: EventMethod) -> _EventType:
         for parameter in parameters:
             if parameter.kind is not parameter.POSITIONAL_OR_KEYWORD:
                 raise ConfigurationError(
-                    f"{where}: an event takes plain arguments, not {parameter}"
+                    f"{where}: events do not support the parameter {parameter}. Use named "
+                    "parameters, without *, ** or /."
                 )
             if parameter.name not in hints:
                 raise ConfigurationError(
-                    f"{where}: say what {parameter.name} is, as `{parameter.name}: int`"
+                    f"{where}: the parameter {parameter.name} has no type annotation. Add "
+                    f"one, for example `{parameter.name}: int`."
                 )
             default = () if parameter.default is parameter.empty else (parameter.default,)
             fields.append((parameter.name, hints[parameter.name], *default))

@@ -1,7 +1,7 @@
-"""``AggregateStore``: functions that decide on typed aggregates, once for each key.
+"""``AggregateStore``, which runs functions on aggregates at most once per idempotency key.
 
-In the usual case a command is one write and no read: it decides on the states in memory, and the
-expected versions of the write say whether they were current.
+A command usually needs one write and no read. It runs on the cached states, and the write's
+expected versions verify that those states were current.
 """
 
 from __future__ import annotations
@@ -56,66 +56,66 @@ from landed.shared.refused import Rejected
 A = TypeVar("A", bound=Aggregate)
 
 TURN_S: Final = 60.0
-"""For one request to wait behind others: the line moves on, and nobody is refused for being late in it."""
+"""Maximum wait for an aggregate's lock. The wait does not count against ``DEADLINE_S``."""
 DEADLINE_S: Final = 30.0
-"""For every attempt of one request, from its turn on."""
+"""Time limit for all attempts of one request, from the moment it holds its locks."""
 ATTEMPT_S: Final = 5.0
-"""For one write or read."""
+"""Timeout for one read or write."""
 PAUSE_FIRST_S: Final = 0.01
-"""Upper bound of the first pause; it doubles."""
+"""Upper bound of the first backoff delay. It doubles after each attempt."""
 PAUSE_MAX_S: Final = 1.0
 READS_MAX: Final = 64
-"""At once."""
+"""Maximum number of concurrent reads."""
 STATES_MAX: Final = 10_000
-"""Aggregates in memory; another one is made from the log when it is needed."""
+"""Maximum number of cached aggregates. An evicted aggregate is reloaded from the log."""
 _FOR_GOOD: Final = frozenset({Saw.MISSING, Saw.REFUSED})
 
 
 class Decision(NamedTuple):
-    """What a function made of its aggregates."""
+    """The result of running a function on its aggregates."""
 
     answer: bytes
-    """For the caller, and for every copy of the request."""
+    """The encoded response, returned to the caller and to every retry."""
     is_refusal: bool = False
-    """What happened to the aggregates is dropped; the answer is kept all the same."""
+    """If true, the recorded events are discarded but the response is still stored."""
     is_final: bool = True
-    """False: nothing is kept at all, and the next copy decides anew."""
+    """If false, nothing is stored, and a retry runs the function again."""
 
 
 class Request(NamedTuple):
-    """One request, and what it names."""
+    """An idempotent request and the aggregates that it uses."""
 
     scope: str
-    """Whose key it is."""
+    """The namespace of the idempotency key, which identifies the caller."""
     key: str
     fingerprint: bytes
-    """Of what is asked for: a key belongs to one request."""
+    """A hash of the request, used to detect a key that is reused for a different request."""
     aggregates: Mapping[str, tuple[type[Aggregate], str]]
-    """Parameter to kind and id."""
+    """The aggregate class and id for each parameter name."""
 
 
 class Outcome(NamedTuple):
-    """What the caller is told."""
+    """The response to a request, and whether it is a replay of a stored response."""
 
     answer: bytes
     is_replayed: bool
 
 
 Decide = Callable[[Mapping[str, Any]], Awaitable[Decision]]
-"""From aggregates by parameter to a decision. It may be called several times, each on fresh copies."""
+"""A function of the aggregates by parameter name. It may run several times, on fresh copies."""
 
 
 class Change(NamedTuple):
-    """One event of an aggregate, as its history tells it."""
+    """One event in an aggregate's history."""
 
     version: int
     at: datetime
-    """The log's time."""
+    """The time at which the log stored the event, in UTC."""
     event: str
     arguments: dict[str, Any]
-    """As JSON has them."""
+    """The event's arguments as JSON values."""
     request: UUID
-    """Events of one request have the same."""
+    """An id shared by all events of one request."""
 
 
 class _Command(NamedTuple):
@@ -135,46 +135,48 @@ class _Loaded(NamedTuple):
 
 
 class AggregateStore:
-    """The aggregates of one program. All calls on one event loop.
+    """The aggregates of one application. Use an instance from a single event loop.
 
     Args:
-        program: its name, for ever.
-        log: where they live.
-        rng: draws the pauses.
+        application: Application name. It is part of every key, so it must not change.
+        log: The log that stores the aggregates.
+        rng: Source of randomness for backoff jitter.
     """
 
     def __init__(self, program: str, log: Log, *, rng: random.Random | None = None) -> None:
         self._names = Names(program)
         self._log = for_decisions(log)
-        self._rng = rng or random.Random()  # noqa: S311  # pauses are no secrets
+        self._rng = rng or random.Random()  # noqa: S311  # jitter is not security-sensitive
         self._turns = Turns()
         self._snapshots = Snapshots(self._names, self._log)
         self._kinds = KnownKinds(self._names, self._log)
         self._states: OrderedDict[bytes, _Loaded] = OrderedDict()
-        """By packed key: bytes are hashed and compared in C."""
+        """An LRU cache. It is keyed by packed key, because bytes are hashed and compared in C."""
         self._epoch_guard: tuple[Part, ...] | None = None
         self._clock = SystemClock()
 
     @property
     def log(self) -> Log:
-        """Where they live, for what is no decision."""
+        """The underlying log."""
         return self._log
 
     async def get(self, kind: type[A], id: str) -> A:
-        """One aggregate as it is now, to look at.
+        """Return a read-only copy of an aggregate's current state.
 
         Raises:
-            LandedError: the log cannot be read.
+            LandedError: The log cannot be read.
         """
         place = self._names.aggregate(kind._name, id)
         loaded = await self._catch_up(place, kind, id)
         return copy_of(cast("A", loaded.state), is_for_decision=False)
 
     async def get_many(self, kind: type[A], ids: Sequence[str]) -> list[A]:
-        """``get`` for several, in the order of their ids. Each is as it is now; they are not one moment.
+        """Return read-only copies of several aggregates, in the order of ``ids``.
+
+        Each is read separately, so the result is not a consistent snapshot.
 
         Raises:
-            LandedError: the log cannot be read.
+            LandedError: The log cannot be read.
         """
         found: list[A] = []
         for at in range(0, len(ids), READS_MAX):
@@ -183,10 +185,10 @@ class AggregateStore:
         return found
 
     async def history(self, kind: type[Aggregate], id: str) -> list[Change]:
-        """Everything that happened to one aggregate, the eldest first; empty if nothing did.
+        """Return all events of an aggregate, oldest first. The list is empty if it does not exist.
 
         Raises:
-            LandedError: the log cannot be read.
+            LandedError: The log cannot be read.
         """
         changes = []
         with suppress(AggregateMissingError):
@@ -208,7 +210,7 @@ class AggregateStore:
         """
         turn = await self._turns.take([self._names.aggregate(kind._name, id)], timeout_s=TURN_S)
         if turn is None:
-            raise _try_again("others were first")
+            raise _try_again("Timed out waiting for other requests to the same aggregate")
         try:
             yield await self.get(kind, id)
         finally:
@@ -219,16 +221,17 @@ class AggregateStore:
         await self._kinds.remember(kind)
 
     async def purge_responses(self, before_ms: int) -> int:
-        """See ``OldAnswers.erase``."""
+        """Erase the responses stored before ``before_ms`` (Unix time) and return their number."""
         return await OldAnswers(self._names, self._log).erase(before_ms)
 
     async def decide_once(self, request: Request, decide: Decide) -> Outcome:
-        """Let a function decide until its decision has landed; or give the answer that landed before.
+        """Run ``decide`` until its result is committed, or return the response stored for the key.
 
         Raises:
-            Rejected: the key belongs to another request, one aggregate is named twice, or time is over
-                (``try-again``: nobody knows yet, and the next copy finds out).
-            Exception: what ``decide`` raises on a fresh state; nothing is kept.
+            Rejected: The key was used for a different request, or an aggregate is named twice. Also
+                raised with status 503 when the deadline passes. The outcome is then unknown, and a
+                retry with the same key resolves it.
+            Exception: Any exception that ``decide`` raises on current states. Nothing is stored.
         """
         places = {
             name: self._names.aggregate(kind._name, id)
@@ -236,14 +239,14 @@ class AggregateStore:
         }
         wanted = [*places.values()]
         if len(wanted) > 1 and len(set(wanted)) < len(wanted):
-            raise Rejected("same-twice", "one thing is named twice", status=422)
+            raise Rejected("same-twice", "The request names the same aggregate twice.", status=422)
         record = self._names.key_record(request.scope, request.key)
         now = asyncio.get_running_loop().time
         turn: Turn | None = wanted
         if not self._turns.take_free(wanted):
             turn = await self._turns.take(wanted, timeout_s=TURN_S)
         if turn is None:
-            raise _try_again("others were first")
+            raise _try_again("Timed out waiting for other requests to the same aggregate")
         deadline_at = now() + DEADLINE_S
         command = _Command(request, record, places)
         try:
@@ -261,19 +264,22 @@ class AggregateStore:
             self._turns.end(turn)
 
     async def _attempt(self, command: _Command, decide: Decide, *, is_fresh: bool) -> Outcome:
-        """Decide on what is known; and afresh where that must not count."""
+        """Run the function on the cached states, then on freshly read states if necessary."""
         if not is_fresh:
             loaded = await self._load(command, is_fresh=False)
             states = _copy_states(loaded)
             try:
                 decision = await decide(states)
-            except Exception:  # noqa: BLE001  # it may rest on an old state: it is raised afresh
+            except Exception:  # noqa: BLE001  # the cache may be stale, so run it again below
                 decision = None
-            # A refusal must rest on what is true now. A write with events says so itself.
+            # A rejection must be based on current states. For a write, the expected versions check
+            # this.
             if decision is not None and not decision.is_refusal and _has_news(states):
-                with suppress(LandedError):  # the log's refusal may rest on an old state too
+                # a stale cache can also cause the log to reject the write
+                with suppress(LandedError):
                     return await self._write(command, loaded, states, decision)
-        # The key first: a retry of what landed must not be refused because of what it did.
+        # Check the key first. A retry of a committed request must not be rejected because of its
+        # own events.
         kept = await self._kept(command)
         if kept is not None:
             return kept
@@ -285,7 +291,7 @@ class AggregateStore:
         return await self._write(command, loaded, states, decision)
 
     async def _kept(self, command: _Command) -> Outcome | None:
-        """The answer that the key has already."""
+        """Return the response stored for the command's key, or None."""
         try:
             async with _reading():
                 page = await self._log.read(Read(command.record), timeout_s=ATTEMPT_S)
@@ -297,10 +303,16 @@ class AggregateStore:
                 page = await self._log.read(erased, timeout_s=ATTEMPT_S)
         kept = read_record(page.batches[0].events[0])
         if kept.fingerprint != command.request.fingerprint:
-            raise Rejected("key-reused", "this key belongs to another request", status=422)
+            raise Rejected(
+                "key-reused",
+                "This idempotency key was already used for a different request.",
+                status=422,
+            )
         if kept.answer is None:
             raise Rejected(
-                "answer-erased", "it was answered, and how is not known any more", status=410
+                "answer-erased",
+                "This request was already processed, but its response is no longer stored.",
+                status=410,
             )
         return Outcome(kept.answer, is_replayed=True)
 
@@ -339,7 +351,7 @@ class AggregateStore:
                 parts.append(mention_part(self._names.mentions(place), record))
         guard, *other_guards = [one.epoch_guard for one in loaded.values()]
         if any(other != guard for other in other_guards):
-            raise _ObstacleError("the log was restored")
+            raise _ObstacleError("The log was restored from a backup during the request")
         await self._send(Write(self._names.client_id, (*parts, *guard)))
         for place, committed in changed.items():
             self._cache(place, committed)
@@ -353,7 +365,7 @@ class AggregateStore:
         try:
             await self._log.write(write, timeout_s=ATTEMPT_S)
         except AggregateClosedError as error:
-            why = "it was deleted for good, and its id is not used again"
+            why = "The aggregate was permanently deleted, and its id cannot be reused."
             raise Rejected("deleted", why, status=410) from error
         except LandedError as error:
             if after_write(error) in _FOR_GOOD:
@@ -435,7 +447,7 @@ class AggregateStore:
     async def _batches(
         self, place: AggregateKey, first_version: int, *, last_version: int | None = None
     ) -> list[Batch]:
-        """What is in the log from a version on, page after page."""
+        """Return the batches in a version range, reading all pages."""
         found: list[Batch] = []
         next_version: int | None = first_version
         while next_version is not None:
@@ -461,12 +473,12 @@ class AggregateStore:
 
 
 class _ObstacleError(Exception):
-    """The log could not be read or written just now, or another write was first: look, and decide again."""
+    """A transient read or write failure, or a version conflict. The attempt is retried."""
 
 
 @asynccontextmanager
 async def _reading() -> AsyncIterator[None]:
-    """Tell failures that pass from those that stay."""
+    """Convert transient read failures to ``_ObstacleError``."""
     try:
         yield
     except (AggregateMissingError, TrimmedError):
@@ -487,5 +499,8 @@ def _has_news(states: Mapping[str, Aggregate]) -> bool:
 
 def _try_again(why: str) -> Rejected:
     return Rejected(
-        "try-again", f"{why}; send it again with the same key", status=503, retryable=True
+        "try-again",
+        f"{why.rstrip('.')}. Retry with the same idempotency key.",
+        status=503,
+        retryable=True,
     )

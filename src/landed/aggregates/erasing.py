@@ -1,4 +1,4 @@
-"""One aggregate, erased with all that the log keeps of it: its history, its kept states, the answers about it."""
+"""Erasure of one aggregate, including its events, its snapshots and the related responses."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from landed.log.rules import Batch, Delete, DeletePart, Read, ReadFilters
 from landed.shared.ids import AggregateKey
 
 TIMEOUT_S: Final = 10.0
-"""For one write or read."""
+"""Timeout for one read or write."""
 
 
 class KeptAggregate(NamedTuple):
-    """What the log keeps of one aggregate."""
+    """Everything that the log stores about one aggregate."""
 
     name: str
-    """As the program has it: ``Card/7``."""
+    """The class name and the id, for example ``Card/7``."""
     deletions: tuple[DeletePart, ...]
     """Its snapshots, its mentions and the aggregate itself, at the versions that were read."""
     events: int
@@ -29,10 +29,12 @@ class KeptAggregate(NamedTuple):
 
 
 async def find_aggregate(log: Log, program: str, name: str) -> KeptAggregate | None:
-    """Look for ``card/7`` among the kinds that the program has, in any letter case; None: there is none.
+    """Find an aggregate by a name such as ``card/7``, or return None.
+
+    The class name is case-insensitive.
 
     Raises:
-        LandedError: the log cannot be read.
+        LandedError: The log cannot be read.
     """
     names = Names(program)
     wanted, _, id = name.partition("/")
@@ -64,13 +66,13 @@ async def find_aggregate(log: Log, program: str, name: str) -> KeptAggregate | N
 
 
 async def erase_aggregate(log: Log, program: str, kept: KeptAggregate) -> None:
-    """Erase it. Its id is used no more: a replica that still has its state cannot bring it back.
+    """Erase an aggregate and retire its id, so that a stale replica cannot recreate it.
 
-    Answers go first: until its events are gone, another call finds what was left.
+    Responses are erased before events, so an interrupted erasure can be repeated.
 
     Raises:
-        VersionConflictError: it was written meanwhile; look again.
-        LandedError: the log failed; call it again.
+        VersionConflictError: The aggregate changed after it was found. Find it again.
+        LandedError: The log failed. Retry the call.
     """
     for record in sorted(kept.records, key=str):
         for batch in await _read(log, record):
@@ -79,7 +81,7 @@ async def erase_aggregate(log: Log, program: str, kept: KeptAggregate) -> None:
 
 
 async def _read(log: Log, place: AggregateKey) -> list[Batch]:
-    """Everything that is left of an aggregate; nothing if it was deleted, or never was."""
+    """Return the remaining batches of an aggregate, or none if it is deleted or missing."""
     found: list[Batch] = []
     with suppress(AggregateMissingError):
         details = await log.details(place, timeout_s=TIMEOUT_S)

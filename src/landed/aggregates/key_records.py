@@ -1,8 +1,8 @@
-"""Where a program's aggregates and keys lie in the log.
+"""The layout of an application's aggregates and idempotency keys in the log.
 
-Each write of a decision also makes a *key record*: an aggregate of its own, named after the caller and
-the key, with one event that holds the answer. It is made at expected version 0, so a key lands once, on
-any replica, for any number of aggregates, for good; and a caller that lost the answer reads it there.
+Every write also creates a *key record*. This is an aggregate whose id is derived from the caller
+and the idempotency key, with one event that holds the response. It is written with expected version
+0, so a key is committed at most once across all replicas. A retry reads the response from it.
 """
 
 from __future__ import annotations
@@ -17,25 +17,28 @@ from landed.log.rules import Event, Part
 from landed.shared.ids import AggregateKey, ClientId, EventId, dashed_uuid
 
 KEY_RECORDS: Final = UUID("6c616e64-6564-4000-8000-00000000006b")
-"""The aggregate type of all key records, in every program."""
+"""The aggregate type of key records and of Landed's other internal records."""
 _PROGRAMS: Final = UUID("6c616e64-6564-4000-8000-000000000000")
 _EVENT_TYPE: Final = 1
 _KEY_TYPE: Final = 2
 _REMEMBERED: Final = 10_000
-"""Places that need not be computed again: two hashes for each."""
+"""Size of the caches of aggregate keys. Computing a key takes two hashes."""
 
 
 def is_key_record(key: AggregateKey) -> bool:
-    """Say whether a change in the feed is only a key that was used, or a kept state: most readers pass it over."""
+    """Return True for internal records, such as key records and snapshots.
+
+    Most readers of the change feed should skip them.
+    """
     return key.type == KEY_RECORDS
 
 
 class KeyRecord(msgspec.Struct, frozen=True, array_like=True):
-    """What one request was, and what it was answered."""
+    """The fingerprint of a request and its stored response."""
 
     fingerprint: bytes
     answer: bytes | None
-    """None: it was erased."""
+    """None if the response was erased."""
 
 
 _ENCODE: Final = msgspec.msgpack.Encoder().encode
@@ -43,13 +46,13 @@ _DECODE: Final = msgspec.msgpack.Decoder(KeyRecord).decode
 
 
 class Names:
-    """From a program's names to keys of the log: the same on every replica, for ever."""
+    """The mapping from an application's names to log keys. The mapping must never change."""
 
     def __init__(self, program: str) -> None:
         self.org = uuid5(_PROGRAMS, program)
         self.client_id = ClientId(self.org)
         self.aggregate = lru_cache(_REMEMBERED)(self._aggregate)
-        """Where an aggregate is, by its kind and id. A UUID is taken as it is, in any letter case."""
+        """Returns the key for a class name and an id. An id that is a UUID is used directly."""
         self.mentions = lru_cache(_REMEMBERED)(self._mentions)
         """The list of requests that read an aggregate without changing it, which erasure needs."""
 
@@ -59,23 +62,23 @@ class Names:
         )
 
     def key_record(self, scope: str, key: str) -> AggregateKey:
-        """Where a caller's key is."""
+        """Return the key of the record for a caller's idempotency key."""
         return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, f"{len(scope)}:{scope}:{key}"))
 
     def is_ours(self, key: AggregateKey) -> bool:
-        """Whether this program wrote it."""
+        """Return True if the key belongs to this application."""
         return key.org == self.org
 
     def erased_answers(self) -> AggregateKey:
-        """Where it stands how far old answers are erased."""
+        """Return the key of the record that tracks the progress of purging responses."""
         return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, "erased answers"))
 
     def kinds(self) -> AggregateKey:
-        """Where the names of all kinds are."""
+        """Return the key of the record that lists the aggregate class names."""
         return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, "kinds"))
 
     def snapshots(self, place: AggregateKey) -> AggregateKey:
-        """Where the kept states of an aggregate are."""
+        """Return the key under which an aggregate's snapshots are stored."""
         return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, f"snapshots/{place}"))
 
     def _mentions(self, place: AggregateKey) -> AggregateKey:
@@ -88,30 +91,30 @@ def mention_part(mentions: AggregateKey, record: AggregateKey) -> Part:
 
 
 def record_part(record: AggregateKey, kept: KeyRecord) -> Part:
-    """The part of a write that takes the key, or refuses the whole if it is taken."""
+    """Return the part that creates a key record. The whole write fails if the record exists."""
     return Part(record, (event_of(record, _ENCODE(kept), type_major=_KEY_TYPE),), 0, True, False)
 
 
 def emptied_part(record: AggregateKey, kept: KeyRecord) -> Part:
-    """The part of a write that leaves of an answer only that there was one."""
+    """Return the part that supersedes a key record with one that has no response."""
     event = event_of(record, _ENCODE(KeyRecord(kept.fingerprint, None)), type_major=_KEY_TYPE)
     return Part(record, (event,), 1, False, False)
 
 
 def is_key(event: Event) -> bool:
-    """Whether an event is the answer under a key."""
+    """Return True if the event holds a key record."""
     return event.type_major == _KEY_TYPE
 
 
 def read_record(event: Event) -> KeyRecord:
-    """Read it back."""
+    """Decode the key record in an event."""
     return _DECODE(event.value)
 
 
 def event_of(
     record: AggregateKey, value: bytes, *, type_major: int = _EVENT_TYPE, event_ms: int = 0
 ) -> Event:
-    """An event of a decision; its event id leads to the key record."""
+    """Build an event whose event id refers to the given record."""
     return Event.new(
         type_major, value, client_seq=0, event_id=EventId(record.id), event_ms=event_ms
     )

@@ -1,4 +1,4 @@
-"""The kinds of aggregates that a program's log has, so that a renamed class does not lose its history unseen."""
+"""Detection of renamed aggregate classes, which would otherwise silently lose their history."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ TIMEOUT_S: Final = 5.0
 
 
 class KnownKinds:
-    """The names that classes had when they were first written, in a record of their own."""
+    """The names of the aggregate classes that have been written to an application's log."""
 
     def __init__(self, names: Names, log: Log) -> None:
         self._place = names.kinds()
@@ -26,11 +26,11 @@ class KnownKinds:
         self._known: set[str] = set()
 
     async def check(self, kind: type[Aggregate]) -> None:
-        """Look at a class before its first aggregate is read.
+        """Check that a class is not a renamed one, before its first aggregate is read.
 
         Raises:
-            ConfigurationError: it is new to the log, and the class of another kind is gone.
-            LandedError: the log cannot be read.
+            ConfigurationError: The class is new to the log, and a stored class no longer exists.
+            LandedError: The log cannot be read.
         """
         if kind._name in self._known:
             return
@@ -40,13 +40,14 @@ class KnownKinds:
         gone = sorted(self._known - {one._name for one in _all_of(Aggregate)})
         if gone and kind._name not in self._known:
             raise ConfigurationError(
-                f"the log has no {kind._name} yet, but a {gone[0]}, of which this program has no class: "
-                f'if it was renamed, write `class {kind.__name__}(Aggregate, name="{gone[0]}")`; if not, '
-                f"keep an empty `class {gone[0]}(Aggregate)`"
+                f"The log has no {kind._name} aggregates, but it has {gone[0]} aggregates, "
+                "and no class has "
+                f'that name. If the class was renamed, write `class {kind.__name__}(Aggregate, name="{gone[0]}")`. '
+                f"Otherwise keep an empty `class {gone[0]}(Aggregate)`."
             )
 
     async def remember(self, kind: type[Aggregate]) -> None:
-        """Take in that an aggregate of this class was written. If that fails, the next write does it."""
+        """Record that the log contains this class. If that fails, the next write retries it."""
         if kind._name in self._known:
             return
         part = Part(self._place, (event_of(self._place, kind._name.encode()),), None, True, False)

@@ -1,4 +1,4 @@
-"""Answers that a program keeps no longer: emptied, while their keys stay for good."""
+"""Purging of expired responses. Their idempotency keys are retained permanently."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from landed.log.rules import Batch, FeedRead, Part, Read, ReadFilters, Trim, Wri
 from landed.shared.ids import AggregateKey
 
 TIMEOUT_S: Final = 5.0
-"""For one write or read."""
+"""Timeout for one read or write."""
 
 
 class OldAnswers:
-    """The answers of one program, from the eldest that still has its text."""
+    """Erases an application's old responses, resuming from a stored feed position."""
 
     def __init__(self, names: Names, log: Log) -> None:
         self._names = names
@@ -24,12 +24,13 @@ class OldAnswers:
         self._place = names.erased_answers()
 
     async def erase(self, before_ms: int) -> int:
-        """Empty what was answered before a time, milliseconds since 1970 by the log's clock; returns how many.
+        """Erase the responses stored before ``before_ms`` and return their number.
 
-        May run in several processes at once, and go on where one of them ended.
+        ``before_ms`` is Unix time in milliseconds on the log's clock. Several processes may call
+        this concurrently.
 
         Raises:
-            LandedError: the log failed; call it again.
+            LandedError: The log failed. Retry the call.
         """
         after, erased, is_done = await self._begin_at(), 0, False
         while not is_done:
@@ -62,14 +63,17 @@ class OldAnswers:
 
 
 async def empty_answer(log: Log, record: AggregateKey, batch: Batch) -> bool:
-    """Leave of an answer only that there was one; returns False if it is none, or was emptied.
+    """Erase the response in a key record and retain its fingerprint.
+
+    Returns:
+        False if the batch is not a key record or has no response.
 
     Raises:
-        LandedError: the log failed; call it again.
+        LandedError: The log failed. Retry the call.
     """
     if not is_key(batch.events[0]) or (kept := read_record(batch.events[0])).answer is None:
         return False
-    with suppress(VersionConflictError):  # it was emptied, and perhaps not trimmed
+    with suppress(VersionConflictError):  # already superseded, but possibly not trimmed yet
         emptied = Write(batch.client_id, (emptied_part(record, kept),))
         await log.write(emptied, timeout_s=TIMEOUT_S)
     await log.trim(Trim(record, 2, batch.client_id), timeout_s=TIMEOUT_S)

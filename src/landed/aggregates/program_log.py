@@ -1,8 +1,8 @@
-"""``ProgramLog``: a program's aggregates, on an event loop and thread of their own.
+"""``ProgramLog``, which runs an application's log on a dedicated event loop.
 
-A log belongs to one event loop, and programs have many: each test brings another, and Flask has none. So
-all of them ask this one. It opens the log when it is first needed. A server's own loop lives as long as
-the program, and can take the log in: then no request has to change threads.
+A log is bound to one event loop, but an application may have many (one per test) or none (Flask).
+All callers therefore submit their work to one loop in a background thread. A server's loop lasts as
+long as the application, so it can host the log instead and avoid the thread switches.
 """
 
 from __future__ import annotations
@@ -28,29 +28,35 @@ T = TypeVar("T")
 Work = Callable[[AggregateStore], Coroutine[Any, Any, T]]
 
 _LOOPS: Final = import_optional("uvloop") or asyncio
-"""To be woken by another thread is half of what a request costs here, and uvloop does it with fewer system calls."""
+"""Cross-thread wakeups are half the cost of a request, and uvloop needs fewer system calls for
+them.
+"""
 
 _IS_ASKING: Final = ContextVar("_IS_ASKING", default=False)
-"""Whether this code is called by a request to the log already, as a function that decides is."""
+"""True while running inside an operation on the log, for example in a function that takes an
+aggregate.
+"""
 
 
 class ProgramLog:
-    """Where the aggregates of one program live.
+    """An application's aggregate store, usable from any thread or event loop.
+
+    The log is opened on first use.
 
     Args:
-        program: its name, for ever.
-        url: of the log, as ``landed.connect`` takes it; or what finds it when the log is opened.
-        auto_migrate: make missing tables on PostgreSQL.
+        application: Application name. It is part of every key, so it must not change.
+        url: A URL accepted by ``landed.connect``, or a function that returns one.
+        auto_migrate: Whether to create missing tables on PostgreSQL.
 
     Raises:
-        ConfigurationError: the log is on PostgreSQL, and its driver is not installed.
+        ConfigurationError: The URL is for PostgreSQL, and the driver is not installed.
     """
 
     def __init__(
         self, program: str, url: str | Callable[[], str], *, auto_migrate: bool = True
     ) -> None:
         if isinstance(url, str) and url.startswith("postgres"):
-            require_driver()  # now, and not at the first request
+            require_driver()  # fail at startup instead of on the first request
         self._program = program
         self._url = url
         self._auto_migrate = auto_migrate
@@ -59,16 +65,16 @@ class ProgramLog:
         self._thread: threading.Thread | None = None
         self._pid = 0
         self._is_guest = False
-        """On a server's loop, and not on one of its own."""
+        """True if the log runs on a server's event loop instead of its own."""
         self.on_first_use: Callable[[Log], Coroutine[Any, Any, None]] | None = None
         """Runs before any work, until it has succeeded once."""
         self._at_work: set[asyncio.Future[Any]] = set()
 
     @asynccontextmanager
     async def on_this_loop(self) -> AsyncIterator[None]:
-        """Have the log on the running event loop while the block runs: a request costs half as much.
+        """Host the log on the running event loop during the block, to avoid thread switches.
 
-        A log in memory stays where it is, as it would end with the block.
+        An in-memory log is not moved, because its contents would be lost when the block ends.
         """
         if self._is_guest or self._found().startswith("memory"):
             yield
@@ -83,33 +89,35 @@ class ProgramLog:
             await self.close()
 
     async def run(self, work: Work[T]) -> T:
-        """Let ``work`` use the store; it goes on to its end if the caller is cancelled.
+        """Run ``work`` with the store and return its result.
+
+        Cancelling the caller does not cancel the work.
 
         Raises:
-            LandedError: the log cannot be opened.
-            Exception: what ``work`` raises.
+            LandedError: The log cannot be opened.
+            Exception: Any exception that ``work`` raises.
         """
         running: asyncio.Future[T]
         if self._is_guest and asyncio.get_running_loop() is self._loop:
             _refuse_within()
             running = asyncio.ensure_future(self._with_store(work))
-            self._at_work.add(running)  # a loop alone does not keep its tasks alive
+            self._at_work.add(running)  # the event loop holds only weak references to tasks
             running.add_done_callback(self._at_work.discard)
         else:
             running = asyncio.wrap_future(self._submit(work))
-        running.add_done_callback(_seen)  # its caller may be gone by then
+        running.add_done_callback(_seen)  # the caller may have been cancelled
         return await asyncio.shield(running)
 
     async def ask(self, work: Callable[[Log], Coroutine[Any, Any, T]]) -> T:
-        """``run`` for what needs the log itself."""
+        """Run ``work`` with the log and return its result."""
         return await self.run(lambda store: work(store.log))
 
     def run_sync(self, work: Work[T]) -> T:
-        """``run`` for code without an event loop."""
+        """Run ``work`` with the store from synchronous code and return its result."""
         return self._submit(work).result()
 
     async def close(self) -> None:
-        """Finish and let go of the log. The next call opens it again."""
+        """Close the log. The next operation reopens it."""
         with self._starting:
             loop, self._loop = self._loop, None
             was_guest, self._is_guest = self._is_guest, False
@@ -126,11 +134,11 @@ class ProgramLog:
         _refuse_within()
         if self._is_guest and threading.current_thread() is self._thread:
             raise ConfigurationError(
-                "this thread runs the event loop that has to answer: write `await landed.run(...)` or "
-                "`await landed.get(...)` here"
+                "A synchronous call would block the event loop that the log runs on. Use "
+                "`await landed.run(...)` or `await landed.get(...)` here."
             )
         with self._starting:
-            # A forked child has no threads, and a server may be gone without a farewell.
+            # The thread does not survive a fork, and a server's loop may close without notice.
             is_there = self._loop is not None and not self._loop.is_closed()
             if not is_there or self._pid != os.getpid():
                 loop, self._is_guest = _LOOPS.new_event_loop(), False
@@ -178,7 +186,8 @@ class ProgramLog:
 def _refuse_within() -> None:
     if _IS_ASKING.get():
         raise ConfigurationError(
-            "a function that decides asks for nothing else: take the other aggregate as a parameter"
+            "A function that takes an aggregate cannot access the log itself. Take the "
+            "other aggregate as a parameter instead."
         )
 
 

@@ -11,7 +11,7 @@ from typing import Any, Final
 from uuid import UUID
 
 _EXACT: Final = frozenset({int, str, bytes, bool, type(None), UUID, date, timedelta})
-"""Immutable types whose equal values cannot be told apart."""
+"""Immutable types whose equal values are indistinguishable."""
 _IMMUTABLE: Final = _EXACT | {float, Decimal, time}
 
 

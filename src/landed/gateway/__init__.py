@@ -1,6 +1,6 @@
-"""A browser's way into the log: what was saved without a network comes in, and what others wrote goes out.
+"""Browser sync: HTTP routes that accept events saved offline and stream other clients' events.
 
-Start with gateway.py. The module that speaks to it is in the folder ``browser``; it starts with queue.js.
+The JavaScript client is in the ``browser`` directory. Its entry point is queue.js.
 """
 
 from landed.gateway.gateway import Gateway

@@ -1,4 +1,4 @@
-"""One reader of the log's feed for all streams of a process, which end when its server does."""
+"""A feed reader shared by all streams of a process, which ends them on server shutdown."""
 
 from __future__ import annotations
 
@@ -17,19 +17,20 @@ from landed.shared.ids import AggregateKey
 T = TypeVar("T")
 
 STOPPING_S: Final = 60.0
-"""After so long a server that was told to stop has not done so, and goes on."""
+"""If the server is still running this long after a stop signal, streams are served again."""
 READERS_MAX: Final = 256
-"""Of one process."""
+"""Maximum concurrent streams per process."""
 
 
 class AskLog(Protocol):
-    """Runs a function on the program's log."""
+    """A callable that runs a function on the application's log."""
 
-    async def __call__(self, work: Callable[[Log], Coroutine[Any, Any, T]], /) -> T: ...
+    async def __call__(self, work: Callable[[Log], Coroutine[Any, Any, T]], /) -> T:
+        """Run ``work`` with the log and return its result."""
 
 
 class Follower(FeedFollower):
-    """Follows the feed as long as there are readers, and the server is not about to stop."""
+    """A feed follower that runs while there are readers and the server is not shutting down."""
 
     def __init__(self, ask: AskLog) -> None:
         async def position() -> int:
@@ -44,16 +45,16 @@ class Follower(FeedFollower):
 
     @property
     def is_full(self) -> bool:
-        """Whether there are as many readers as one process has."""
+        """Whether the process has reached its maximum number of readers."""
         return self._count >= READERS_MAX
 
     @property
     def is_over(self) -> bool:
-        """Whether the server wants to stop: streams end, and those that are begun meanwhile."""
+        """Whether the server is shutting down, in which case current and new streams end."""
         return asyncio.get_running_loop().time() < self._over_until
 
     def end(self) -> None:
-        """End every stream. From any thread."""
+        """End all streams. Can be called from any thread."""
         loop = self._loop
 
         def end() -> None:
@@ -62,12 +63,12 @@ class Follower(FeedFollower):
             self.miss()
 
         if loop is not None:
-            with suppress(RuntimeError):  # the loop has ended, and its streams with it
+            with suppress(RuntimeError):  # the loop is closed, so its streams have already ended
                 loop.call_soon_threadsafe(end)
 
     @contextmanager
     def reading(self, keys: set[AggregateKey]) -> Iterator[Reader]:
-        """Bring what happens to these aggregates from now on."""
+        """Yield a reader that receives future changes to these aggregates."""
         if self._task is None:
             self._loop = asyncio.get_running_loop()
             _end_before_stopping(self)
@@ -79,7 +80,11 @@ _FOLLOWERS: Final[WeakSet[Follower]] = WeakSet()
 
 
 def _end_before_stopping(follower: Follower) -> None:
-    """Hear of a signal to stop: a server waits for its connections before it tells the app, and a stream has no end."""
+    """End the follower's streams on SIGINT and SIGTERM.
+
+    Servers wait for open connections before they notify the application, so an open stream would
+    block shutdown.
+    """
     _FOLLOWERS.add(follower)
 
     def wrap(before: Callable[..., object]) -> Callable[..., object]:
@@ -91,7 +96,7 @@ def _end_before_stopping(follower: Follower) -> None:
         handle.is_ours = True  # type: ignore[attr-defined]
         return handle
 
-    with suppress(ValueError):  # not the main thread: its server is not stopped by signals
+    with suppress(ValueError):  # not the main thread, so the server does not use signals
         for number in (signal.SIGINT, signal.SIGTERM):
             before = signal.getsignal(number)
             if callable(before) and not hasattr(before, "is_ours"):

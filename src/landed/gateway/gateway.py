@@ -1,6 +1,6 @@
-"""``Gateway``: the routes below ``/offline`` of what a program mounts."""
+"""The ASGI application that serves the ``/offline`` routes."""
 
-# No deferred annotations: FastAPI must see the caller's dependency, which is known here only.
+# Annotations must not be deferred here, because FastAPI has to resolve a local dependency.
 
 import inspect
 import logging
@@ -42,10 +42,10 @@ from landed.shared.ids import AggregateKey, ClientId, EventId, UserId
 from landed.shared.refused import PROBLEM_TYPE, Rejected
 
 WRITE_S: Final = 12.0
-"""Below what a browser waits, so that it hears how it ended."""
+"""Shorter than the browser's timeout, so that the browser receives the outcome."""
 _EVENT_TYPE: Final = 1
 _KIND_OF_TEXTS: Final = "offline"
-"""The kind of aggregates that have a name and no class."""
+"""The kind name for aggregates that are identified by a string instead of a class."""
 
 _CONFLICTS_MAX: Final = 5
 _LOGGER: Final = logging.getLogger("landed")
@@ -57,7 +57,7 @@ T = TypeVar("T", bound=FromBrowser)
 
 
 class Refusal(NamedTuple):
-    """The first event that may not land, and why."""
+    """The first rejected event of a request, and the reason."""
 
     seq: int
     code: str
@@ -65,7 +65,7 @@ class Refusal(NamedTuple):
 
 
 class Named(NamedTuple):
-    """What a user means by a name."""
+    """The aggregate that a name resolves to for one user."""
 
     key: AggregateKey
     kind: type[Aggregate] | None
@@ -73,14 +73,14 @@ class Named(NamedTuple):
 
 
 class Gateway:
-    """Takes what browsers saved, and tells them what is new.
+    """An ASGI application that accepts events from browsers and streams changes to them.
 
     Args:
-        program: its name, for ever.
-        log: the application's log.
-        caller: the dependency that gives the current user; or ``"anonymous"``.
-        key: which thing a user means by a name.
-        check: raises ``Rejected`` for an event that may not land.
+        application: Application name. It is part of every key, so it must not change.
+        log: The application's log.
+        caller: A dependency that returns the current user, or ``"anonymous"``.
+        key: Maps a user and a name to an aggregate, a string, or None to deny access.
+        check: Validates an event, and raises ``Rejected`` to reject it.
     """
 
     def __init__(
@@ -103,12 +103,12 @@ class Gateway:
         self._otherwise: ASGIApp | None = None
 
     def beside(self, otherwise: ASGIApp) -> Self:
-        """Leave every path that is not below ``/offline`` to another application."""
+        """Forward all paths outside ``/offline`` to another application, and return this gateway."""
         self._otherwise = otherwise
         return self
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        """Answer a request."""
+        """Handle an ASGI request."""
         path = scope.get("path", "").removeprefix(scope.get("root_path", ""))
         if self._otherwise is not None and not path.startswith("/offline/"):
             await self._otherwise(scope, receive, send)
@@ -122,12 +122,15 @@ class Gateway:
                 await send(message)
 
         await self._app(scope, receive, unless_streamed)
-        # Only now: what the login needed, as a session of the database, is closed.
+        # Stream only now, after the caller's dependencies, such as a database session, are closed.
         for stream in streams:
             await stream(scope, receive, send)
 
     def _within(self, parent: Any) -> FastAPI:
-        """The routes. A login that fails is answered as in the application that they are mounted in."""
+        """Build the routes.
+
+        They use the parent application's exception handlers and dependency overrides.
+        """
         handlers = {**getattr(parent, "exception_handlers", {}), Rejected: _on_refused}
         app = FastAPI(openapi_url=None, exception_handlers=handlers)
         app.dependency_overrides = getattr(parent, "dependency_overrides", {})
@@ -153,13 +156,13 @@ class Gateway:
 
         return app
 
-    # --- In ---------------------------------------------------------------------------------------
+    # --- writes ---
 
     async def _write(self, caller: Any, body: SentEvents) -> Response:
         named = await self._named(caller, body.user, body.name)
         if named is None:
             refusal = Refusal(
-                body.events[0].seq, "not-allowed", f"{body.name!r} is not for this user"
+                body.events[0].seq, "not-allowed", f"This user may not access {body.name!r}."
             )
             return _told(body, InLog(0, 0), refusal)
         user, client_id = _identity(caller), self._client_id(caller, body.device)
@@ -194,7 +197,10 @@ class Gateway:
     async def _allowed(
         self, caller: Any, body: SentEvents, named: Named, client_id: ClientId
     ) -> tuple[tuple[QueuedEvent, ...], Refusal | None]:
-        """The events before the first one refused. What is in the log already is past refusing."""
+        """Return the events before the first rejected one.
+
+        An event already in the log is never rejected.
+        """
         entries: list[QueuedEvent] = []
         for sent in body.events:
             entry = _entry(sent, named, is_tried=sent.seq <= body.tried)
@@ -219,10 +225,10 @@ class Gateway:
         return owners.get(seq) == entry.event_id
 
     async def _recover(self, caller: Any, body: QueuedNumbers) -> Response:
-        """What of a restored or copied queue the log holds, and what needs new numbers."""
+        """Return the repair plan for a queue that was restored or copied."""
         named = await self._named(caller, body.user, body.name)
         if named is None:
-            raise Rejected("not-allowed", f"{body.name!r} is not for this user", status=404)
+            raise Rejected("not-allowed", f"This user may not access {body.name!r}.", status=404)
         key, client_id = named.key, self._client_id(caller, body.device)
         entries = tuple(
             QueuedEvent(one.seq, EventId(one.id), 0, _EVENT_TYPE, 0, b"", None, one.isTried)
@@ -246,7 +252,7 @@ class Gateway:
             }
         )
 
-    # --- Out --------------------------------------------------------------------------------------
+    # --- streams ---
 
     async def _stream(self, caller: Any, request: Request) -> Response:
         query = request.query_params
@@ -255,9 +261,16 @@ class Gateway:
             after = last.split(".")
         copies = [copy for copy in map(Copy.of, after) if copy]
         if not len(names) == len(after) == len(copies) or not 1 <= len(names) <= NAMES_MAX:
-            raise _bad_request(f"ask for 1 to {NAMES_MAX} times name=…&after=…")
+            raise _bad_request(
+                f"Pass between 1 and {NAMES_MAX} pairs of the parameters name and after."
+            )
         if self._follower.is_full:
-            raise Rejected("busy", "too many readers here", status=503, retryable=True)
+            raise Rejected(
+                "busy",
+                "This server has too many open streams. Retry later.",
+                status=503,
+                retryable=True,
+            )
         wanted = []
         for name, copy in zip(names, copies, strict=True):
             named = await self._named(caller, query.get("user", _identity(caller)), name)
@@ -266,12 +279,14 @@ class Gateway:
         known_log = query.get("log", "")
         return Streamed(tell(self._ask, self._follower, wanted, user_id, known_log=known_log))
 
-    # --- Who and what -----------------------------------------------------------------------------
+    # --- identities and names ---
 
     async def _named(self, caller: Any, claimed: str, name: str) -> Named | None:
         user = _identity(caller)
         if claimed != user:
-            raise _bad_request(f"signed in as {user!r}; this queue belongs to {claimed!r}")
+            raise _bad_request(
+                f"You are signed in as {user!r}, but this queue belongs to {claimed!r}."
+            )
         found = await _value(self._key(caller, name))
         if found is None or found is False:
             return None
@@ -282,11 +297,15 @@ class Gateway:
         if isinstance(found, str):
             return Named(self._names.aggregate(_KIND_OF_TEXTS, found), None)
         raise ConfigurationError(
-            f"landed.browser_sync(key=…) gives an aggregate, a text, or None for 'not allowed'; not {found!r}"
+            f"The key function of landed.browser_sync() returned {found!r}. It must return "
+            "an aggregate, a string, or None to deny access."
         )
 
     def _client_id(self, caller: Any, device: UUID) -> ClientId:
-        """A browser's identity in the log. Only who is logged in as this user can write under it."""
+        """Return the client id of a browser.
+
+        It includes the user, so other users cannot write under it.
+        """
         return ClientId(self._id("browser", f"{_identity(caller)}\n{device}"))
 
     def _id(self, what: str, text: str) -> UUID:
@@ -312,7 +331,7 @@ async def _append_applicable(
             if not applicable:
                 seq = run.first
                 if await owners_of(store.log, run.key, client_id=client_id, first=seq, last=seq):
-                    # The number is taken, so this write only finds out which event has it.
+                    # The sequence is taken, so this write only determines which event holds it.
                     return await send(run._replace(entries=run.entries[:1]))
                 _LOGGER.warning("Rejected a browser's event of %s", kind.__name__, exc_info=error)
                 detail = f"The event cannot be applied to the current state of {kind.__name__}."
@@ -321,7 +340,12 @@ async def _append_applicable(
                 found = await send(run._replace(entries=applicable), expected_version=state.version)
                 await store.remember_kind(kind)
                 return found
-    raise Rejected("try-again", "The aggregate kept changing.", status=503, retryable=True)
+    raise Rejected(
+        "try-again",
+        "The aggregate is being modified concurrently. Retry the request.",
+        status=503,
+        retryable=True,
+    )
 
 
 def _try_events(
@@ -337,7 +361,7 @@ def _try_events(
 
 def _identity(caller: Any) -> str:
     if is_anonymous(caller):
-        raise HTTPException(401, "log in first")
+        raise HTTPException(401, "Authentication is required.")
     return name_of(caller)
 
 
@@ -351,7 +375,8 @@ def _entry(sent: SentEvent, named: Named, *, is_tried: bool) -> QueuedEvent:
 def _data(sent: SentEvent) -> Any:
     try:
         return msgspec.json.decode(sent.data)
-    except (msgspec.DecodeError, RecursionError) as e:  # half a character, or too deep
+    # an unpaired surrogate, or nested too deeply
+    except (msgspec.DecodeError, RecursionError) as e:
         raise Rejected("bad-event", str(e)) from None
 
 
@@ -360,19 +385,23 @@ async def _value(found: Any) -> Any:
 
 
 async def _body(request: Request, kind: type[T]) -> T:
-    # Another site cannot send this type without being asked first (CORS).
+    # Requiring this content type forces a CORS preflight for cross-site requests.
     if not request.headers.get("content-type", "").startswith("application/json"):
-        raise Rejected("not-json", "send application/json", status=415)
+        raise Rejected("not-json", "The Content-Type must be application/json.", status=415)
     data = bytearray()
     try:
         async for chunk in request.stream():
             data += chunk
             if len(data) > BODY_BYTES_MAX:
                 raise Rejected(
-                    "too-large", f"a body has at most {BODY_BYTES_MAX} bytes", status=413
+                    "too-large",
+                    f"The request body must not exceed {BODY_BYTES_MAX} bytes.",
+                    status=413,
                 )
     except ClientDisconnect:
-        raise _bad_request("the body ended too soon") from None
+        raise _bad_request(
+            "The client disconnected before the request body was complete."
+        ) from None
     try:
         return msgspec.json.decode(data, type=kind)
     except (msgspec.DecodeError, RecursionError) as e:

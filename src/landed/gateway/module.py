@@ -1,4 +1,4 @@
-"""The JavaScript module, served beside the routes that it calls: so the two always fit together."""
+"""Serves the JavaScript client next to its routes, so that their versions always match."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from starlette.responses import PlainTextResponse, Response
 
 _KIND: Final = "text/javascript; charset=utf-8"
 _COMMENTS: Final = re.compile(r"/\*\*.*?\*/|^\s*//[^\n]*\n", re.DOTALL | re.MULTILINE)
-"""They are for who reads the files; a phone need not load them."""
+"""Comments are stripped to reduce the download size."""
 
 
 class _File(NamedTuple):
@@ -24,10 +24,10 @@ class _File(NamedTuple):
 
 
 def answer(request: Request, name: str) -> Response:
-    """One file of the module; 304 if the browser has it as it is."""
+    """Return one of the client's files, or 304 if the browser's cached copy is current."""
     file = _files().get(name)
     if file is None:
-        return PlainTextResponse("there is no such file", 404)
+        return PlainTextResponse("File not found.", 404)
     headers = {
         "Cache-Control": "no-cache",
         "ETag": file.etag,

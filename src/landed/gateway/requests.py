@@ -1,4 +1,4 @@
-"""What a browser sends, as it travels."""
+"""The request bodies that the browser client sends."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ import msgspec
 
 BODY_BYTES_MAX: Final = 1024 * 1024
 EVENTS_MAX: Final = 1_000
-"""Of one request. The module sends fewer if they are large."""
+"""Maximum events per write request. The client sends fewer if they are large."""
 QUEUED_MAX: Final = 10_000
-"""Of one request after a restore: numbers and ids only."""
+"""Maximum events per recovery request, which carries only sequences and ids."""
 NAMES_MAX: Final = 32
-"""Of one stream."""
+"""Maximum names per stream."""
 
 _Number = Annotated[int, msgspec.Meta(ge=0, lt=2**53)]
 _Sequence = Annotated[int, msgspec.Meta(ge=1, lt=2**53)]
@@ -31,15 +31,15 @@ class SentEvent(msgspec.Struct):
 
 
 class QueuedNumber(msgspec.Struct):
-    """An event that waits, without what it says."""
+    """The identifiers of a queued event, without its payload."""
 
     seq: _Sequence
     id: UUID
-    isTried: bool  # noqa: N815  # as it travels
+    isTried: bool  # noqa: N815  # the name on the wire
 
 
 class FromBrowser(msgspec.Struct):
-    """Whose queue it is, and what its events belong to."""
+    """The fields that identify the user, the device and the aggregate in every request."""
 
     user: str
     device: UUID
@@ -47,16 +47,16 @@ class FromBrowser(msgspec.Struct):
 
 
 class SentEvents(FromBrowser):
-    """Events to be written, in order."""
+    """A request to append events in order."""
 
     tried: _Number
-    """The highest number of this name that ever left the browser before."""
+    """The highest sequence that the browser previously sent for this name."""
     events: Annotated[list[SentEvent], msgspec.Meta(min_length=1, max_length=EVENTS_MAX)]
 
 
 class QueuedNumbers(FromBrowser):
-    """What waits in a browser whose storage was restored or copied."""
+    """A recovery request from a browser whose storage was restored or copied."""
 
     highest: _Number
-    """What the log named as its highest number."""
+    """The highest sequence that the log reported."""
     events: Annotated[list[QueuedNumber], msgspec.Meta(min_length=1, max_length=QUEUED_MAX)]

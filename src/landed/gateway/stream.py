@@ -1,4 +1,4 @@
-"""What is new in some aggregates, told as server-sent events from where a reader is."""
+"""Server-sent event streams of aggregate changes, resuming from a client's position."""
 
 from __future__ import annotations
 
@@ -21,27 +21,34 @@ from landed.shared.ids import AggregateKey, UserId
 __all__ = ["AskLog", "Followed", "Follower", "Streamed", "tell"]
 
 SILENCE_S: Final = 15.0
-"""After so long without news it says that there is none."""
+"""A heartbeat is sent after this many idle seconds."""
 STREAM_S: Final = 600.0
-"""Then a stream ends and is begun again, so that a user who may no longer read is noticed."""
+"""Maximum stream duration. The client then reconnects, which rechecks the user's access."""
 
 
 class Copy(NamedTuple):
-    """What a reader has of an aggregate. It travels as ``17-1766260800000-1``; ``17`` says less, and is checked less."""
+    """The range of an aggregate's history that a client has.
+
+    It is encoded as ``after-at-first``, for example ``17-1766260800000-1``. Omitted trailing fields
+    are not checked.
+    """
 
     after: int
     """The last version."""
     at: int = 0
-    """When the log took that one, in ms. Another history may have as many versions: after a delete, or a restored backup."""
+    """The server time of the last version, in milliseconds.
+
+    It detects a history that was replaced by a delete or a restore.
+    """
     first: int = 0
-    """The version that it begins with."""
+    """The first version."""
 
     def __str__(self) -> str:
         return "-".join(map(str, self))
 
     @classmethod
     def of(cls, text: str) -> Copy | None:
-        """Read it; None: it is something else."""
+        """Parse the encoded form. Return None if it is invalid."""
         return cls(*map(int, text.split("-"))) if _COPY.fullmatch(text) else None
 
 
@@ -49,23 +56,26 @@ _COPY: Final = re.compile(r"[0-9]{1,15}(-[0-9]{1,15}){0,2}")
 
 
 class Followed(NamedTuple):
-    """One name that a reader follows."""
+    """A client's subscription to one name."""
 
     name: str
     key: AggregateKey | None
-    """None: it is not for this user."""
+    """None if the user may not access it."""
     copy: Copy
 
 
 async def tell(
     ask: AskLog, follower: Follower, wanted: list[Followed], user_id: UserId, *, known_log: str
 ) -> AsyncGenerator[bytes, None]:
-    """What was missed, ``live``, then what comes; and ``live`` again when nothing does."""
+    """Yield the missed events, a ``live`` message, and then new events.
+
+    ``live`` is also the heartbeat.
+    """
     now = asyncio.get_running_loop().time
     ends_at = now() + STREAM_S
     info = await ask(lambda log: log.info())
     this_log = f"{info.log_id}.{info.restore_epoch}"
-    # Versions of another log, or of this one before it was restored, mean nothing here.
+    # Versions from another log, or from before a restore, are not valid here.
     is_other = known_log not in ("", this_log)
     telling = _Telling(ask, wanted, user_id)
     yield telling.message("log", {"log": this_log})
@@ -81,7 +91,7 @@ async def tell(
                 async for message in telling.news(reader.take()):
                     yield message
             except LandedError:
-                return  # begun again by the reader, from where it is
+                return  # the client reconnects from its last position
             if not is_live:
                 is_live = True
                 yield telling.message("live", {})
@@ -93,7 +103,7 @@ async def tell(
 
 
 class _Telling:
-    """How far one reader is."""
+    """Tracks one client's positions and encodes its messages."""
 
     def __init__(self, ask: AskLog, wanted: list[Followed], user_id: UserId) -> None:
         self._ask = ask
@@ -102,7 +112,10 @@ class _Telling:
         self._keys = {name: key for name, key, _ in wanted if key is not None}
 
     async def news(self, entries: list[Any] | None) -> AsyncIterator[bytes]:
-        """What the feed brought; None: it may have left something out, so the log is read."""
+        """Yield messages for feed entries.
+
+        None means that entries were missed, so the log is read.
+        """
         if entries is None:
             for name in self._keys:
                 async for message in self._missed(name):
@@ -119,7 +132,7 @@ class _Telling:
                         yield message
 
     async def _missed(self, name: str) -> AsyncIterator[bytes]:
-        """Everything between where the reader is and now."""
+        """Yield messages for everything between the client's position and the end of the log."""
         key, copy = self._keys[name], self._copies[name]
         try:
             details: Details = await self._ask(lambda log: log.details(key))
@@ -140,10 +153,10 @@ class _Telling:
             if self._copies[name].after:
                 yield self.reset(name, 0)
         except TrimmedError:
-            pass  # since then: the feed tells of it
+            pass  # trimmed during the read, which the feed will report
 
     async def _has(self, key: AggregateKey, copy: Copy) -> bool:
-        """Whether the log has what a copy ends with. Where that is trimmed, the copy goes as well."""
+        """Return True if the log has the client's last version, or has trimmed it."""
         at = copy.at or None
         same = ReadFilters(copy.after, copy.after, min_server_ms=at, max_server_ms=at)
         try:
@@ -155,7 +168,7 @@ class _Telling:
         return await self._ask(lambda log: log.read(Read(key, filters)))
 
     def reset(self, name: str, after: int) -> bytes:
-        """The reader's copy is worth nothing: it begins anew behind a version."""
+        """Return a message that makes the client discard its events and restart after a version."""
         self._copies[name] = Copy(after, first=after + 1)
         return self.message("reset", {"name": name, "after": after})
 
@@ -166,7 +179,7 @@ class _Telling:
         events = []
         for event in batch.events:
             type, data = _told(event.value)
-            # Events of one decision on the server share their id; a reader tells them apart.
+            # The events of one server-side request share an id, but clients need unique ids.
             is_own_id = event.event_id is not None and event.event_id not in seen
             seen.add(event.event_id)
             id = str(event.event_id) if is_own_id else f"{batch.version}.{event.event_seq}"
@@ -177,15 +190,15 @@ class _Telling:
         return self.message("batch", {**told, "isMine": is_mine, "events": events})
 
     def message(self, kind: str, data: object) -> bytes:
-        """One event of the stream. Its id says how far the reader is with it."""
+        """Encode one server-sent event. Its id holds the client's positions."""
         copies = ".".join(map(str, self._copies.values()))
-        # A line break in JSON is only space, and would end the line here.
+        # A line break is only whitespace in JSON, but would end the data field.
         text = msgspec.json.encode(data).replace(b"\n", b" ").replace(b"\r", b" ")
         return f"event: {kind}\nid: {copies}\ndata: ".encode() + text + b"\n\n"
 
 
 def _told(value: bytes) -> tuple[str, object]:
-    """An event's name and what it says; nothing of one that another program wrote in a form of its own."""
+    """Return an event's name and arguments, or ``("", None)`` for an event in another format."""
     try:
         name, data, _ = split_event(value)
     except (msgspec.DecodeError, ValueError):
@@ -194,7 +207,7 @@ def _told(value: bytes) -> tuple[str, object]:
 
 
 class Streamed(Response):
-    """A stream that ends when its reader leaves."""
+    """A server-sent events response that ends when the client disconnects."""
 
     def __init__(self, messages: AsyncGenerator[bytes, None]) -> None:
         super().__init__(
@@ -205,7 +218,7 @@ class Streamed(Response):
         self._messages = messages
 
     async def __call__(self, _scope: Scope, receive: Receive, send: Send) -> None:
-        """Send until one side has enough."""
+        """Send messages until the stream ends or the client disconnects."""
 
         async def tell_all() -> None:
             await send({"type": "http.response.start", "status": 200, "headers": self.raw_headers})

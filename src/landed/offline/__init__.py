@@ -1,6 +1,6 @@
-"""A queue on a device: events saved without a network, and written to a log once, in order.
+"""A durable on-device queue that saves events offline and syncs them in order, exactly once.
 
-Start with queue.py. The rules are in docs/rules/offline.md.
+Use ``DeviceQueue`` or ``AsyncQueue``. The guarantees are listed in docs/rules/offline.md.
 """
 
 from landed.offline.entries import Blocked, QueuedEvent, QueueLimits, Saved, Status

@@ -1,4 +1,4 @@
-"""A queue as others than its owner see it: what blocks it, and a person's decision about that."""
+"""Operator access to a queue that another process owns: listing and resolving blocked events."""
 
 from __future__ import annotations
 
@@ -16,21 +16,21 @@ from landed.shared.ids import AggregateKey
 
 
 class BlockedEvent(NamedTuple):
-    """The event at which a queue stands still for one aggregate."""
+    """The event that blocks one aggregate's queue."""
 
     key: AggregateKey
     reason: str
     queued: int
-    """Events of the aggregate that wait, this one included."""
+    """The number of queued events of the aggregate, including this one."""
     event: QueuedEvent
 
 
 def blocked_in(path: Path) -> list[BlockedEvent]:
-    """What a queue cannot send, while another process may own it.
+    """Return the blocked events of a queue that another process may own.
 
     Raises:
-        ConfigurationError: there is none.
-        StorageForeignError: the file is something else.
+        ConfigurationError: The file does not exist.
+        IncompatibleStorageError: The file is not a queue.
     """
     with closing(open_to_read(path)) as sql:
         rows = sql.execute(
@@ -42,10 +42,10 @@ def blocked_in(path: Path) -> list[BlockedEvent]:
 
 @contextmanager
 def opened_beside(path: Path) -> Iterator[QueueStore]:
-    """Open a queue for one decision, while another process may own it.
+    """Open a queue without taking ownership, to unblock or abandon an event.
 
-    It is one transaction of SQLite, which the owner meets at its next one. Nothing is saved or sent here:
-    two processes that did would give and send the same numbers.
+    The owner sees the change in its next transaction. Do not save or send events through this
+    store, because two processes would then use the same sequence numbers.
     """
     store = QueueStore(connect_file(path), clock=SystemClock(), name=str(path))
     with closing(store):

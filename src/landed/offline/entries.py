@@ -1,4 +1,4 @@
-"""The values that a queue takes and shows."""
+"""Value types of the device queue."""
 
 from __future__ import annotations
 
@@ -11,38 +11,43 @@ from landed.shared.errors import ConfigurationError
 from landed.shared.ids import AggregateKey, ClientId, EventId
 
 CANNOT_TELL: Final = (
-    "it was tried, and the log does not show whether it landed: abandon it, "
-    "and save it again if it is missing"
+    "The event was sent, but the log does not show whether it was committed. Abandon it, "
+    "and save it again if it is missing."
 )
-"""Why an aggregate is blocked until a person decides."""
+"""The reason given for an aggregate that is blocked until an operator reviews it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class QueueLimits:
-    """The bounds of one store."""
+    """Size limits of a device queue."""
 
     disk_bytes_max: int = 256 * MIB
-    """Of the file. Above it saving is refused; syncing still works and makes room."""
+    """Maximum file size. At the limit, saving fails, but syncing still works and frees space."""
     event_bytes_max: int = 8 * MIB
-    """Of one event: half of what a server takes, so that no saved event is too large to send."""
+    """Maximum event size.
+
+    The default is half of the server's limit, so any saved event can be sent.
+    """
     run_events_max: int = 256
-    """Events of one request: one flush here and one there for all of them."""
+    """Maximum number of events per request. They share one disk flush on each side."""
     run_bytes_max: int = 1 * MIB
-    """Event bytes of one request; a larger event goes alone."""
+    """Maximum payload bytes per request. A larger event is sent alone."""
     synced_kept: int = 1_000
-    """Synced events that stay in the file; when there are more, all of them are deleted."""
+    """Number of synced events to retain. When it is exceeded, all synced events are deleted."""
 
     def __post_init__(self) -> None:
         if self.disk_bytes_max < MIB // 4:
             raise ConfigurationError(
-                "disk_bytes_max must be at least 262144: an empty file has some"
+                f"disk_bytes_max must be at least 262144, not {self.disk_bytes_max}."
             )
         if min(self.event_bytes_max, self.run_events_max, self.run_bytes_max) < 1:
-            raise ConfigurationError("event_bytes_max, run_events_max and run_bytes_max start at 1")
+            raise ConfigurationError(
+                "event_bytes_max, run_events_max and run_bytes_max must be at least 1."
+            )
 
 
 class Saved(NamedTuple):
-    """An event is on the disk, with the number it keeps."""
+    """The identifiers of an event that was durably saved."""
 
     client_seq: int
     event_id: EventId
@@ -60,10 +65,10 @@ class QueuedEvent(NamedTuple):
     value: bytes
     iv: bytes | None
     is_attempted: bool
-    """It may have left this device, and so may be in the log."""
+    """Whether the event may have been sent, and may therefore be in the log."""
 
     def event(self) -> Event:
-        """The event as the log takes it."""
+        """Return the event in the form that the log accepts."""
         return Event.new(
             self.type_major,
             self.value,
@@ -79,57 +84,57 @@ class Run(NamedTuple):
     """Consecutive queued events of one aggregate, sent as one request."""
 
     aggregate: int
-    """The store's own number for the key."""
+    """The aggregate's row id in the queue file."""
     key: AggregateKey
     entries: tuple[QueuedEvent, ...]
     attempted_seq: int
-    """The highest number of this aggregate that was ever sent before this sending; 0 if none."""
+    """The highest sequence sent for this aggregate before this request, or 0."""
 
     @property
     def first(self) -> int:
-        """The lowest number, by which the log judges it."""
+        """The lowest sequence, which the log uses to detect duplicates."""
         return self.entries[0].client_seq
 
     @property
     def last(self) -> int:
-        """The highest number."""
+        """The highest sequence."""
         return self.entries[-1].client_seq
 
 
 class SettledNumbers(NamedTuple):
-    """The log holds a run up to a number; these events are marked as synced next."""
+    """The leading events of a run that are confirmed to be in the log, up to sequence ``upto``."""
 
     run: Run
     upto: int
 
 
 class Blocked(NamedTuple):
-    """An aggregate of which nothing is sent: the log refuses its first event for good."""
+    """An aggregate whose sync is suspended, because the log permanently rejected its next event."""
 
     key: AggregateKey
     client_seq: int
-    """The event refused."""
+    """The sequence of the rejected event."""
     code: int
-    """The protocol's number; 0 where the refusal has none."""
+    """The protocol error code, or 0 if there is none."""
     reason: str
     queued: int
-    """Events that wait, the refused one included."""
+    """The number of queued events, including the rejected one."""
 
 
 class Status(NamedTuple):
-    """A store at a glance."""
+    """A summary of a device queue."""
 
     client_id: ClientId
     next_seq: int
     queued: int
     attempted: int
-    """Of the queued ones, those that may be in the log already."""
+    """The number of queued events that may already be in the log."""
     synced: int
-    """Still in the file."""
+    """The number of synced events that are still in the file."""
     abandoned: int
     pruned_seq: int
-    """Every synced event up to here may be gone from the file; 0 if none is."""
+    """Synced events up to this sequence may have been deleted. 0 if none were."""
     blocked: tuple[Blocked, ...]
     used_bytes: int
     limit_bytes: int | None
-    """None where the store was only looked at."""
+    """None if the status was read with ``status_of``."""

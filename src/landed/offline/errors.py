@@ -1,4 +1,4 @@
-"""What a device's queue raises, beside the errors that all packages share."""
+"""Exceptions specific to the device queue."""
 
 from __future__ import annotations
 
@@ -7,40 +7,43 @@ from landed.shared.ids import AggregateKey
 
 
 class QueueError(LandedError):
-    """The root of what a device's queue of unsynced events raises."""
+    """Base class for the errors of a device queue."""
 
 
 class QueueFullError(QueueError):
-    """The store is at its limit, or the disk is full. Nothing was saved: sync, then save again."""
+    """The queue is at its size limit, or the disk is full. Nothing was saved. Sync, then retry."""
 
     def __init__(self, *, used_bytes: int, limit_bytes: int) -> None:
         super().__init__(
-            f"the queue is full: {used_bytes} of {limit_bytes} bytes are used by events that are "
-            "not synced yet; nothing was saved"
+            f"The queue is full: unsynced events use {used_bytes} of {limit_bytes} bytes, so "
+            "nothing was saved. Sync the queue or raise QueueLimits.disk_bytes_max."
         )
         self.used_bytes = used_bytes
         self.limit_bytes = limit_bytes
 
 
 class EventIdReusedError(QueueError):
-    """An event id that is queued already came again with other content. Nothing was saved."""
+    """An event id is already queued with different content. Nothing was saved."""
 
 
 class SequenceOrderError(QueueError):
-    """The number was consumed by another event: the source does not grow in the order of sending."""
+    """Another event used or skipped this client sequence, so events were sent out of order."""
 
     outcome = Outcome.REJECTED
 
     def __init__(self, *, key: AggregateKey, client_seq: int) -> None:
         super().__init__(
-            f"sequence {client_seq} on {key} is not ours: numbers must grow in the order of sending, "
-            "by one writer"
+            f"Sequence {client_seq} on aggregate {key} was used or skipped by another event. "
+            "Send events in increasing sequence order, from one writer at a time."
         )
         self.key = key
         self.client_seq = client_seq
 
 
 class SendingFaultError(QueueError):
-    """The log gave an answer that is impossible here: a bug in Landed. Nothing was marked as synced."""
+    """The log returned an impossible response, which indicates a bug.
+
+    Nothing was marked as synced.
+    """
 
     outcome = Outcome.REJECTED

@@ -1,4 +1,4 @@
-"""The file of a queue: which process owns it, and how a transaction on it begins and ends."""
+"""Process ownership and transaction handling for a queue's SQLite file."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ from landed.shared.sqlite_files import OpenFiles
 
 
 class QueueFile(OwnedByProcess):
-    """An open file with one connection. Usable from several threads; transactions never overlap."""
+    """An open queue file with one connection.
+
+    It is thread-safe, and transactions are serialized.
+    """
 
     _page_bytes: int
 
@@ -31,7 +34,7 @@ class QueueFile(OwnedByProcess):
         self.own()
 
     def close(self) -> None:
-        """Close the file. Idempotent. In a forked child it closes nothing."""
+        """Close the file. Does nothing if it is already closed, or in a forked child."""
         if self.is_inherited:
             return
         with self._turn:
@@ -46,7 +49,7 @@ class QueueFile(OwnedByProcess):
                 self._lock.release()
 
     def leave_to_parent(self) -> None:
-        """See ``OwnedByProcess``."""
+        """Detach a forked child from the file, without affecting the parent's locks."""
         if self._files is not None:
             self._files.leave()
 
@@ -57,14 +60,17 @@ class QueueFile(OwnedByProcess):
 
     @contextmanager
     def _transaction(self) -> Iterator[sqlite3.Connection]:
-        """Begin as a writer, so that nothing read can go stale before it is acted on."""
-        self.raise_if_inherited("this queue")  # before its lock, which a lost thread may hold
+        """Run a transaction that takes the write lock first, so its reads stay current."""
+        self.raise_if_inherited("this queue")  # first, because the lock may be held across a fork
         with self._turn:
             if self._is_closed:
-                raise QueueError(f"{self._name} is closed")
+                raise QueueError(f"Cannot use {self._name} because it is closed.")
             sql = self._sql
             if sql.in_transaction:
-                raise QueueError("already within a save: use what the save was given")
+                raise QueueError(
+                    "A transaction is already open. Inside `queue.save(fn)`, use the object "
+                    "passed to `fn` instead of the queue."
+                )
             is_committing = False
             try:
                 sql.execute("BEGIN IMMEDIATE")
@@ -74,7 +80,7 @@ class QueueFile(OwnedByProcess):
                 if self._files is not None:
                     self._files.check(sql)
             except BaseException as error:
-                if self.is_inherited:  # the application forked within a save
+                if self.is_inherited:  # the application forked inside save()
                     raise
                 _roll_back(sql)
                 if isinstance(error, sqlite3.Error):
@@ -87,13 +93,13 @@ class QueueFile(OwnedByProcess):
             limit = self.limits.disk_bytes_max
             return QueueFullError(used_bytes=self._used(self._sql), limit_bytes=limit)
         if isinstance(error, sqlite3.ProgrammingError | sqlite3.IntegrityError) or code == 1:
-            return error  # a statement of the application's own
+            return error  # caused by one of the application's statements
         known = not is_committing or code == sqlite3.SQLITE_BUSY
         return StorageError(f"{self._name}: {error}", is_outcome_known=known)
 
 
 def _roll_back(sql: sqlite3.Connection) -> None:
-    """Undo what is open, if anything is: some errors of SQLite end a transaction by themselves."""
+    """Roll back if a transaction is open. Some SQLite errors end the transaction automatically."""
     if sql.in_transaction:
         with suppress(sqlite3.Error):
             sql.execute("ROLLBACK")

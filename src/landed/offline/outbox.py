@@ -1,8 +1,8 @@
-"""The three right sources of a sequence: ``from_stream``, ``from_upstream`` and ``from_row``.
+"""Writing events with client sequences that are stable across restarts (rule Q21).
 
-An event keeps its number over every restart (rule Q21). A counter in memory
-breaks that: after a crash it gives a written event a second number, and the log takes it for new.
-So ``SequencedWriter`` takes a ``Sequence``, never an int, and a ``Sequence`` is only made here.
+After a crash, an in-memory counter would give a committed event a second sequence, and the log
+would store it twice. ``SequencedWriter`` therefore accepts only a ``Sequence``, which comes from
+``from_stream``, ``from_upstream`` or ``from_row``.
 """
 
 from __future__ import annotations
@@ -23,17 +23,23 @@ _MADE_HERE: Final = object()
 
 
 class Sequence:
-    """A number that is the same after a restart. Made by the functions below only."""
+    """A client sequence from a durable source.
+
+    Create one with ``from_stream``, ``from_upstream`` or ``from_row``.
+    """
 
     __slots__ = ("number", "origin")
 
     def __init__(self, number: Any, origin: str, made_here: object = None) -> None:
         if made_here is not _MADE_HERE:
             raise TypeError(
-                "a sequence is made by from_stream, from_upstream or from_row, which survive a restart"
+                "Sequence cannot be created directly. Use from_stream, from_upstream or "
+                "from_row, whose values survive a restart."
             )
         if isinstance(number, bool) or not isinstance(number, int) or number < 1:
-            raise ConfigurationError(f"a sequence is a number from 1 up, not {number!r} ({origin})")
+            raise ConfigurationError(
+                f"A sequence must be an integer of 1 or greater, not {number!r} (from {origin})."
+            )
         self.number: int = number
         self.origin = origin
 
@@ -42,20 +48,20 @@ class Sequence:
 
 
 class DatabaseRow(Protocol):
-    """A row of a database, by column name: sqlite3.Row, a mapping, a SQLAlchemy mapping."""
+    """A database row indexed by column name, such as ``sqlite3.Row`` or a mapping."""
 
     def __getitem__(self, column: str, /) -> Any: ...
 
 
 async def from_stream(log: Log, key: AggregateKey, *, client_id: UUID, event_id: UUID) -> Sequence:
-    """Derive it from the log: the number that this event has there, else the next one of this client id.
+    """Return the event's sequence if it is in the log, and otherwise the client's next sequence.
 
-    Only events of this client id count: every writer has its own numbers. For one writer at a time; a
-    service with replicas uses `SafeLoop`, which also checks the version.
+    Use this with one writer at a time. A service with several replicas needs ``SafeLoop``, which
+    also checks the aggregate's version.
 
     Raises:
-        TrimmedError: the event may have been in the part that is gone: take another source.
-        LandedError: the read failed.
+        TrimmedError: The event may be in the trimmed history. Use another source of sequences.
+        LandedError: The read failed.
     """
     owners = await owners_of(
         for_decisions(log), key, client_id=ClientId(client_id), first=1, is_all_needed=True
@@ -67,28 +73,30 @@ async def from_stream(log: Log, key: AggregateKey, *, client_id: UUID, event_id:
 
 
 def from_upstream(upstream_id: int) -> Sequence:
-    """Take a durable upstream number: the outbox row's primary key, the message's offset.
+    """Use a durable upstream number as the sequence, such as an outbox row id or a message offset.
 
-    It must grow along the order of sending, per aggregate, and never be given out twice: with
-    SQLite, say AUTOINCREMENT, or a deleted row's number comes back.
+    For each aggregate, the numbers must increase in sending order and must never be reused. With
+    SQLite, use AUTOINCREMENT, because the ids of deleted rows are otherwise reused.
 
     Raises:
-        ConfigurationError: below 1, or no number.
+        ConfigurationError: The value is not an integer of 1 or greater.
     """
     return Sequence(upstream_id, "upstream", _MADE_HERE)
 
 
 def number_with_data(sql: sqlite3.Connection, writer: str = "log") -> int:
-    """Take the next number in the transaction that saves the data; store it in the data's own row.
+    """Allocate the next sequence in the transaction that saves your data.
 
-    The counter lives in ``landed_sequence`` in your database and only grows.
+    Store the returned number in the data's row, and read it with ``from_row``. The counter is in
+    the table ``landed_sequence`` in your database.
 
     Raises:
-        ConfigurationError: no transaction is open: number and data would not be one.
+        ConfigurationError: No transaction is open.
     """
     if not sql.in_transaction:
         raise ConfigurationError(
-            "number_with_data belongs into the transaction that saves the data: begin it first"
+            "number_with_data must run in the transaction that saves the data. Begin the "
+            "transaction first."
         )
     sql.execute(
         "CREATE TABLE IF NOT EXISTS landed_sequence "
@@ -103,32 +111,32 @@ def number_with_data(sql: sqlite3.Connection, writer: str = "log") -> int:
 
 
 def from_row(row: DatabaseRow, column: str = "client_seq") -> Sequence:
-    """Take the number that was saved with the data (``number_with_data``), from the row itself.
+    """Return the sequence that ``number_with_data`` allocated, from the row that stores it.
 
     Raises:
-        ConfigurationError: the column holds no number from 1 up.
+        ConfigurationError: The column does not hold an integer of 1 or greater.
     """
     return Sequence(row[column], f"row column {column}", _MADE_HERE)
 
 
 class Written(NamedTuple):
-    """The event is in the log, once."""
+    """Confirmation that an event is in the log exactly once."""
 
     sequence: Sequence
     version: int | None
-    """None: it was there already; an earlier answer was lost."""
+    """The aggregate's new version, or None if an earlier attempt had already written the event."""
 
 
 class SequencedWriter:
-    """Write events whose numbers come from a durable source; for outbox workers and consumers.
+    """A writer for outbox workers and consumers, whose sequences come from a durable source.
 
-    Sending a row again is always safe: with the same number it lands once. One writer at a time.
+    Resending an event with the same sequence never duplicates it. Use one writer at a time.
     """
 
     def __init__(self, log: Log, *, client_id: UUID) -> None:
-        """``client_id`` comes from configuration and never changes."""
+        """Create a writer. ``client_id`` must come from configuration and must not change."""
         if not client_id.int:
-            raise ConfigurationError("the nil UUID is no client id")
+            raise ConfigurationError("The client id must not be the nil UUID.")
         self._log = for_decisions(log)
         self._client_id = ClientId(client_id)
 
@@ -143,18 +151,18 @@ class SequencedWriter:
         event_ms: int = 0,
         timeout_s: float | None = None,
     ) -> Written:
-        """Write one event, or find that it is there already.
+        """Write one event, or confirm that it is already in the log.
 
         Raises:
-            SequenceOrderError: the number is another event's, or was skipped: rows were sent
-                out of order, or by two workers. Never success.
-            SequenceInFlightError, OutcomeUnknownError, NotSentError, BusyError: pause, and write the same
-                row again with the same number.
+            SequenceOrderError: Another event used or skipped the sequence, because events were sent
+                out of order or by two workers. The event was not written.
+            SequenceInFlightError, OutcomeUnknownError, NotSentError, BusyError: Wait, then retry
+            with the same sequence.
         """
         if not isinstance(sequence, Sequence):
             raise TypeError(
-                f"{sequence!r} is a bare number; say where it comes from: "
-                "from_stream, from_upstream or from_row"
+                f"sequence must be a Sequence, not {sequence!r}. Create one with "
+                "from_stream, from_upstream or from_row."
             )
         event = Event.new(
             type_major, value, client_seq=sequence.number, event_id=event_id, event_ms=event_ms
@@ -173,10 +181,11 @@ class SequencedWriter:
         owners = await owners_of(self._log, key, client_id=self._client_id, first=1)
         if owners.get(number) == event_id:
             return
-        # Numbers rise along the history: if a lower and a higher one are shown, this one would be too.
+        # Sequences increase along the history. If a lower and a higher one are visible, this one
+        # was skipped.
         is_skipped = any(one < number for one in owners) and any(one > number for one in owners)
         if number in owners or is_skipped:
             raise SequenceOrderError(key=key, client_seq=number) from taken
         raise OutcomeUnknownError(
-            "server", detail=f"sequence {number} is taken, but its event is not shown"
+            "server", detail=f"sequence {number} is taken, but its event is not visible"
         ) from taken

@@ -1,4 +1,4 @@
-"""``DeviceQueue`` and ``AsyncQueue``: the same queue, for threads and for asyncio."""
+"""``DeviceQueue`` for synchronous code, and ``AsyncQueue`` for asyncio."""
 
 from __future__ import annotations
 
@@ -24,10 +24,9 @@ T = TypeVar("T")
 
 
 class AsyncQueue:
-    """A device's queue for asyncio. Its file is touched on one thread of its own.
+    """A device queue for asyncio. File access runs in a dedicated thread.
 
-    Several tasks may save and sync at once: saves follow one another, and a second sync waits for
-    the first and then finds nothing left.
+    Tasks can save and sync concurrently. Saves are serialized, and so are syncs.
     """
 
     def __init__(
@@ -38,10 +37,10 @@ class AsyncQueue:
         rng: Random | None = None,
         note: EventCallback = ignore_event,
     ) -> None:
-        """Use an open store. ``open`` makes one from a path."""
+        """Wrap an open store. Use ``open`` to create a queue from a path."""
         self._store = store
         self._policy = policy or SendingPolicy()
-        self._rng = rng or Random()  # noqa: S311  # jitter, no secret
+        self._rng = rng or Random()  # noqa: S311  # jitter is not security-sensitive
         self._note = note
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="landed-queue")
         self._is_closed = False
@@ -60,12 +59,12 @@ class AsyncQueue:
         rng: Random | None = None,
         note: EventCallback = ignore_event,
     ) -> AsyncQueue:
-        """Open or make the store at a path, and own it until ``close``.
+        """Open or create a queue file, and lock it until ``close``.
 
         Raises:
-            StorageInUseError: a living process owns it.
-            StorageForeignError: the file is something else.
-            ConfigurationError: it cannot be made there.
+            StorageInUseError: Another process has the queue open.
+            IncompatibleStorageError: The file is not a queue.
+            ConfigurationError: The file cannot be created.
         """
         clock = clock or SystemClock()
         store = await asyncio.get_running_loop().run_in_executor(
@@ -75,7 +74,7 @@ class AsyncQueue:
 
     @property
     def client_id(self) -> ClientId:
-        """The device's identity. It changes once, after the device has met a copy of itself."""
+        """The device's client id. It changes after a restore or a copy of the queue is detected."""
         return self._store.client_id
 
     async def enqueue(
@@ -85,21 +84,21 @@ class AsyncQueue:
         return await self.save(lambda saving: saving.enqueue(key, type_major, value, **options))
 
     async def save(self, work: Callable[[Saving], T]) -> T:
-        """Run one transaction of the application. See ``DeviceQueue.save``."""
+        """Run ``work`` in one transaction and return its result. See ``DeviceQueue.save``."""
         result = await self._do(lambda: self._store.save(work))
         self._has_news.set()
         return result
 
     async def sync(self, log: Log, *, timeout_s: float | None = None) -> Synced:
-        """Send until nothing is left that may be sent, or the time is up.
+        """Send all queued events that are not blocked, and return a summary.
 
-        It may be stopped at any moment: nothing is lost, and nothing is written twice. Without a ``timeout_s`` it waits
-        for the network as long as it takes. A store that was restored from a backup, or copied, is put right on the
-        way; ``recovered`` says how.
+        It is safe to cancel at any point. Without ``timeout_s``, network failures are retried
+        indefinitely. A queue that was restored from a backup or copied is repaired automatically,
+        and the result's ``recovered`` lists the changes.
 
         Raises:
-            SendingFaultError: a bug in Landed. Nothing was marked as synced.
-            PoolClosedError: the log was closed.
+            SendingFaultError: The log's response indicates a bug. Nothing was marked as synced.
+            PoolClosedError: The log was closed.
         """
         timeout = asyncio.timeout(timeout_s)
         drain = self._sender(log)
@@ -120,51 +119,51 @@ class AsyncQueue:
         )
 
     async def keep_syncing(self, log: Log) -> None:
-        """Sync, and again whenever something is saved, until cancelled. Raises what ``sync`` does."""
+        """Sync now and after every save, until cancelled. Raises the same errors as ``sync``."""
         while True:
             self._has_news.clear()
             await self.sync(log)
             await self._has_news.wait()
 
     def connected(self) -> None:
-        """Say that there is a network again: a sync that pauses tries at once."""
+        """Signal that the network is back, so that a sync in backoff retries immediately."""
         self._connected.set()
         self._has_news.set()
 
     async def pending(
         self, key: AggregateKey | None = None
     ) -> tuple[tuple[AggregateKey, QueuedEvent], ...]:
-        """Queued events in their order, to be shown on top of the log's own."""
+        """Return the queued events in order, for example to display them after the log's events."""
         return await self._do(lambda: self._store.pending(key))
 
     async def status(self) -> Status:
-        """What is queued, synced, abandoned and blocked."""
+        """Return the counts of queued, synced and abandoned events, and the blocked aggregates."""
         return await self._do(self._store.status)
 
     async def abandon(self, client_seq: int, reason: str) -> None:
-        """Give up a queued event, for good. See ``DeviceQueue.abandon``."""
+        """Permanently skip a queued event. See ``DeviceQueue.abandon``."""
         await self._do(lambda: self._store.abandon(client_seq, reason))
         self._has_news.set()
 
     async def unblock(self, key: AggregateKey) -> bool:
-        """Try a blocked aggregate again. False: it was not blocked."""
+        """Resume sending a blocked aggregate. Return False if it was not blocked."""
         is_free = await self._do(lambda: self._store.unblock(key))
         self._has_news.set()
         return is_free
 
     async def prune(self) -> int:
-        """Delete synced events; returns how many."""
+        """Delete synced events from the file and return their number."""
         return await self._do(self._store.prune)
 
     async def close(self) -> None:
-        """Close the file. Idempotent."""
+        """Close the file. Does nothing if it is already closed."""
         if not self._is_closed and not self._store.is_inherited:
             self._is_closed = True
             await self._do(self._store.close)
             self.let_go()
 
     def let_go(self) -> None:
-        """End the thread, and leave the store open: another queue object owns it."""
+        """Stop the worker thread without closing the store, which another queue object owns."""
         self._thread.shutdown(wait=False)
 
     async def __aenter__(self) -> Self:
@@ -179,7 +178,7 @@ class AsyncQueue:
         await self.close()
 
     def _do(self, work: Callable[[], T]) -> Awaitable[T]:
-        self._store.raise_if_inherited("this queue")  # its thread did not come along
+        self._store.raise_if_inherited("this queue")  # the thread does not survive a fork
         return asyncio.get_running_loop().run_in_executor(self._thread, work)
 
     def _sender(self, log: Log) -> Sender:
@@ -195,9 +194,9 @@ class AsyncQueue:
 
 
 class DeviceQueue:
-    """A device's queue without asyncio. Usable from several threads.
+    """A durable queue of events on a device, for synchronous code. It is thread-safe.
 
-    ``sync`` runs an event loop of its own for as long as it takes.
+    ``sync`` runs its own event loop, so use ``AsyncQueue`` in async code.
     """
 
     def __init__(
@@ -207,7 +206,7 @@ class DeviceQueue:
         policy: SendingPolicy | None = None,
         note: EventCallback = ignore_event,
     ) -> None:
-        """Use an open store. ``open`` makes one from a path."""
+        """Wrap an open store. Use ``open`` to create a queue from a path."""
         self._store = store
         self._policy = policy
         self._note = note
@@ -223,43 +222,45 @@ class DeviceQueue:
         clock: Clock | None = None,
         note: EventCallback = ignore_event,
     ) -> DeviceQueue:
-        """Open or make the store at a path. See ``AsyncQueue.open``."""
+        """Open or create a queue file, and lock it until ``close``. See ``AsyncQueue.open``."""
         store = QueueStore.open(path, clock=clock or SystemClock(), limits=limits)
         return cls(store, policy=policy, note=note)
 
     @property
     def client_id(self) -> ClientId:
-        """The device's identity. It changes once, after the device has met a copy of itself."""
+        """The device's client id. It changes after a restore or a copy of the queue is detected."""
         return self._store.client_id
 
     def enqueue(self, key: AggregateKey, type_major: int, value: bytes, **options: Any) -> Saved:
-        """Save one event with its number. It is on the disk when this returns.
+        """Durably save one event, and return its sequence and event id.
 
-        Options are ``event_id`` (made if not given; the same one again changes nothing),
-        ``type_minor``, ``event_ms`` (now, by this device, if not given) and ``iv``.
+        The options are ``event_id``, ``type_minor``, ``event_ms`` and ``iv``. ``event_id`` defaults
+        to a random UUID, and saving the same id again has no effect. ``event_ms`` defaults to the
+        device's current time.
 
         Raises:
-            QueueFullError: at the limit, or the disk is full. Nothing was saved; sync first.
-            EventIdReusedError: the event id is queued with other content.
-            RequestTooLargeError, MalformedWriteError: no log would take it. Nothing was saved.
-            StorageError: the file failed.
+            QueueFullError: The queue is at its limit, or the disk is full. Nothing was saved.
+            EventIdReusedError: The event id is already queued with different content.
+            RequestTooLargeError, MalformedWriteError: The event is invalid. Nothing was saved.
+            StorageError: The file could not be written.
         """
         return self.save(lambda saving: saving.enqueue(key, type_major, value, **options))
 
     def save(self, work: Callable[[Saving], T]) -> T:
-        """Run one transaction: several events, with changes to tables of your own.
+        """Run ``work`` in one transaction and return its result.
 
-        ``work`` is a plain function; an error in it undoes everything.
+        Use it to save several events, or to update your own tables with them. ``work`` must be
+        synchronous. If it raises, the transaction is rolled back.
 
         Raises:
-            QueueFullError, StorageError: as ``enqueue``.
+            QueueFullError, StorageError: See ``enqueue``.
         """
         return self._store.save(work)
 
     def sync(
         self, open_log: Callable[[], Awaitable[Log]], *, timeout_s: float | None = None
     ) -> Synced:
-        """Open a log, send what may be sent, close it. See ``AsyncQueue.sync``.
+        """Open a log, send the queued events, and close the log. See ``AsyncQueue.sync``.
 
         Example: ``queue.sync(lambda: landed.connect("landed://log.example:10000"), timeout_s=60)``
         """
@@ -289,31 +290,31 @@ class DeviceQueue:
     def pending(
         self, key: AggregateKey | None = None
     ) -> tuple[tuple[AggregateKey, QueuedEvent], ...]:
-        """Queued events in their order, to be shown on top of the log's own."""
+        """Return the queued events in order, for example to display them after the log's events."""
         return self._store.pending(key)
 
     def status(self) -> Status:
-        """What is queued, synced, abandoned and blocked."""
+        """Return the counts of queued, synced and abandoned events, and the blocked aggregates."""
         return self._store.status()
 
     def abandon(self, client_seq: int, reason: str) -> None:
-        """Give up a queued event, for good. It keeps its number; later events are sent.
+        """Permanently skip a queued event. Its sequence is not reused, and later events are sent.
 
         Raises:
-            QueueError: no queued event has the number.
+            QueueError: No queued event has this sequence.
         """
         self._store.abandon(client_seq, reason)
 
     def unblock(self, key: AggregateKey) -> bool:
-        """Try a blocked aggregate again. False: it was not blocked."""
+        """Resume sending a blocked aggregate. Return False if it was not blocked."""
         return self._store.unblock(key)
 
     def prune(self) -> int:
-        """Delete synced events; returns how many. The counter and the client id stay."""
+        """Delete synced events from the file and return their number."""
         return self._store.prune()
 
     def close(self) -> None:
-        """Close the file. Idempotent."""
+        """Close the file. Does nothing if it is already closed."""
         self._store.close()
 
     def __enter__(self) -> Self:

@@ -1,4 +1,4 @@
-"""``assert_restart_stable``: kill a worker after every step, and see whether it renumbers."""
+"""A test helper that checks whether a worker's sequences are stable across crashes."""
 
 from __future__ import annotations
 
@@ -15,18 +15,18 @@ from landed.log.storage.memory import open_memory
 from landed.shared.clock import SystemClock
 
 WorkerFunction = Callable[[Log], Awaitable[None]]
-"""One run of a worker, from start to end: it sends everything that is still to be sent, then returns."""
+"""One complete run of a worker. It sends all pending events, then returns."""
 
 _STEPS_MAX: Final = 10_000
 _FEED_LIMIT: Final = 1_000
 
 
 class Killed(BaseException):
-    """The process ends here: what a kill looks like from within."""
+    """A simulated process crash."""
 
 
 class _KillingLog:
-    """A log that kills its caller at a step: before a call leaves, or before its answer."""
+    """A log wrapper that simulates a crash before a chosen request or before its response."""
 
     def __init__(self, log: Log, steps_left: int) -> None:
         self._log = log
@@ -58,35 +58,37 @@ async def assert_restart_stable(
     *,
     identify: Callable[[Event], object] | None = None,
 ) -> int:
-    """Check that a worker gives each logical event one number, wherever it is killed.
+    """Check that a worker gives each event exactly one sequence, wherever it crashes.
 
-    The worker is killed before and after each call to the log, every time with fresh state. It is then
-    started again, and the events in the log are compared.
+    A crash is simulated before and after each call to the log, each time on fresh state. The worker
+    is then restarted, and the log's events are compared with those of an uninterrupted run.
 
     Args:
-        make_world: makes fresh durable state with a few events in it, and returns a function that
-            starts the worker on that state; what it keeps in memory is lost with each start.
-        identify: what makes two events the same one; the payload unless said otherwise.
+        make_world: Creates fresh durable state with a few pending events. It returns a function
+            that creates a new worker on that state, as a restart would.
+        identify: Returns the logical identity of an event. Defaults to the payload.
 
     Returns:
-        The number of steps at which it was killed.
+        The number of crash points that were tested.
 
     Raises:
-        AssertionError: an event has two numbers, or is there twice or not at all.
+        AssertionError: An event was written twice or not at all.
     """
     identify = identify or (lambda event: event.value)
     expected = await _run_and_audit(make_world, identify, None)
     assert expected is not None
-    assert expected, "the worker sent nothing: there is nothing to check"
+    assert expected, "The worker sent nothing. Add pending events to its initial state."
     for steps in range(_STEPS_MAX):
         found = await _run_and_audit(make_world, identify, steps)
         if found is None:
             return steps
         doubled = {name: numbers for name, numbers in found.items() if len(numbers) > 1}
-        assert not doubled, f"killed after {steps} steps, events got several numbers: {doubled}"
+        assert not doubled, (
+            f"After a crash at step {steps}, events were written with several sequences: {doubled}"
+        )
         missing = expected.keys() - found.keys()
-        assert not missing, f"killed after {steps} steps, events are missing: {missing}"
-    raise AssertionError(f"the worker does not end within {_STEPS_MAX} steps")
+        assert not missing, f"After a crash at step {steps}, events are missing: {missing}"
+    raise AssertionError(f"The worker did not finish within {_STEPS_MAX} steps.")
 
 
 async def _run_and_audit(
@@ -94,7 +96,7 @@ async def _run_and_audit(
     identify: Callable[[Event], object],
     steps: int | None,
 ) -> dict[object, list[int]] | None:
-    """Numbers by event after a kill and a restart; None if the worker ended before the kill."""
+    """Return each event's sequences after a crash and restart, or None if no crash occurred."""
     log = EmbeddedLog(await open_memory(limits=Limits(), clock=SystemClock()))
     async with log:
         start = make_world()

@@ -1,4 +1,4 @@
-"""The tables of a store, and how its file is opened."""
+"""The schema of a queue file, and functions that open and validate it."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ QUEUED: Final = 0
 SYNCED: Final = 1
 ABANDONED: Final = 2
 _BUSY_S: Final = 5.0
-"""How long to wait for a process that reads the file."""
+"""How long to wait for a lock held by another process."""
 
 _TABLES: Final = (
-    # The client id is made in the first transaction (rule Q3).
+    # The client id is generated in the first transaction (rule Q3).
     """CREATE TABLE device (
         only_row INTEGER PRIMARY KEY CHECK (only_row = 1),
         client_id BLOB NOT NULL,
@@ -32,15 +32,16 @@ _TABLES: Final = (
         synced INTEGER NOT NULL DEFAULT 0,
         has_met_copy INTEGER NOT NULL DEFAULT 0
     )""",
-    # A row of its own that only grows (rule Q2): a row id, or MAX + 1, could come back after a deletion.
+    # A dedicated counter that never decreases (rule Q2). A row id or MAX + 1 could be reused after
+    # a deletion.
     """CREATE TABLE counter (
         only_row INTEGER PRIMARY KEY CHECK (only_row = 1),
         next_seq INTEGER NOT NULL
     )""",
     """CREATE TRIGGER counter_only_grows BEFORE UPDATE ON counter WHEN NEW.next_seq < OLD.next_seq
-        BEGIN SELECT RAISE(ABORT, 'the counter only grows'); END""",
+        BEGIN SELECT RAISE(ABORT, 'the counter must not decrease'); END""",
     """CREATE TRIGGER counter_stays BEFORE DELETE ON counter
-        BEGIN SELECT RAISE(ABORT, 'the counter stays'); END""",
+        BEGIN SELECT RAISE(ABORT, 'the counter must not be deleted'); END""",
     """CREATE TABLE aggregates (
         id INTEGER PRIMARY KEY,
         key BLOB NOT NULL UNIQUE,
@@ -69,17 +70,17 @@ _TABLES: Final = (
 
 
 def connect_file(path: Path) -> sqlite3.Connection:
-    """Open a file for its owner, with every commit flushed (rule Q1).
+    """Open or create a queue file for writing, with every commit flushed to disk (rule Q1).
 
     Raises:
-        ConfigurationError: no file can be made there.
-        StorageForeignError: the file is something else.
+        ConfigurationError: The file cannot be created or opened.
+        IncompatibleStorageError: The file is not a queue.
     """
     connection: sqlite3.Connection | None = None
     try:
         create_private(path)
         connection = sqlite3.connect(path, timeout=_BUSY_S, check_same_thread=False)
-        # Before the first pragma: a file that is no queue keeps even its journal mode.
+        # Check before any pragma, so that an unrelated file's journal mode is not changed.
         if connection.execute("SELECT count(*) FROM sqlite_schema").fetchone()[0]:
             check_format(connection, str(path))
         return configured(connection)
@@ -87,14 +88,14 @@ def connect_file(path: Path) -> sqlite3.Connection:
         if connection is not None:
             connection.close()
         if isinstance(error, sqlite3.OperationalError):
-            raise ConfigurationError(f"cannot open the queue {path}: {error}") from None
+            raise ConfigurationError(f"Cannot open the queue {path}: {error}") from None
         if isinstance(error, sqlite3.DatabaseError):
-            raise IncompatibleStorageError(f"{path} is no queue: {error}") from None
+            raise IncompatibleStorageError(f"{path} is not a Landed queue: {error}") from None
         raise
 
 
 def configured(connection: sqlite3.Connection) -> sqlite3.Connection:
-    """Prepare a connection: transactions are begun and ended by us, commits are flushed."""
+    """Configure a connection for explicit transactions and durable commits, and return it."""
     connection.isolation_level = None
     connection.execute("PRAGMA journal_mode = WAL")
     connection.execute("PRAGMA synchronous = FULL")
@@ -103,14 +104,14 @@ def configured(connection: sqlite3.Connection) -> sqlite3.Connection:
 
 
 def open_to_read(path: Path) -> sqlite3.Connection:
-    """Open a file for reading, while another process may own it.
+    """Open a queue file read-only, even while another process owns it.
 
     Raises:
-        ConfigurationError: there is no such file.
-        StorageForeignError: it is no queue.
+        ConfigurationError: The file does not exist.
+        IncompatibleStorageError: The file is not a queue.
     """
     if not path.is_file():
-        raise ConfigurationError(f"there is no queue at {path}")
+        raise ConfigurationError(f"There is no queue at {path}.")
     connection = sqlite3.connect(f"{path.absolute().as_uri()}?mode=ro", uri=True, timeout=_BUSY_S)
     try:
         check_format(connection, str(path))
@@ -121,11 +122,11 @@ def open_to_read(path: Path) -> sqlite3.Connection:
 
 
 def prepare(connection: sqlite3.Connection, name: str, client_id: UUID | None) -> None:
-    """Make the tables and the identity in one transaction, or check those that are there.
+    """Create the tables and the client id in one transaction, or validate the existing ones.
 
     Raises:
-        StorageForeignError: the file is something else, or of a newer version.
-        StorageDamagedError: it has lost its identity or its counter.
+        IncompatibleStorageError: The file is not a queue, or has an unsupported format.
+        StorageDamagedError: The client id or the counter is missing.
     """
     connection.execute("BEGIN IMMEDIATE")
     try:
@@ -151,24 +152,26 @@ def _check_identity(connection: sqlite3.Connection, name: str) -> None:
     row = connection.execute("SELECT client_id FROM device").fetchone()
     counter = connection.execute("SELECT next_seq FROM counter").fetchone()
     if row is None or counter is None:
-        raise StorageDamagedError(f"{name} has lost its client id or its counter")
+        raise StorageDamagedError(f"{name} is corrupt: its client id or its counter is missing.")
 
 
 def check_format(connection: sqlite3.Connection, name: str) -> None:
-    """Insist that a file is a queue of this version.
+    """Check that a file is a queue in the supported format.
 
     Raises:
-        StorageForeignError: it is not.
-        StorageError: it cannot be read.
+        IncompatibleStorageError: The file is not a queue, or has an unsupported format.
+        StorageError: The file cannot be read.
     """
     try:
         application = connection.execute("PRAGMA application_id").fetchone()[0]
         found = connection.execute("PRAGMA user_version").fetchone()[0]
     except sqlite3.OperationalError as error:
-        raise StorageError(f"cannot read {name}: {error}") from None
+        raise StorageError(f"Cannot read {name}: {error}") from None
     except sqlite3.DatabaseError as error:
-        raise IncompatibleStorageError(f"{name} is no queue: {error}") from None
+        raise IncompatibleStorageError(f"{name} is not a Landed queue: {error}") from None
     if application != APPLICATION_ID:
-        raise IncompatibleStorageError(f"{name} is no queue of Landed")
+        raise IncompatibleStorageError(f"{name} is not a Landed queue. Check the path.")
     if found != FORMAT:
-        raise IncompatibleStorageError(f"{name} has format {found}; this version knows {FORMAT}")
+        raise IncompatibleStorageError(
+            f"{name} has format {found}, but this release supports format {FORMAT}. Upgrade Landed."
+        )

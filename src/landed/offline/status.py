@@ -1,4 +1,4 @@
-"""The state of a queue, read from its file. Works while another process owns it."""
+"""Reading a queue's status from its file, even while another process owns it."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from landed.shared.errors import StorageError
 from landed.shared.ids import AggregateKey, ClientId, EventId
 
 COLUMNS: Final = "client_seq, event_id, event_ms, type_major, type_minor, value, iv, attempted"
-"""What ``entry_of`` takes."""
+"""The columns that ``entry_of`` expects."""
 
 
 def status_of(path: str | Path) -> Status:
-    """Read the state of a queue that another process may own.
+    """Return the status of a queue that another process may own.
 
     Raises:
-        ConfigurationError: there is none.
-        StorageForeignError: the file is something else.
+        ConfigurationError: The file does not exist.
+        IncompatibleStorageError: The file is not a queue.
     """
     sql = open_to_read(Path(path))
     try:
@@ -29,20 +29,20 @@ def status_of(path: str | Path) -> Status:
         sql.execute("BEGIN")
         return status_in(sql, page, None)
     except sqlite3.Error as error:
-        raise StorageError(f"cannot read {path}: {error}") from None
+        raise StorageError(f"Cannot read {path}: {error}") from None
     finally:
         sql.close()
 
 
 def entry_of(row: tuple[Any, ...]) -> QueuedEvent:
-    """A row of ``COLUMNS`` as a value."""
+    """Convert a row of ``COLUMNS`` to an event."""
     seq, event_id, event_ms, major, minor, value, iv, attempted = row
     event = EventId(UUID(bytes=event_id))
     return QueuedEvent(seq, event, event_ms, major, minor, value, iv, bool(attempted))
 
 
 def status_in(sql: sqlite3.Connection, page_bytes: int, limit: int | None) -> Status:
-    """Read the state within a transaction."""
+    """Read the queue's status inside an open transaction."""
     client_id, pruned = sql.execute("SELECT client_id, pruned_seq FROM device").fetchone()
     (next_seq,) = sql.execute("SELECT next_seq FROM counter").fetchone()
     counts = dict(sql.execute("SELECT state, count(*) FROM events GROUP BY state").fetchall())

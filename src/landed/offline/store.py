@@ -1,4 +1,4 @@
-"""The queue on the disk. Each method is one transaction."""
+"""The SQLite storage of a device queue. Each public method is one transaction."""
 
 from __future__ import annotations
 
@@ -31,15 +31,15 @@ from landed.shared.sqlite_files import OpenFiles
 T = TypeVar("T")
 
 _RESERVE_BYTES: Final = 128 * 1024
-"""Room beyond the limit that saving may not use: marking and pruning must work in a full store."""
+"""Space reserved beyond the limit, so that marking and pruning still work in a full queue."""
 _ROW_BYTES: Final = 160
-"""What an event takes besides its payload: its columns and its places in the indexes."""
+"""The estimated size of an event's other columns and index entries."""
 
 
 class QueueStore(QueueFile):
-    """One device's queue on the disk: events with their numbers, and the identity they are under.
+    """The durable state of a device queue: its events, their sequences and the client id.
 
-    Usable from several threads; transactions never overlap.
+    It is thread-safe, and transactions are serialized.
     """
 
     def __init__(
@@ -51,11 +51,11 @@ class QueueStore(QueueFile):
         client_id: UUID | None = None,
         name: str = "the queue",
     ) -> None:
-        """Use a connection of its own. ``open`` makes one from a path."""
+        """Take ownership of a connection. Use ``open`` to create a store from a path."""
         self.clock = clock
         super().__init__(connection, limits or QueueLimits(), name)
         self._room = 0
-        """Bytes that may be saved before the file is measured again."""
+        """Bytes that can be saved before the file size is measured again."""
         prepare(connection, name, client_id)
         self._page_bytes = connection.execute("PRAGMA page_size").fetchone()[0]
         most = (self.limits.disk_bytes_max + _RESERVE_BYTES) // self._page_bytes
@@ -72,15 +72,15 @@ class QueueStore(QueueFile):
         limits: QueueLimits | None = None,
         client_id: UUID | None = None,
     ) -> QueueStore:
-        """Open or make the file, and own it until ``close``.
+        """Open or create a queue file, and lock it until ``close``.
 
         Raises:
-            StorageInUseError: a running process has it open (rule Q4).
-            StorageForeignError: the file is something else.
-            ConfigurationError: it cannot be made there.
+            StorageInUseError: Another process has the queue open (rule Q4).
+            IncompatibleStorageError: The file is not a queue.
+            ConfigurationError: The file cannot be created.
         """
         path = Path(path)
-        lock = FileLock(path, advice="one process owns a queue")
+        lock = FileLock(path, advice="only one process can open a queue at a time")
         lock.take()
         try:
             connection = connect_file(path)
@@ -100,7 +100,7 @@ class QueueStore(QueueFile):
 
     @classmethod
     def over(cls, connection: sqlite3.Connection, *, clock: Clock, **options: Any) -> QueueStore:
-        """A store over an open connection: what a crash leaves of it is rolled back."""
+        """Create a store on an existing connection, rolling back any transaction left open."""
         if connection.in_transaction:
             connection.execute("ROLLBACK")
         return cls(configured(connection), clock=clock, **options)
@@ -108,15 +108,18 @@ class QueueStore(QueueFile):
     # --- saving -------------------------------------------------------------------------------
 
     def save(self, work: Callable[[Saving], T]) -> T:
-        """Run one transaction of the application. Returns when it is on the disk.
+        """Run ``work`` in a transaction, and return its result once the commit is durable.
 
         Raises:
-            QueueFullError: at the limit, or the disk is full. Nothing was saved.
-            StorageError: the file failed. Unless ``is_outcome_known``, save again with the same
-                event ids after reopening: what was saved already is recognised.
+            QueueFullError: The queue is at its limit, or the disk is full. Nothing was saved.
+            StorageError: The file failed. If ``is_outcome_known`` is false, reopen the queue and
+                save again with the same event ids. Events that were already saved are not
+                duplicated.
         """
         if inspect.iscoroutinefunction(work):
-            raise ConfigurationError("a save is a plain function: it must not wait for anything")
+            raise ConfigurationError(
+                "save() needs a synchronous function. Define it without `async`."
+            )
         with self._transaction() as sql:
             saving = Saving(sql, self.clock, self._put)
             try:
@@ -124,7 +127,10 @@ class QueueStore(QueueFile):
             finally:
                 saving.end()
             if not sql.in_transaction:
-                raise QueueError("a save ends by returning or raising, not by a statement")
+                raise QueueError(
+                    "The function passed to save() executed COMMIT or ROLLBACK. Return to "
+                    "commit, or raise an exception to roll back."
+                )
             return result
 
     def _put(
@@ -132,9 +138,9 @@ class QueueStore(QueueFile):
         sql: sqlite3.Connection,
         key: AggregateKey,
         entry: QueuedEvent,
-        may_be_known: bool,  # called by position, through Saving
+        may_be_known: bool,  # positional, because Saving calls it that way
     ) -> Saved:
-        """Queue one event within a transaction. The same event id again changes nothing."""
+        """Queue one event in an open transaction. Repeating an event id has no effect."""
         self._check(entry)
         known = self._known(sql, key, entry) if may_be_known else None
         if known is not None:
@@ -161,7 +167,7 @@ class QueueStore(QueueFile):
     def _known(
         self, sql: sqlite3.Connection, key: AggregateKey, entry: QueuedEvent
     ) -> Saved | None:
-        """The event as it was saved before, under the same id; None if it was not."""
+        """Return the event that was already saved under this id, or None."""
         known = sql.execute(
             "SELECT e.client_seq, a.key, e.type_major, e.type_minor, e.value FROM events e "
             "JOIN aggregates a ON a.id = e.aggregate WHERE e.event_id = ?",
@@ -170,22 +176,29 @@ class QueueStore(QueueFile):
         if known is None:
             return None
         if known[1:] != (key.packed, entry.type_major, entry.type_minor, entry.value):
-            raise EventIdReusedError(f"event id {entry.event_id} is queued with other content")
+            raise EventIdReusedError(
+                f"Event id {entry.event_id} is already queued with different content. Use a new id."
+            )
         return Saved(known[0], entry.event_id, key)
 
     def _check(self, entry: QueuedEvent) -> None:
         if entry.type_major < 1:
-            raise MalformedWriteError("an event type is 1 and up", code=2001)
+            raise MalformedWriteError(
+                f"The event type must be 1 or greater, not {entry.type_major}.", code=2001
+            )
         if not entry.event_id.int:
-            raise MalformedWriteError("the nil UUID is no event id", code=2004)
+            raise MalformedWriteError("The event id must not be the nil UUID.", code=2004)
         if len(entry.value) > self.limits.event_bytes_max:
             raise RequestTooLargeError(
-                f"an event of {len(entry.value)} bytes; this queue takes "
-                f"{self.limits.event_bytes_max}"
+                f"The event has {len(entry.value)} bytes, but QueueLimits.event_bytes_max is "
+                f"{self.limits.event_bytes_max}."
             )
 
     def _make_room(self, sql: sqlite3.Connection, needed: int) -> None:
-        """Refuse at the limit. The file is measured only when the last measure is used up."""
+        """Reserve space or raise ``QueueFullError``.
+
+        The file is measured only when the estimate runs out.
+        """
         limit = self.limits.disk_bytes_max
         if self._room < needed:
             used = self._used(sql)
@@ -194,17 +207,18 @@ class QueueStore(QueueFile):
                 used = self._used(sql)
                 if used + needed > limit:
                     raise QueueFullError(used_bytes=used, limit_bytes=limit)
-            # Half of it: pages fill unevenly, and the application has tables here too.
+            # Assume half of the free space, because pages fill unevenly and the application has
+            # tables here.
             self._room = max(needed, (limit - used) // 2)
         self._room -= needed
 
     # --- sending ------------------------------------------------------------------------------
 
     def take(self, settled: SettledNumbers | None, *, after: int, events_max: int) -> Run | None:
-        """Mark what the log is known to hold, and return the next run, marked as attempted.
+        """Mark confirmed events as synced, and return the next run after marking it as attempted.
 
-        Both in one flush. The next run is of the next aggregate that has something to send, behind
-        ``after`` in the store's own order and round again.
+        Both changes share one disk flush. Aggregates are served round-robin, starting after the row
+        id ``after``.
         """
         with self._transaction() as sql:
             if settled is not None:
@@ -224,8 +238,8 @@ class QueueStore(QueueFile):
             aggregate, packed, attempted_seq = row
             entries = self._first_of(sql, aggregate, events_max)
             last = entries[-1].client_seq
-            # Durable before the first byte leaves (rule Q9): if a number that was never sent is taken,
-            # this store was restored or copied.
+            # This must be durable before sending (rule Q9). A taken sequence that was never sent
+            # then proves that the queue was restored or copied.
             if last > attempted_seq:
                 sql.execute(
                     "UPDATE events SET attempted = 1 WHERE aggregate = ? AND state = 0 "
@@ -254,7 +268,7 @@ class QueueStore(QueueFile):
         return tuple(entries)
 
     def settle(self, settled: SettledNumbers) -> None:
-        """Mark the events of a run up to a number as synced."""
+        """Mark the confirmed events of a run as synced."""
         with self._transaction() as sql:
             self._settle(sql, settled)
 
@@ -276,7 +290,7 @@ class QueueStore(QueueFile):
             self._prune(sql)
 
     def refused(self, run: Run) -> None:
-        """The log refused the run: events that were sent for the first time count as never sent."""
+        """Record that the log rejected a run. Events on their first attempt count as never sent."""
         with self._transaction() as sql:
             self._restore_attempted(sql, run)
 
@@ -293,7 +307,7 @@ class QueueStore(QueueFile):
     # --- blocked events -----------------------------------------------------------------------
 
     def block(self, run: Run, *, code: int, reason: str) -> None:
-        """Block an aggregate: the log refuses the first event of a run for good (rule Q16)."""
+        """Block an aggregate because the log permanently rejected the run's first event (rule Q16)."""
         with self._transaction() as sql:
             self._restore_attempted(sql, run)
             self._block(sql, run.aggregate, run.first, code, reason)
@@ -308,7 +322,7 @@ class QueueStore(QueueFile):
         )
 
     def unblock(self, key: AggregateKey) -> bool:
-        """Try an aggregate again: what was refused may be allowed now. False: it was not blocked."""
+        """Resume sending a blocked aggregate. Return False if it was not blocked."""
         with self._transaction() as sql:
             return bool(
                 sql.execute(
@@ -319,10 +333,10 @@ class QueueStore(QueueFile):
             )
 
     def abandon(self, client_seq: int, reason: str) -> None:
-        """Give up an event, for good. It keeps its number; later events are sent.
+        """Permanently skip a queued event. Its sequence is not reused, and later events are sent.
 
         Raises:
-            QueueError: no queued event has the number.
+            QueueError: No queued event has this sequence.
         """
         with self._transaction() as sql:
             row = sql.execute(
@@ -331,7 +345,7 @@ class QueueStore(QueueFile):
                 (ABANDONED, reason, client_seq, QUEUED),
             ).fetchone()
             if row is None:
-                raise QueueError(f"no queued event has number {client_seq}")
+                raise QueueError(f"No queued event has the sequence {client_seq}.")
             sql.execute(
                 "UPDATE aggregates SET queued = queued - 1, "
                 "blocked_code = CASE WHEN blocked_seq = ?1 THEN NULL ELSE blocked_code END, "
@@ -342,19 +356,19 @@ class QueueStore(QueueFile):
             )
 
     def repair(self, repair: AggregateRepair) -> Recovered:
-        """Apply what was found after a restore or a copy.
+        """Apply a repair plan after the queue was restored or copied.
 
-        The counter moves above every number seen; only events that cannot have landed get new ones,
-        in their old order, and each says which number it had.
+        The counter moves above every known sequence. Only events that cannot have been committed
+        are renumbered. They keep their order, and each records its previous sequence.
         """
         with self._transaction() as sql:
             return apply_repair(sql, repair, block=self._block)
 
     def renew_identity(self) -> None:
-        """A store that has met a copy of itself takes a new identity, so that the two never meet again.
+        """Generate a new client id if a copy of this queue was detected and all events are synced.
 
-        Not before everything has landed: the copy may hold the same events, and only under the same
-        identity does the log know them again.
+        The id cannot change earlier. The copy may hold the same events, and the log deduplicates
+        them only under the same client id.
         """
         own = ClientId(uuid4())
         with self._transaction() as sql:
@@ -371,7 +385,7 @@ class QueueStore(QueueFile):
     def pending(
         self, key: AggregateKey | None = None
     ) -> tuple[tuple[AggregateKey, QueuedEvent], ...]:
-        """Queued events in their order, of one aggregate or of all."""
+        """Return the queued events in order, for one aggregate or for all."""
         where, values = ("", ()) if key is None else ("AND a.key = ?", (key.packed,))
         with self._transaction() as sql:
             rows = sql.execute(
@@ -383,12 +397,15 @@ class QueueStore(QueueFile):
         return tuple([(AggregateKey.from_packed(row[0]), entry_of(row[1:])) for row in rows])
 
     def status(self) -> Status:
-        """What is queued, synced, abandoned and blocked."""
+        """Return the counts of queued, synced and abandoned events, and the blocked aggregates."""
         with self._transaction() as sql:
             return status_in(sql, self._page_bytes, self.limits.disk_bytes_max)
 
     def prune(self) -> int:
-        """Delete synced events; returns how many. Counter, client id and attempts stay (rule Q6)."""
+        """Delete synced events and return their number.
+
+        All sequence state is retained (rule Q6).
+        """
         with self._transaction() as sql:
             return self._prune(sql)
 

@@ -1,4 +1,4 @@
-"""``Saving``: what an application may do within one transaction."""
+"""The transaction object that ``DeviceQueue.save`` passes to your function."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from landed.shared.clock import Clock
 from landed.shared.ids import AggregateKey, EventId
 
 Put = Callable[[sqlite3.Connection, AggregateKey, QueuedEvent, bool], Saved]
-"""Gives an event its number and stores it, within the transaction; the flag: its id is not new."""
+"""Assigns a sequence to an event and stores it.
+
+The flag is true if its id may already be queued.
+"""
 
 
 class Saving:
-    """One transaction on the device: queue events, and change tables of your own with them.
-
-    Everything done in it is saved, or nothing.
-    """
+    """A transaction that queues events and updates your own tables atomically."""
 
     def __init__(self, sql: sqlite3.Connection, clock: Clock, put: Put) -> None:
         self._sql: sqlite3.Connection | None = sql
@@ -38,7 +38,7 @@ class Saving:
         event_ms: int | None = None,
         iv: bytes | None = None,
     ) -> Saved:
-        """Give an event its number and queue it. See ``DeviceQueue.enqueue``."""
+        """Assign the next sequence to an event and queue it. See ``DeviceQueue.enqueue``."""
         entry = QueuedEvent(
             client_seq=0,
             event_id=EventId(event_id or uuid4()),
@@ -52,17 +52,19 @@ class Saving:
         return self._put(self._open(), key, entry, event_id is not None)
 
     def execute(self, statement: str, parameters: Iterable[Any] = ()) -> sqlite3.Cursor:
-        """Run a statement on tables of your own in the same file.
+        """Execute a statement on your own tables in the queue's file.
 
-        Name them as you like, but not as the queue's: device, counter, aggregates, events.
+        The table names device, counter, aggregates and events are reserved.
         """
         return self._open().execute(statement, tuple(parameters))
 
     def _open(self) -> sqlite3.Connection:
         if self._sql is None:
-            raise QueueError("this save is over")
+            raise QueueError(
+                "The transaction has ended. Use it only inside the function passed to save()."
+            )
         return self._sql
 
     def end(self) -> None:
-        """Refuse further use."""
+        """Invalidate this object, so that any further use raises ``QueueError``."""
         self._sql = None

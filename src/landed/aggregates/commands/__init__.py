@@ -1,4 +1,1 @@
-"""Run one command: read what is new, decide, write, and try again where that is safe.
-
-Start with moves.py, the table of what follows which answer; loop.py does what it says.
-"""
+"""``SafeLoop``, which executes a command: catch up, decide, write, and retry when that is safe."""

@@ -1,7 +1,7 @@
-"""Fold what is new of one aggregate, and say whether the request is in it.
+"""Catch-up: folding an aggregate's new events while searching them for the current request.
 
-Every attempt begins with this, but for a first one that rests on what the projection holds (rule S8). The
-expected version of a write is the version that this very attempt read up to.
+Every attempt starts with a catch-up, except a first attempt that uses the projection's state (rule
+S8). The expected version of a write is the version that its attempt read up to.
 """
 
 from __future__ import annotations
@@ -28,15 +28,15 @@ from landed.shared.ids import AggregateKey, EventId
 S = TypeVar("S")
 
 _RESTARTS_MAX: Final = 3
-"""Evictions during one catch-up before it counts as a failed read: the projection is too small."""
+"""Evictions allowed during one catch-up. More indicate that the projection is too small."""
 _NO_MORE_FILTERS: Final = ReadFilters()[1:]
 
 _tuple_new = tuple.__new__
-"""Named tuples are made by it where every command passes: a third of the cost."""
+"""Builds named tuples on the hot path, at a third of the constructor's cost."""
 
 
 class CannotFold(NamedTuple):
-    """The aggregate cannot be folded, and repeating it does not help."""
+    """A permanent failure to build an aggregate's state."""
 
     kind: FaultKind
     detail: str
@@ -45,59 +45,63 @@ class CannotFold(NamedTuple):
 
 @dataclass(slots=True)
 class CatchUpReader(Generic[S]):
-    """What one call reads with, and until when. Not changed once made; not frozen, as that costs."""
+    """The dependencies and deadline of one call.
+
+    Immutable, but not frozen because that is slower.
+    """
 
     log: Log
     projection: Projection[S]
     domain: Domain[S]
     ours: OwnWrites
     now: Callable[[], float]
-    """The event loop's time, seconds."""
+    """Returns the event loop's time in seconds."""
     deadline_at: float
     attempt_timeout_s: float
 
     def timeout_s(self) -> float:
-        """What the next request to the log may take; 0 or less: nothing may be sent any more."""
+        """Return the timeout for the next request. It is 0 or less after the deadline."""
         left_s = self.deadline_at - self.now()
         return min(self.attempt_timeout_s, left_s)
 
-    # Not ``async``: what the log gives back is awaited by the caller, without a frame in between.
+    # These methods are not ``async``, which saves a coroutine frame per request.
 
     def page(self, read: Read, /) -> Awaitable[Page]:
-        """Read one page within the time that is left."""
+        """Read one page within the remaining time."""
         return self.log.read(read, timeout_s=self._timeout_s())
 
     def details(self, key: AggregateKey) -> Awaitable[Details]:
-        """Ask for details within the time that is left."""
+        """Read an aggregate's details within the remaining time."""
         return self.log.details(key, timeout_s=self._timeout_s())
 
     def info(self) -> Awaitable[LogInfo]:
-        """Ask which log this is within the time that is left."""
+        """Read the log's identity within the remaining time."""
         return self.log.info(timeout_s=self._timeout_s())
 
     def _timeout_s(self) -> float:
         timeout_s = self.timeout_s()
         if timeout_s <= 0:
-            raise ReadTimeoutError("no time is left for a read")
+            raise ReadTimeoutError("The command's deadline passed before the read could be sent.")
         return timeout_s
 
 
 async def catch_up(
     reader: CatchUpReader[S], view: View[S], event_id: EventId | None, *, is_doubted: bool
 ) -> View[S] | CannotFold:
-    """Bring a view to the end of its aggregate, page after page, and persist it.
+    """Fold an aggregate's new events into a view, and store the result in the projection.
 
-    Stops early where the request is found: then ``own_answer`` is set, however old the event is.
+    Stops early if the request is found. The view's ``own_answer`` is then set, regardless of the
+    event's age.
 
     Args:
-        reader: what to read with.
-        view: what the projection showed.
-        event_id: the request to look for, or None.
-        is_doubted: a write was refused in a way that an aggregate never written cannot explain, so
-            "not found" at version 0 is looked into.
+        reader: The log, projection and deadline to use.
+        view: The state loaded from the projection.
+        event_id: The request to search for, or None.
+        is_doubted: Whether to check if "not found" at version 0 means that the aggregate was
+            deleted.
 
     Raises:
-        LandedError: a read or the projection failed; nothing was concluded.
+        LandedError: A read or the projection failed.
     """
     for _ in range(_RESTARTS_MAX):
         caught_up = await _fold_to_end(reader, view, event_id, is_doubted=is_doubted)
@@ -106,13 +110,16 @@ async def catch_up(
         (view,) = await reader.projection.load((view.key,), event_id, reader.domain)
         if view.own_answer is not None:
             return view
-    raise ReadFailedError(f"{view.key} was evicted again and again while it was folded")
+    raise ReadFailedError(
+        f"Aggregate {view.key} was evicted from the projection {_RESTARTS_MAX} times during one "
+        "catch-up. Increase the projection's capacity."
+    )
 
 
 async def _fold_to_end(
     reader: CatchUpReader[S], view: View[S], event_id: EventId | None, *, is_doubted: bool
 ) -> View[S] | CannotFold | None:
-    """Fold page after page; None if the projection lost the aggregate meanwhile."""
+    """Fold all remaining pages. Return None if the projection evicted the aggregate meanwhile."""
     while True:
         base = view.version
         try:
@@ -136,7 +143,10 @@ async def _fold_to_end(
         if isinstance(folded, VersionGap):
             return CannotFold(
                 FaultKind.REGRESSED,
-                f"{view.key}: version {folded.expected} should follow, but {folded.found} does",
+                (
+                    f"Aggregate {view.key} has a version gap: expected version "
+                    f"{folded.expected}, but read {folded.found}."
+                ),
             )
         if not await _persist(reader, folded, base):
             return None
@@ -144,11 +154,17 @@ async def _fold_to_end(
         if page.next_version is None or view.own_answer is not None:
             return view
         if page.next_version != view.version + 1:
-            raise ReadFailedError(f"a page of {view.key} does not lead on: {page.next_version}")
+            raise ReadFailedError(
+                f"A page of aggregate {view.key} ends at version {view.version}, but continues "
+                f"at {page.next_version}."
+            )
 
 
 async def _persist(reader: CatchUpReader[S], folded: Folded[S], base: int) -> bool:
-    """Let the projection take a fold. A hit may be answered even if it cannot."""
+    """Store a folded page and return whether to continue.
+
+    A found request is returned even if storing fails.
+    """
     step = folded.step if folded.step.base == base else folded.step._replace(base=base)
     try:
         is_taken = await reader.projection.advance(step)
@@ -162,20 +178,23 @@ async def _persist(reader: CatchUpReader[S], folded: Folded[S], base: int) -> bo
 async def _restart(
     reader: CatchUpReader[S], view: View[S], trimmed: TrimmedError
 ) -> tuple[View[S], Page] | CannotFold:
-    """Start again from a snapshot, or say that history is lost (rule S11)."""
+    """Restart from a snapshot after a trim, or report that history is lost (rule S11)."""
     lost = CannotFold(
         FaultKind.TRIMMED,
-        f"{view.key}: versions from {view.version + 1} are gone before they were folded, and "
-        f"version {trimmed.first_version} is no snapshot",
+        (
+            f"Aggregate {view.key} cannot be loaded. Versions from {view.version + 1} were "
+            f"trimmed before they were folded, and version {trimmed.first_version} is not a "
+            "snapshot."
+        ),
     )
     if trimmed.first_version is None:
         return lost
     try:
         page = await reader.page(Read(view.key, ReadFilters(from_version=trimmed.first_version)))
     except TrimmedError as again:
-        raise ReadFailedError(f"{view.key} is being trimmed while it is read") from again
+        raise ReadFailedError(f"Aggregate {view.key} was trimmed during the read.") from again
     except AggregateMissingError as gone:
-        raise ReadFailedError(f"{view.key} was deleted while it was read") from gone
+        raise ReadFailedError(f"Aggregate {view.key} was deleted during the read.") from gone
     start = from_snapshot(view, page.batches, domain=reader.domain)
     return lost if start is None else (start, page)
 
@@ -183,7 +202,10 @@ async def _restart(
 async def _when_missing(
     reader: CatchUpReader[S], view: View[S], *, is_doubted: bool
 ) -> View[S] | CannotFold:
-    """Read "not found": a new aggregate at version 0, and never "nothing new" above it (rule S12)."""
+    """Interpret "not found".
+
+    It means a new aggregate at version 0, and a failure otherwise (rule S12).
+    """
     if view.version == 0 and not is_doubted:
         return view
     try:
@@ -192,16 +214,19 @@ async def _when_missing(
         if view.version == 0:
             return view
         return CannotFold(
-            FaultKind.REGRESSED, f"{view.key} was at version {view.version} and is unknown now"
+            FaultKind.REGRESSED,
+            (f"Aggregate {view.key} was at version {view.version}, but the log no longer has it."),
         )
     if details.is_deleted:
-        return CannotFold(FaultKind.CLOSED, f"{view.key} is deleted")
-    raise ReadFailedError(f"{view.key} was not found and exists; it is read again")
+        return CannotFold(FaultKind.CLOSED, f"Aggregate {view.key} is deleted.")
+    raise ReadFailedError(
+        f"Aggregate {view.key} exists, but the read returned 'not found'. The read will be retried."
+    )
 
 
 def is_other_wish(answer_fingerprint: bytes | None, fingerprint: bytes) -> bool:
-    """Say whether a recognised request asked for something else (rule S2).
+    """Return True if the stored request with this key is a different command (rule S2).
 
-    An event that cannot tell its fingerprint passes for any command: the domain chose so.
+    If the domain provides no fingerprint for an event, the event matches any command.
     """
     return answer_fingerprint is not None and answer_fingerprint != fingerprint

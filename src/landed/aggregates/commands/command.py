@@ -1,7 +1,7 @@
-"""``Command``: what a caller wishes, as a value. The loop turns it into writes, and into one answer.
+"""Commands and the decisions that they return.
 
-The functions in it must be pure with respect to the log: the loop calls ``decide`` once an attempt, as
-often as it must. What a first attempt decides on states that were old is never told, and never lands.
+A command's functions must have no side effects, because the loop calls ``decide`` once per attempt.
+A decision based on stale states is never returned or committed.
 """
 
 from __future__ import annotations
@@ -18,37 +18,40 @@ R = TypeVar("R")
 
 
 class NewEvent(NamedTuple):
-    """An event as a decision proposes it: neither numbered nor stamped.
+    """An event proposed by a decision.
 
-    The loop gives it the client sequence and the request's event id. Nobody else may: a sequence
-    that does not come from the log is how writes get doubled.
+    The loop assigns its client sequence and event id, because a sequence that is not derived from
+    the log can cause duplicate writes.
     """
 
     type_major: int
-    """What kind of event it is; 1 and up."""
+    """The event type, 1 or greater."""
     value: bytes
     type_minor: int = 0
     event_ms: int = 0
-    """The writer's time, if it matters to the domain. Never checked, never an order."""
+    """An optional timestamp from the writer, in milliseconds.
+
+    It is not validated or used for ordering.
+    """
     iv: bytes | None = None
 
 
 class Accept(NamedTuple):
-    """The decision to write: events for every target, in the order of the targets."""
+    """A decision to write events. It has one tuple of events per target, in order."""
 
     events: tuple[tuple[NewEvent, ...], ...]
 
 
 @dataclass(frozen=True, slots=True)
 class Reject:
-    """The decision not to write. A retry decides afresh; a rejection is never remembered."""
+    """A decision not to write. Rejections are not stored, so a retry is evaluated again."""
 
     code: str
-    """A fixed word for programs, such as ``insufficient_funds``."""
+    """A stable, machine-readable code, such as ``insufficient_funds``."""
     detail: str = ""
-    """A sentence for people."""
+    """A human-readable explanation."""
     fields: Mapping[str, object] = field(default_factory=dict)
-    """What else the caller should know, such as the balance."""
+    """Additional data for the caller, such as the balance."""
 
 
 Decision = Accept | Reject
@@ -56,31 +59,36 @@ Decision = Accept | Reject
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Command(Generic[S, R]):
-    """One intent of one caller, on one aggregate or several, safe to execute again.
+    """A request to change one or more aggregates, which is safe to retry.
 
-    See ``Command.on`` for one aggregate.
+    Use ``Command.on`` for a single aggregate.
     """
 
     event_id: UUID
-    """The caller's key: the same for every retry of this intent, another for any other intent."""
+    """The idempotency key. Reuse it for every retry, and never for a different command."""
     fingerprint: bytes
-    """What is wished, as ``landed.aggregates.commands.fingerprint`` makes it: a key used again with another
-    one is refused. The domain must be able to give it back from the events."""
+    """The result of ``landed.aggregates.fingerprint`` for this command.
+
+    Reusing the key with another fingerprint returns ``KeyReused``. The domain must be able to
+    derive the same fingerprint from the events.
+    """
     targets: tuple[AggregateKey, ...]
-    """One or more aggregates; all of them change, or none. The same one twice is rejected before
-    anything is read."""
+    """The aggregates to change atomically. A command with duplicate targets is rejected."""
     decide: Callable[[tuple[S, ...]], Decision]
-    """States in the order of the targets to events for each of them, at least one each."""
+    """Takes the targets' states in order.
+
+    Returns a ``Reject``, or at least one event per target.
+    """
     respond: Callable[[AggregateKey, S, int], R]
-    """The answer for one target, from its state and version after the write."""
+    """Builds the result for one target from its key, and its state and version after the write."""
     malformed: Reject | None = None
-    """What is wrong with the wish itself, whatever the states are; then nothing is read."""
+    """A validation error that does not depend on state. If set, it is returned without a read."""
 
     def __post_init__(self) -> None:
         if not self.targets:
-            raise ValueError("a command needs at least one target")
+            raise ValueError("A command needs at least one target.")
         if not self.event_id.int:
-            raise ValueError("the nil UUID is not an event id: it would match every other nil")
+            raise ValueError("The event_id of a command must not be the nil UUID.")
 
     @classmethod
     def on(
@@ -93,10 +101,10 @@ class Command(Generic[S, R]):
         respond: Callable[[S, int], R],
         malformed: Reject | None = None,
     ) -> Command[S, R]:
-        """Make a command on one aggregate.
+        """Create a command for a single aggregate.
 
-        ``decide`` takes its state and returns one event, several, or a ``Reject``; ``respond``
-        takes the state after the write and the version.
+        ``decide`` takes the state and returns one event, several events or a ``Reject``.
+        ``respond`` takes the state and the version after the write.
         """
 
         def decide_one(states: tuple[S, ...]) -> Decision:

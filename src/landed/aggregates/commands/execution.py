@@ -1,4 +1,4 @@
-"""One execution of a command, under way: what it knows and what is still to be found out."""
+"""The mutable state of one command execution."""
 
 from __future__ import annotations
 
@@ -25,10 +25,10 @@ R = TypeVar("R")
 
 
 class KnownLog:
-    """Whether the log behind a loop is known to be the one its projection was folded from.
+    """Tracks whether the log is verified to be the one that the projection was built from.
 
-    Asked once, and again after any trouble: a log is only ever swapped or restored behind a broken
-    connection.
+    The check runs once, and again after any failure, because replacing or restoring a log always
+    breaks the connection.
     """
 
     __slots__ = ("is_known",)
@@ -37,12 +37,12 @@ class KnownLog:
         self.is_known = False
 
     async def ask(self, reader: CatchUpReader[S], projection: Projection[S]) -> None:
-        """Ask, and let the projection forget what it folded from another log.
+        """Read the log's identity, and reset the projection if it was built from another log.
 
-        A server that cannot tell is taken as it is.
+        A server that does not report an identity is accepted.
 
         Raises:
-            LandedError: no answer; ask again.
+            LandedError: The request failed. Retry the call.
         """
         try:
             info = await reader.info()
@@ -55,44 +55,44 @@ class KnownLog:
 
 
 class Execution(Generic[S, R]):
-    """Mutable; belongs to one ``execute`` and is gone with it.
+    """The state of one ``SafeLoop.execute`` call.
 
-    Most of it is never touched by a call that goes well, so it lies in the class until it is.
+    A successful call never sets most attributes, so their defaults are class attributes.
     """
 
     attempts: int = 1
     is_last_look: bool = False
-    """Attempts are over, but one of them may have landed: catch up once more and judge."""
+    """No attempts remain, but one may have committed, so one more catch-up is needed."""
     is_deriving: bool = True
-    """The next sequence is taken from the views; else the last one is held."""
+    """Whether the next sequence is derived from the views. Otherwise the last one is reused."""
     is_doubted: bool = False
-    """"Not found" at version 0 is to be looked into."""
+    """Whether to check if "not found" at version 0 means that the aggregate was deleted."""
     was_missing: bool = False
     has_scanned: bool = False
     may_rest: bool = True
-    """The first attempt may rest on what the projection holds."""
+    """Whether the attempt may use the projection's states without reading the log."""
     is_fresh: bool = False
     """The log was read for this call."""
 
     answers: list[RecordedAnswer[S] | None]
-    """What is known of the request's result, in the order of the targets."""
+    """The results found so far, in the order of the targets."""
     landed_at: Mapping[int, int] = MappingProxyType({})
-    """Position of a target to the version of our batch, where the log named it."""
+    """The version of this request's batch, by target index, where a lookup returned it."""
     is_landed: bool = False
-    """Proven to be in the log, by this call or an earlier one."""
+    """Whether the request is proven to be committed, by this call or an earlier one."""
 
     attempt: Attempt = Attempt((), ())
-    """The last one that was numbered."""
+    """The most recent attempt."""
     write: Write | None = None
     next_states: tuple[S, ...] = ()
-    """The states that the write makes if it lands."""
+    """The states after the write, if it commits."""
     unknown: tuple[Attempt, ...] = ()
-    """Attempts that may still land, or have: judged after each catch-up."""
+    """Attempts with an unknown outcome. They are evaluated after each catch-up."""
     rejected: tuple[Attempt, ...] = ()
     """Attempts that lost to a write that may not be durable. If its flush fails, a delayed duplicate
     of such an attempt can still land."""
     versions: tuple[int, ...] = ()
-    """What the log says the write became, in the order of the targets; empty if it does not say."""
+    """The committed versions in the order of the targets, or empty if the server omits them."""
 
     last_sent: Saw | None = None
     obstacle: Saw = Saw.NOT_SENT
@@ -124,24 +124,25 @@ class Execution(Generic[S, R]):
         self.turns = turns
         self.note = note
         self.views: tuple[View[S], ...] = ()
-        """Of this attempt's catch-up, in the order of the targets."""
+        """The views from this attempt's catch-up, in the order of the targets."""
 
     @property
     def projection(self) -> Projection[S]:
+        """The loop's projection."""
         return self.reader.projection
 
     @property
     def may_land(self) -> bool:
-        """Whether an attempt, or a delayed duplicate of one, may still land."""
+        """Whether an attempt, or a delayed duplicate of one, may still commit."""
         return bool(self.unknown) or any(can_land(one, self.views) for one in self.rejected)
 
     @property
     def is_in_doubt(self) -> bool:
-        """Whether an attempt may still land, or the last word of the log was "in flight"."""
+        """Whether an attempt may still commit, or the last write was rejected as "in flight"."""
         return self.may_land or self.last_sent is Saw.IN_FLIGHT
 
     def done(self, how: ResponseSource) -> Done[R]:
-        """Make the answer from what is known of every target."""
+        """Build the ``Done`` outcome from the results of all targets."""
         respond = self.command.respond
         results, versions = [], []
         for key, answered in zip(self.command.targets, self.answers, strict=True):

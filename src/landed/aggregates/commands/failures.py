@@ -1,4 +1,4 @@
-"""What went wrong, put into the table's words, and what the call must remember of it."""
+"""Classification of failed reads and writes, and their effect on the execution's state."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ R = TypeVar("R")
 
 
 def read_failed(call: Execution[S, R], error: LandedError) -> Saw:
-    """A read or the projection failed."""
+    """Record a failure of a read or of the projection, and return the step result."""
     saw = after_read(error)
     call.detail = str(error)
     call.known_log.is_known = False
@@ -28,7 +28,7 @@ def read_failed(call: Execution[S, R], error: LandedError) -> Saw:
 
 
 def write_failed(call: Execution[S, R], error: LandedError) -> Saw:
-    """A write failed, was refused, or nobody knows."""
+    """Record a write that failed or has an unknown outcome, and return the step result."""
     saw = after_write(error)
     call.detail = str(error)
     call.retry_after_s = _retry_after_s(error)

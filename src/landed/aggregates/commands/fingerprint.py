@@ -1,4 +1,4 @@
-"""``fingerprint``: what a command wishes, in 32 bytes that every replica computes alike."""
+"""Command fingerprints: 32-byte hashes that are identical on every replica."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from typing import Final
 from uuid import UUID
 
 FINGERPRINT_VERSION: Final = 1
-"""Of the canonical form below. Told by services, so that a fleet can be compared."""
+"""The version of the canonical form. Services can report it to check that replicas agree."""
 
 
 class _ReadableDigest(bytes):
-    """A digest that an error can show as the words it was made of."""
+    """A digest whose ``repr`` shows the hashed text, for error messages."""
 
     words: str
 
@@ -21,22 +21,27 @@ class _ReadableDigest(bytes):
 
 
 def fingerprint(operation: str, *parts: tuple[str, UUID | int | str]) -> bytes:
-    """Hash an operation and its parts, in the order given.
+    """Return the SHA-256 hash of an operation and its ``(name, value)`` parts, in the given order.
 
-    The bytes hashed are ``fp1``, the operation and one ``name:value`` a part, joined by line feeds,
-    UTF-8: ``fingerprint("deposit", ("account", account_id), ("cents", 50))``. UUIDs are written in
-    lower case. The spelling of JSON, the order of headers and unknown members thus do not matter.
+    Example: ``fingerprint("deposit", ("account", account_id), ("cents", 50))``.
+
+    The hashed text is ``fp1``, the operation and ``name:value`` for each part, joined by newlines
+    and encoded as UTF-8. UUIDs are in lower case. JSON formatting and header order therefore do not
+    affect the result.
 
     Raises:
-        ValueError: a line feed in a text, which could make two wishes look alike.
+        ValueError: A string contains a newline, which could make two commands collide.
     """
     canonical = "\n".join(["fp1", operation, *[f"{name}:{value}" for name, value in parts]])
     if canonical.count("\n") != len(parts) + 1:
-        raise ValueError("a part of a fingerprint holds no line feed")
+        raise ValueError(
+            f"The operation and parts of the fingerprint for {operation!r} must not contain a "
+            "newline."
+        )
     return _digest(canonical)
 
 
-@lru_cache(maxsize=256)  # each is made twice within one command: of the request, and of its event
+@lru_cache(maxsize=256)  # computed twice per command: for the request and for its event
 def _digest(canonical: str) -> _ReadableDigest:
     digest = _ReadableDigest(sha256(canonical.encode()).digest())
     digest.words = canonical

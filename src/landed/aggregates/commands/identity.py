@@ -1,4 +1,4 @@
-"""``ServiceIdentity``: who writes, and how a caller's key becomes an event id."""
+"""The identity of a writing service, and the mapping from idempotency keys to event ids."""
 
 from __future__ import annotations
 
@@ -11,34 +11,37 @@ from landed.shared.errors import ConfigurationError
 from landed.shared.ids import ClientId, EventId, dashed_uuid
 
 _EVENT_IDS: Final = UUID("0b3d9c1e-5a57-4f0e-9c35-6d8f2b7a41c8")
-"""Textual keys become event ids in it. One for all, and for ever: a namespace made from anything that
-may be configured otherwise one day would carry old requests out again."""
+"""The UUIDv5 namespace for string keys.
+
+It must never change or depend on configuration, because retries of old requests would then execute
+again.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class ServiceIdentity:
-    """One client id for a whole service: all replicas, all restarts (rule S4).
+    """The client id of a service, shared by all replicas and stable across restarts (rule S4).
 
-    There is no function here that makes one at run time: an id that does not survive a restart is
-    how writes get doubled. Put one into the configuration, once.
+    Generate the id once and put it in your configuration. An id that changes on restart causes
+    duplicate writes.
     """
 
     client_id: ClientId
     other_client_ids: frozenset[ClientId] = frozenset()
-    """Ids this service wrote under before, or will write under next. Requests written under them are
-    recognised; their sequences mean nothing here.
+    """Previous or upcoming client ids of this service.
 
-    To change the client id, let every replica know the new one first, and only then write under it.
+    Requests written under them are recognized, but their sequences are ignored. To change the
+    client id, add the new id here on every replica before any replica writes under it.
     """
 
     @classmethod
     def from_config(
         cls, client_id: str | UUID, *, other_client_ids: Iterable[str | UUID] = ()
     ) -> ServiceIdentity:
-        """Take the identity from configuration.
+        """Create an identity from UUIDs or their string forms.
 
         Raises:
-            ConfigurationError: not a UUID, or the nil UUID.
+            ConfigurationError: An id is not a UUID, or is the nil UUID.
         """
         current = _client_id(client_id)
         others = frozenset(_client_id(one) for one in other_client_ids)
@@ -46,25 +49,25 @@ class ServiceIdentity:
 
     @property
     def own(self) -> frozenset[ClientId]:
-        """Every id whose batches are this service's own work."""
+        """All client ids of this service."""
         return self.other_client_ids | {self.client_id}
 
     def event_id_of(self, key: str, *, scope: str = "") -> EventId:
-        """Turn a caller's textual key into an event id, the same one on every replica.
+        """Return the event id for an idempotency key. It is the same on every replica.
 
-        A UUID in its dashed form, in any letter case, is taken as it is, unless there is a scope
-        (the authenticated caller): callers must not be able to read each other's answers. Anything
-        else becomes a UUIDv5, whatever the client id is.
+        Without a scope, a key that is a hyphenated UUID is used directly. Any other key is hashed
+        to a UUIDv5, independently of the client id. Pass the authenticated caller as ``scope`` so
+        that callers cannot read each other's results.
 
         Raises:
-            ValueError: the nil UUID, or an empty key.
+            ValueError: The key is empty or the nil UUID.
         """
         if not key:
-            raise ValueError("an empty key names no request")
+            raise ValueError("The idempotency key must not be empty.")
         named = dashed_uuid(key)
         if named is not None:
             if not named.int:
-                raise ValueError("the nil UUID names no request")
+                raise ValueError("The idempotency key must not be the nil UUID.")
             if not scope:
                 return EventId(named)
             key = str(named)
@@ -75,7 +78,9 @@ def _client_id(text: str | UUID) -> ClientId:
     try:
         parsed = text if isinstance(text, UUID) else UUID(text)
     except ValueError:
-        raise ConfigurationError(f"a client id is a UUID, not {text!r}") from None
+        raise ConfigurationError(f"The client id must be a UUID, not {text!r}.") from None
     if not parsed.int:
-        raise ConfigurationError("the nil UUID is nobody's client id; configure one of your own")
+        raise ConfigurationError(
+            "The client id must not be the nil UUID. Generate one with `uuidgen`."
+        )
     return ClientId(parsed)

@@ -1,7 +1,7 @@
-"""The write loop, once, for one aggregate or many. Which move follows what is in moves.py.
+"""The ``SafeLoop`` state machine, for commands on one or more aggregates.
 
-The loop itself only goes from step to step as the table says, pauses in between, keeps to the
-deadline, and puts the end into an outcome.
+The loop follows the transition table, backs off between attempts, enforces the deadline and builds
+the outcome.
 """
 
 from __future__ import annotations
@@ -54,17 +54,23 @@ _ENTER: Final = At.ENTER
 _RECORD: Final = At.RECORD
 _BACK_OFF: Final = At.BACK_OFF
 _FRESH: Final = ResponseSource.FRESH
-# Named here because looking a member up in its enumeration costs as much as a step.
+# These aliases exist because an enum member lookup costs as much as a step.
 
 
 class SafeLoop(Generic[S]):
-    """Execute commands so that each lands at most once, and each retry gets the first answer.
+    """An executor that commits each command at most once and replays its result to retries.
 
-    One for a service and process; calls may run at the same time, and take turns on each aggregate.
-    Replicas share nothing but the log: any of them recognises a request that any other one wrote.
+    Create one per service and process. Concurrent calls are serialized per aggregate. Replicas
+    share only the log, and each recognizes requests that another has written.
 
-    ``projection`` is one in this process's memory unless another one is given. ``rng`` draws the
-    pauses; tests hand one in. ``note`` takes facts.
+    Args:
+        log: The event log.
+        identity: The service's client id, which is the same on all replicas.
+        domain: Defines how events are folded into states.
+        projection: Stores states and recent results. Defaults to a ``MemoryProjection``.
+        policy: Retry limits and timeouts.
+        rng: Source of randomness for backoff jitter.
+        note: Receives log events, such as ``loop.ended``.
     """
 
     def __init__(
@@ -83,25 +89,25 @@ class SafeLoop(Generic[S]):
         self._log = for_decisions(log)
         self._projection: Projection[S] = MemoryProjection() if projection is None else projection
         self._domain = domain
-        self._rng = rng or random.Random()  # noqa: S311  # pauses are no secrets
+        self._rng = rng or random.Random()  # noqa: S311  # jitter is not security-sensitive
         self._note = note
         self._known_log = KnownLog()
         self._turns = Turns()
         self._ours = OwnWrites(identity.client_id, identity.own, self.policy.life_ms)
 
     async def execute(self, command: Command[S, R], /) -> CommandOutcome[R, S]:
-        """Carry a command to its end.
+        """Execute a command and return its outcome.
 
-        Safe to call again with the same command, here or on another replica, at any time within
-        the window: also after it was cancelled, and while another call with it is running.
+        Within the retry window, you can execute the same command again on any replica. This is also
+        safe after a cancellation, and while another call with the command is running.
 
         Returns:
-            Exactly one outcome. Each says whether this call changed the log, or that nobody knows.
+            The outcome. Its ``applied`` attribute is ``APPLIED``, ``NOT_APPLIED`` or ``UNKNOWN``.
 
         Raises:
-            asyncio.CancelledError: passed on at once; the write may have landed. Shield the call
-                from a client's disconnect if the answer is to be recorded.
-            Exception: what ``decide``, ``respond`` or the domain raise.
+            asyncio.CancelledError: Propagated immediately. The write may have been committed.
+                Shield the call from client disconnects if the result must be recorded.
+            Exception: Any exception raised by ``decide``, ``respond`` or the domain.
         """
         call = Execution(
             command,
@@ -138,15 +144,15 @@ class SafeLoop(Generic[S]):
     async def look(
         self, key: AggregateKey, *, at_least: int | None = None
     ) -> StateAt[S] | Unavailable | Fault:
-        """Read one aggregate's state, caught up with the log.
+        """Read the current state of an aggregate.
 
         Args:
-            key: the aggregate.
-            at_least: a version that is recent enough; if the projection is there already, the log
-                is not read at all. The version seen may still be lower if the log has no more.
+            key: The aggregate.
+            at_least: If the projection has reached this version, the log is not read. The returned
+                version can be lower if the log has no newer events.
 
         Returns:
-            What was seen (version 0: never written), or why it could not be.
+            The state and its version (0 if it was never written), or the reason for the failure.
         """
         reader = self._reader()
         try:
@@ -156,7 +162,7 @@ class SafeLoop(Generic[S]):
             if not self._known_log.is_known:
                 await self._known_log.ask(reader, self._projection)
                 (view,) = await self._projection.load((key,), None, self._domain)
-            # "Not found" is looked into: a deleted aggregate must not be shown as an empty one.
+            # Verify "not found", so that a deleted aggregate is not returned as an empty one.
             caught_up = await catch_up(reader, view, None, is_doubted=True)
         except LandedError as error:
             self._known_log.is_known = False
@@ -180,10 +186,10 @@ class SafeLoop(Generic[S]):
         )
 
     async def _back_off(self, call: Execution[S, R], back_to: At) -> bool:
-        """Pause, and say whether the call may go on.
+        """Sleep before the next attempt. Return False if no attempts or no time remain.
 
-        Holds no connection and no transaction while it waits, only its turn: the next command on the
-        same aggregate would meet the same obstacle, or make one more.
+        The call holds no connection or transaction while it sleeps. It keeps its aggregate locks,
+        because the next command would hit the same failure or cause another conflict.
         """
         policy, reader = self.policy, call.reader
         left_s = reader.deadline_at - reader.now()
@@ -193,7 +199,7 @@ class SafeLoop(Generic[S]):
             return False
         ceiling_s = min(policy.backoff_max_s, policy.backoff_first_s * 2 ** (call.attempts - 1))
         pause_s = max(self._rng.uniform(0, ceiling_s), call.retry_after_s)
-        # Never past the deadline: the last look is worth more than the rest of a pause.
+        # Leave time for a final check before the deadline.
         pause_s = min(pause_s, left_s / 2)
         self._note(
             "loop.backed_off",
@@ -209,7 +215,7 @@ class SafeLoop(Generic[S]):
 
 
 def _end(call: Execution[S, R], end: End, at: At) -> CommandOutcome[R, S]:
-    """Put the end of a call into an outcome."""
+    """Build the outcome for a terminal state."""
     attempts = call.attempts
     match end:
         case End.DONE:

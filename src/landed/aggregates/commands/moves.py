@@ -1,8 +1,8 @@
-"""Which move follows which answer: the table of the safe write loop, as data.
+"""The transition table of the safe write loop.
 
-``loop.py`` does what ``MOVES`` says and decides nothing by itself; ``docs/reference/moves.md`` is
-printed from it. The few functions below turn what came back into a word of the table; they are the
-only place above the log's own rules that compares versions and sequences.
+``SafeLoop`` only follows ``MOVES``, and ``docs/reference/moves.md`` is generated from it. The
+functions here classify responses into step results. Outside the log itself, only they compare
+versions and sequences.
 """
 
 from __future__ import annotations
@@ -25,27 +25,27 @@ from landed.shared.errors import LandedError, Outcome, RetryAction, StorageError
 
 
 class At(StrEnum):
-    """Where a call is."""
+    """A step of the write loop."""
 
     ENTER = "enter"
     CATCH_UP = "catch up"
-    """Fold what is new of every target, and look for the request in it."""
+    """Fold the new events of every target, and search them for the request."""
     JUDGE = "judge"
-    """Weigh every attempt whose outcome is unknown against what is visible now."""
+    """Determine whether attempts with an unknown outcome can still commit."""
     DECIDE = "decide"
     """Run the business rules."""
     SEND = "send"
     RECORD = "record"
-    """Keep the answer and move the cursor, in one step."""
+    """Store the result and advance the projection atomically."""
     VERIFY = "verify"
-    """Ask the log who owns the contested sequence."""
+    """Look up which event holds the contested client sequence."""
     SETTLE = "settle"
-    """It is in the log: find its answer, or rebuild it."""
+    """Find or rebuild the result of a committed request."""
     BACK_OFF = "back off"
 
 
 class Saw(StrEnum):
-    """What came back."""
+    """The result of a step."""
 
     WELL_FORMED = "well formed"
     MALFORMED = "malformed"
@@ -86,18 +86,18 @@ class Saw(StrEnum):
 
 
 class NextSequence(StrEnum):
-    """What happens to the sequence of the next attempt."""
+    """How the client sequence of the next attempt is chosen."""
 
     DERIVE = "derive"
-    """Highest own sequence of the next catch-up, plus one."""
+    """Use the service's highest sequence after the next catch-up, plus one."""
     HOLD = "hold"
-    """The same again: an attempt with it may have landed."""
+    """Reuse the sequence, because an attempt with it may have committed."""
     KEEP = "-"
-    """Whatever was planned stays planned."""
+    """Leave the current choice unchanged."""
 
 
 class End(StrEnum):
-    """How a call ends."""
+    """A terminal state of the write loop."""
 
     DONE = "Done"
     REJECTED = "CommandRejected"
@@ -108,18 +108,18 @@ class End(StrEnum):
     CONFLICTED = "Conflicted"
     UNAVAILABLE = "Unavailable"
     GIVE_UP = "give up"
-    """Unresolved, Conflicted or Unavailable: see ``when_giving_up``."""
+    """Unresolved, Conflicted or Unavailable, as chosen by ``when_giving_up``."""
 
 
 class Rule(NamedTuple):
-    """One row: what happens to the sequence, and where the call goes."""
+    """One row of the table: how to choose the sequence, and the next step."""
 
     sequence: NextSequence
     then: At | End
     back_to: At | None = None
-    """After BACK_OFF; None where ``then`` is something else."""
+    """The step that follows the backoff. None unless ``then`` is BACK_OFF."""
     otherwise: End | None = None
-    """Where BACK_OFF finds no attempts or no time left."""
+    """The terminal state if no attempts or no time remain for a backoff."""
 
 
 def _back_off(
@@ -134,8 +134,8 @@ MOVES: Final[dict[tuple[At, Saw], Rule]] = {
     (At.ENTER, Saw.WELL_FORMED): Rule(_DERIVE, At.CATCH_UP),
     (At.ENTER, Saw.MALFORMED): Rule(_KEEP, End.REJECTED),
     (At.ENTER, Saw.OUT_OF_TIME): Rule(_KEEP, End.UNAVAILABLE),
-    # The hit comes before everything else: a landed withdrawal that emptied the account must get
-    # its answer back, not "insufficient funds".
+    # A hit takes precedence. The retry of a committed withdrawal that emptied the account must get
+    # its original result instead of "insufficient funds".
     (At.CATCH_UP, Saw.HIT): Rule(_KEEP, End.DONE),
     (At.CATCH_UP, Saw.PARTIAL_HIT): Rule(_KEEP, At.SETTLE),
     (At.CATCH_UP, Saw.OTHER_FINGERPRINT): Rule(_KEEP, End.KEY_REUSED),
@@ -143,7 +143,7 @@ MOVES: Final[dict[tuple[At, Saw], Rule]] = {
     (At.CATCH_UP, Saw.NO_HIT): Rule(_KEEP, At.JUDGE),
     (At.CATCH_UP, Saw.READ_FAILED): _back_off(_KEEP),
     (At.CATCH_UP, Saw.BROKEN): Rule(_KEEP, End.FAULT),
-    # No re-deriving while an unknown attempt is unjudged (rule S16).
+    # Never derive a new sequence before the unknown attempts are evaluated (rule S16).
     (At.JUDGE, Saw.CLEAR): Rule(_KEEP, At.DECIDE),
     (At.JUDGE, Saw.LIVE): Rule(_KEEP, At.DECIDE),
     (At.JUDGE, Saw.DEAD): Rule(_DERIVE, At.DECIDE),
@@ -183,15 +183,15 @@ MOVES: Final[dict[tuple[At, Saw], Rule]] = {
     (At.SETTLE, Saw.BROKEN): Rule(_KEEP, End.FAULT),
     (At.SETTLE, Saw.BEHIND): _back_off(_KEEP, back_to=At.SETTLE, otherwise=End.UNRESOLVED_APPLIED),
 }
-"""Every state with everything that may come back there."""
+"""The transition for every possible result of every step."""
 
 
 def when_giving_up(obstacle: Saw, *, is_in_doubt: bool) -> End:
-    """What to say when attempts or time are over (rule S18).
+    """Return the terminal state for a call that has no attempts or no time left (rule S18).
 
     Args:
-        obstacle: what the last write or read that went wrong brought back.
-        is_in_doubt: an attempt or a delayed duplicate of it may still land.
+        obstacle: The result of the last failed read or write.
+        is_in_doubt: Whether an attempt, or a delayed duplicate of one, may still commit.
     """
     if is_in_doubt:
         return End.UNRESOLVED
@@ -201,16 +201,16 @@ def when_giving_up(obstacle: Saw, *, is_in_doubt: bool) -> End:
 
 
 class Attempt(NamedTuple):
-    """What one sending insisted on, in the order of the targets."""
+    """The preconditions of one write attempt, in the order of the targets."""
 
     client_seqs: tuple[int, ...]
     """The lowest sequence of each part."""
     guards: tuple[int, ...]
-    """The expected version of each part: the cursor of that attempt's own catch-up (rule S9)."""
+    """The expected version of each part, from that attempt's own catch-up (rule S9)."""
 
 
 class Weighed(StrEnum):
-    """What the visible part of the log says about an attempt of unknown outcome."""
+    """What the visible events prove about an attempt with an unknown outcome."""
 
     LIVE = "live"
     DEAD = "dead"
@@ -218,14 +218,14 @@ class Weighed(StrEnum):
 
 
 def weigh(attempt: Attempt, views: Seq[View[Any]]) -> tuple[Weighed, tuple[int, ...]]:
-    """Judge an attempt of unknown outcome after a catch-up that did not find it.
+    """Classify an attempt with an unknown outcome, after a catch-up that did not find it.
 
-    It can only have landed at guard + 1. Where a sequence of ours at or above its own is visible,
-    that position or a later one is taken, and the log must say who. Else, where anything is
-    visible beyond its guard, its position is taken by another write.
+    The attempt can only commit at its expected version plus one. If the service's visible sequence
+    has reached the attempt's, the owner of that sequence must be looked up. Otherwise, any event
+    beyond the expected version proves that another write took the position.
 
     Returns:
-        The verdict, and for ASK_OWNER the positions of the parts to be asked about.
+        The status and, for ASK_OWNER, the indexes of the parts to look up.
     """
     contested = tuple(
         index for index, view in enumerate(views) if view.client_seq >= attempt.client_seqs[index]
@@ -241,33 +241,36 @@ def can_land(attempt: Attempt, views: Seq[View[Any]]) -> bool:
 
 
 def next_seq(view: View[Any]) -> int:
-    """The sequence to derive: above every own one that was folded or is known to be taken."""
+    """Return a client sequence above all that were folded or are known to be taken."""
     return max(view.client_seq, view.client_seq_floor) + 1
 
 
 def next_versions(attempt: Attempt) -> tuple[int, ...]:
-    """The versions that an attempt makes if it lands.
+    """Return the versions that an attempt creates if it commits.
 
-    A success that names others was appended to another life of the aggregate (rule S19).
+    A success with other versions means that the aggregate was deleted and recreated (rule S19).
     """
     return tuple([guard + 1 for guard in attempt.guards])
 
 
 def is_behind(view: View[Any], version: int) -> bool:
-    """Say whether a view does not reach up to a batch that is known to be there."""
+    """Return True if the view does not include the given version yet."""
     return view.version < version
 
 
 def is_doubtful(error: VersionConflictError, views: Seq[View[Any]]) -> bool:
-    """Say whether a conflict cannot be explained by an aggregate that was never written.
+    """Return True if a conflict reports a version above 0 although a target appeared not to exist.
 
-    A version above 0 where nothing could be read: written since, or deleted.
+    The aggregate was then either written since the read, or deleted.
     """
     return error.actual != 0 and any(view.version == 0 for view in views)
 
 
 def after_write(error: LandedError) -> Saw:
-    """Put the error of a write into the table's words. What nobody listed is never a yes or no."""
+    """Classify the error of a write.
+
+    An error with an unknown outcome is never treated as a rejection.
+    """
     match error:
         case VersionConflictError():
             is_below = (
@@ -296,7 +299,7 @@ def after_write(error: LandedError) -> Saw:
 
 
 def after_read(error: LandedError) -> Saw:
-    """Put the error of a read into the table's words. A read changes nothing, so it is one of two."""
+    """Classify the error of a read as transient (READ_FAILED) or permanent (BROKEN)."""
     is_transient = error.outcome is Outcome.UNKNOWN or error.move is not RetryAction.GIVE_UP
     if is_transient or isinstance(error, StorageError | PoolUnavailableError):
         return Saw.READ_FAILED

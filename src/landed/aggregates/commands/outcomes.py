@@ -1,7 +1,7 @@
-"""How a command may end: a closed union. Exactly one comes back; only programming errors raise.
+"""The outcomes of a command. They are returned, and only programming errors are raised.
 
-Every outcome says ``applied``: whether the attempts of **this** call changed the log. The third
-answer, nobody knows, is never folded into the second.
+Every outcome has ``applied``, which states whether this call's attempts changed the log. An unknown
+outcome is never reported as not applied.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ R = TypeVar("R")
 
 
 class Applied(StrEnum):
-    """Is it in the log?"""
+    """Whether a command's events were committed to the log."""
 
     APPLIED = "applied"
     NOT_APPLIED = "not_applied"
@@ -25,108 +25,123 @@ class Applied(StrEnum):
 
 
 class ResponseSource(StrEnum):
-    """Where a result comes from, strongest first. Of several targets the weakest is told."""
+    """The origin of a result, most exact first.
+
+    With several targets, the least exact is reported.
+    """
 
     FRESH = "fresh"
-    """This call wrote it."""
+    """This call wrote the events."""
     ORIGINAL = "original"
-    """An earlier attempt or another copy of the request wrote it; this is its first answer."""
+    """An earlier attempt or a duplicate request wrote the events. This is the original result."""
     REBUILT = "rebuilt"
-    """It is in the log, but the first answer has expired; this is the present state."""
+    """The events are committed, but the original result expired. This uses the current state."""
 
 
 @dataclass(frozen=True, slots=True)
 class Done(Generic[R]):
-    """It is in the log, once, durable and readable."""
+    """The command was committed exactly once. Its events are durable and readable."""
 
     results: tuple[R, ...]
-    """What ``respond`` made of each target, in their order."""
+    """The value that ``respond`` returned for each target, in order."""
     versions: tuple[int, ...]
-    """The version of each target that the result speaks of."""
+    """The version of each target that the result is based on."""
     how: ResponseSource
     attempts: int = 1
 
     @property
     def result(self) -> R:
-        """The first target's result: of a command on one aggregate, the result."""
+        """The result for the first target."""
         return self.results[0]
 
     @property
     def applied(self) -> Applied:
+        """Always ``APPLIED``."""
         return Applied.APPLIED
 
     @property
     def is_retryable(self) -> bool:
+        """Always False."""
         return False
 
 
 @dataclass(frozen=True, slots=True)
 class CommandRejected(Generic[S]):
-    """A business rule said no, and nothing of this call can land any more."""
+    """A business rule rejected the command, and no attempt of this call can still commit."""
 
     reason: Reject
     states: tuple[S, ...]
-    """The states it was decided on, in the order of the targets; empty if nothing was read."""
+    """The states that were evaluated, in the order of the targets. Empty if none were read."""
     attempts: int = 1
 
     @property
     def applied(self) -> Applied:
+        """Always ``NOT_APPLIED``."""
         return Applied.NOT_APPLIED
 
     @property
     def is_retryable(self) -> bool:
+        """Always False."""
         return False
 
 
 @dataclass(frozen=True, slots=True)
 class KeyReused:
-    """The event id belongs to another wish: same key, other fingerprint."""
+    """The event id was already used for a command with a different fingerprint."""
 
     attempts: int = 1
 
     @property
     def applied(self) -> Applied:
+        """Always ``NOT_APPLIED``."""
         return Applied.NOT_APPLIED
 
     @property
     def is_retryable(self) -> bool:
+        """Always False."""
         return False
 
 
 @dataclass(frozen=True, slots=True)
 class Conflicted:
-    """Others kept changing the aggregates; proven not applied. Try again with the same key."""
+    """Concurrent writes won every attempt. The command was not applied. Retry with the same key."""
 
     attempts: int = 1
 
     @property
     def applied(self) -> Applied:
+        """Always ``NOT_APPLIED``."""
         return Applied.NOT_APPLIED
 
     @property
     def is_retryable(self) -> bool:
+        """Always True."""
         return True
 
 
 @dataclass(frozen=True, slots=True)
 class Unresolved:
-    """It may be in the log, or is, but the answer is not known. Try again with the same key."""
+    """The command may have been committed, or its result is unavailable.
+
+    Retry with the same key.
+    """
 
     applied: Applied
-    """``UNKNOWN``, or ``APPLIED`` where only the result is missing."""
+    """``UNKNOWN``, or ``APPLIED`` if only the result is missing."""
     detail: str = ""
     attempts: int = 1
 
     @property
     def is_retryable(self) -> bool:
+        """Always True."""
         return True
 
 
 @dataclass(frozen=True, slots=True)
 class Unavailable:
-    """The log or the projection cannot be reached; proven not applied. Try again later.
+    """The log or the projection is unreachable. The command was not applied. Retry later.
 
-    Also where the deadline passed while other commands of this process had their turn.
+    Also returned if the deadline passed while waiting for other commands in this process.
     """
 
     detail: str = ""
@@ -134,41 +149,45 @@ class Unavailable:
 
     @property
     def applied(self) -> Applied:
+        """Always ``NOT_APPLIED``."""
         return Applied.NOT_APPLIED
 
     @property
     def is_retryable(self) -> bool:
+        """Always True."""
         return True
 
 
 class FaultKind(StrEnum):
-    """What needs a human."""
+    """The cause of a ``Fault``."""
 
     CLOSED = "aggregate_closed"
-    """The aggregate is deleted. It is never recreated by a command."""
+    """The aggregate is deleted. A command never recreates it."""
     REGRESSED = "aggregate_regressed"
-    """The aggregate is shorter than it was, or has a gap: recreated by someone, or another log."""
+    """The aggregate lost versions or has a gap, because it was recreated or the log was replaced.
+    """
     TRIMMED = "history_trimmed"
-    """Events that were not folded yet are gone, and no snapshot stands for them."""
+    """Events were trimmed before they were folded, and no snapshot replaces them."""
     UNDECODABLE = "event_undecodable"
-    """The domain does not understand a stored event."""
+    """The domain cannot decode a stored event."""
     REFUSED = "write_refused"
-    """The log refuses the request for a reason that repeating does not cure; see ``code``."""
+    """The log permanently rejected the request. ``Fault.code`` gives the reason."""
 
 
 @dataclass(frozen=True, slots=True)
 class Fault:
-    """Needs a human; repeating it does not help."""
+    """A permanent failure that requires an operator. Retrying does not help."""
 
     kind: FaultKind
     applied: Applied
     detail: str = ""
     code: int = 0
-    """The protocol's number, where the log gave one."""
+    """The protocol error code, or 0 if the log returned none."""
     attempts: int = 1
 
     @property
     def is_retryable(self) -> bool:
+        """Always False."""
         return False
 
 
@@ -179,7 +198,7 @@ CommandOutcome = (
 
 @dataclass(frozen=True, slots=True)
 class StateAt(Generic[S]):
-    """A state that was read, and the version it belongs to (0: never written)."""
+    """An aggregate's state and version. Version 0 means that it was never written."""
 
     state: S
     version: int

@@ -1,6 +1,6 @@
-"""Whose sequence was it? A point read of the log, the only witness all replicas share.
+"""Lookups that determine which request holds a client sequence.
 
-No memory of "numbers I used" is consulted: any replica can ask, and gets the same answer.
+They use only the log, so every replica gets the same result.
 """
 
 from __future__ import annotations
@@ -18,16 +18,18 @@ from landed.shared.ids import AggregateKey, ClientId, EventId
 T = TypeVar("T")
 
 ReadPage = Callable[[Read], Awaitable[Page]]
-"""Read one page, within the time the call has left."""
+"""Reads one page within the call's remaining time."""
 
 SCAN_SLACK_MS = 1_000
-"""The time bound of a read is inclusive in one place and called exclusive in another, and clocks of
-successive leaders drift; a second covers all of it."""
+"""Margin for a scan's time bound.
+
+It covers clock drift between leaders, and servers that treat the bound as exclusive.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class OwnEvent:
-    """The event is in the log, and carries our event id."""
+    """An event in the log that has this request's event id."""
 
     version: int
     fingerprint: bytes | None
@@ -35,12 +37,12 @@ class OwnEvent:
 
 @dataclass(frozen=True, slots=True)
 class ForeignEvent:
-    """The sequence is in the log, on another writer's event. Ours is not there under it."""
+    """The client sequence belongs to another request's event."""
 
 
 @dataclass(frozen=True, slots=True)
 class Unwritten:
-    """Not visible. Not a verdict: it never means that the sequence is free (rule S22)."""
+    """No event with the sequence is visible. This does not prove that it is free (rule S22)."""
 
 
 Owner = OwnEvent | ForeignEvent | Unwritten
@@ -55,13 +57,13 @@ async def who_owns(
     event_id: EventId,
     domain: Domain[Any],
 ) -> Owner:
-    """Ask the log who holds a sequence.
+    """Look up the event that holds a client sequence.
 
-    Only our own client id's batches are read: another writer's event with the same number would
-    look like a sibling's and send a landed write round again under a fresh number (rule S21).
+    Only batches with this client id count. Another client's event with the same sequence would make
+    a committed write look lost, and it would be sent again under a new sequence (rule S21).
 
     Raises:
-        LandedError: the read failed; ask again.
+        LandedError: The read failed. Retry the call.
     """
     filters = ReadFilters(
         include_client=client_id, min_client_seq=client_seq, max_client_seq=client_seq
@@ -116,11 +118,10 @@ async def find_request(
 
 
 async def _first(read_page: ReadPage, read: Read, look: Callable[[Batch], T | None]) -> T | None:
-    """Go through every page until ``look`` finds something.
+    """Return the first match in the pages of a read, or None if no visible batch matches.
 
-    On a trimmed aggregate the read starts once again from the first version left, and not a second
-    time: a trim that runs ahead of us must not keep us reading. Not found means that
-    nothing is visible.
+    After a trim, the read restarts from the first remaining version. It restarts only once, so that
+    continuous trimming cannot make it loop forever.
     """
     has_restarted = False
     while True:
@@ -145,5 +146,7 @@ async def _first(read_page: ReadPage, read: Read, look: Callable[[Batch], T | No
 
 def _from(read: Read, version: int) -> Read:
     if version <= read.filters.from_version:
-        raise ReadFailedError(f"a page of {read.key} does not lead on: {version}")
+        raise ReadFailedError(
+            f"A page of aggregate {read.key} does not advance: its next version is {version}."
+        )
     return Read(read.key, read.filters._replace(from_version=version))

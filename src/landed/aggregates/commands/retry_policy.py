@@ -1,4 +1,4 @@
-"""``RetryPolicy``: how long and how often a command is tried, and how long its answer is kept."""
+"""Retry limits and timeouts for ``SafeLoop``."""
 
 from __future__ import annotations
 
@@ -10,49 +10,57 @@ from landed.shared.errors import ConfigurationError
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RetryPolicy:
-    """The knobs of a loop, seconds unless the name says otherwise.
+    """Retry limits and timeouts for a ``SafeLoop``. Durations are in seconds.
 
-    All replicas of a service use the same ones, the window above all: it is a published property
-    of an API, not a detail.
+    Use the same policy on all replicas. ``window_s`` in particular is part of your API's contract.
 
     Raises:
-        ConfigurationError: the deadline and the margin do not fit into the window, or one attempt
-            does not fit into the deadline.
+        ConfigurationError: A value is out of range, ``deadline_s + window_margin_s`` exceeds
+            ``window_s``, or ``attempt_timeout_s`` is not below ``deadline_s``.
     """
 
     attempts_max: int = 5
     deadline_s: float = 20.0
-    """For the whole call. With the margin it must fit into the window: an attempt must not outlive
-    the answers that would recognise it."""
+    """Time limit for the whole call.
+
+    It must fit in the window, so that results outlive all attempts.
+    """
     attempt_timeout_s: float = 5.0
-    """For each request to the log."""
+    """Timeout for each request to the log."""
     backoff_first_s: float = 0.05
-    """Upper bound of the first pause; it doubles. The pause itself is drawn below it."""
+    """Upper bound of the first random backoff delay. It doubles after each attempt."""
     backoff_max_s: float = 1.0
     window_s: float = 90.0
-    """How long a retry gets the original answer. It covers transport retries, not a user who
-    comes back tomorrow."""
+    """How long a retry receives the original result. It is meant for transport-level retries."""
     window_margin_s: float = 10.0
-    """How much longer an answer is really kept. Never promised."""
+    """Additional time for which results are retained. Clients must not rely on it."""
     scan_horizon_s: float | None = None
-    """Look so far back in the log for a request that is not remembered: one read more for every
-    new request. None: do not."""
+    """How far back to scan the log for a request whose result expired.
+
+    This costs one more read per new request. None disables the scan.
+    """
 
     def __post_init__(self) -> None:
         if self.attempts_max < 1:
-            raise ConfigurationError("attempts_max must be at least 1")
+            raise ConfigurationError(f"attempts_max must be at least 1, not {self.attempts_max}.")
         for name in ("deadline_s", "attempt_timeout_s", "backoff_first_s", "window_s"):
             if not getattr(self, name) > 0:
-                raise ConfigurationError(f"{name} must be above 0")
+                raise ConfigurationError(f"{name} must be above 0, not {getattr(self, name)}.")
         for name in ("window_s", "window_margin_s", "backoff_max_s"):
             if not math.isfinite(getattr(self, name)):
-                raise ConfigurationError(f"{name} must be a number of seconds")
+                raise ConfigurationError(
+                    f"{name} must be a finite number of seconds, not {getattr(self, name)}."
+                )
         if self.window_margin_s < 0 or self.backoff_max_s < self.backoff_first_s:
-            raise ConfigurationError("a margin is not negative; backoff_max_s is the longest pause")
+            raise ConfigurationError(
+                "window_margin_s must not be negative, and backoff_max_s must be at least "
+                "backoff_first_s."
+            )
         if self.deadline_s + self.window_margin_s > self.window_s:
             raise ConfigurationError(
-                f"deadline_s + window_margin_s must fit into window_s, or a retry could outlive the "
-                f"answer: {self.deadline_s} + {self.window_margin_s} > {self.window_s}"
+                "deadline_s + window_margin_s must fit into window_s, or a retry could "
+                f"outlive the stored result: {self.deadline_s} + {self.window_margin_s} > "
+                f"{self.window_s}"
             )
         if self.attempt_timeout_s >= self.deadline_s:
             raise ConfigurationError(
@@ -64,5 +72,5 @@ class RetryPolicy:
 
     @property
     def life_ms(self) -> float:
-        """How long an answer is kept from the moment it is recorded, milliseconds."""
+        """How long a result is retained after it is recorded, in milliseconds."""
         return (self.window_s + self.window_margin_s) * 1000.0

@@ -1,6 +1,6 @@
-"""The steps of the write loop. Each does one thing and says, in the table's words, what it saw.
+"""The steps of the write loop.
 
-Which step comes next is none of their business: that is in moves.py.
+Each returns a result, which the transition table maps to the next step.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from landed.shared.ids import AggregateKey
 S = TypeVar("S")
 R = TypeVar("R")
 
-# Named here because looking a member up in its enumeration costs as much as a step.
+# These aliases exist because an enum member lookup costs as much as a step.
 _WELL_FORMED: Final = Saw.WELL_FORMED
 _NO_HIT: Final = Saw.NO_HIT
 _CLEAR: Final = Saw.CLEAR
@@ -45,21 +45,23 @@ _LANDED: Final = Saw.LANDED
 _KEPT: Final = Saw.KEPT
 
 _MAY_BE_STALE: Final = (Saw.CONFLICT, Saw.TAKEN, Saw.MISSING, Saw.REFUSED)
-"""What the log answers to a write that rests on old states."""
+"""Rejections that a write based on stale states can cause."""
 _REVERSIBLE: Final = (Saw.CONFLICT, Saw.IN_FLIGHT, Saw.MISSING)
 """Rejections that may be caused by a write that is not durable yet (rule S18)."""
 
 _tuple_new = tuple.__new__
-"""Named tuples are made by it where every command passes: a third of the cost."""
+"""Builds named tuples on the hot path, at a third of the constructor's cost."""
 
 
 async def enter(call: Execution[S, R]) -> Saw:
-    """Look at the wish itself, and wait for its turn; nothing has been read yet."""
+    """Validate the command and acquire the locks on its targets."""
     command = call.command
     call.rejection = command.malformed
     targets = command.targets
     if call.rejection is None and len(targets) > 1 and len(set(targets)) < len(targets):
-        call.rejection = Reject("same_target", "every target must be another aggregate")
+        call.rejection = Reject(
+            "same_target", "The targets of a command must be distinct aggregates."
+        )
     if call.rejection is not None:
         return Saw.MALFORMED
     if call.turns.take_free(targets):
@@ -68,14 +70,14 @@ async def enter(call: Execution[S, R]) -> Saw:
     left_s = call.reader.deadline_at - call.reader.now()
     turn = await call.turns.take(targets, timeout_s=left_s)
     if turn is None:
-        call.detail = "other commands on the same aggregates took all the time there was"
+        call.detail = "The deadline passed while waiting for other commands on the same aggregates."
         return Saw.OUT_OF_TIME
     call.turn = turn
     return _WELL_FORMED
 
 
 async def catch_up_all(call: Execution[S, R]) -> Saw:
-    """Look for the request, fold what is new of every target, and look again."""
+    """Catch up on every target, checking before and after whether the request is already committed."""
     reader, targets = call.reader, call.command.targets
     call.broken = None
     try:
@@ -85,14 +87,14 @@ async def catch_up_all(call: Execution[S, R]) -> Saw:
             return saw
         if not call.known_log.is_known:
             await call.known_log.ask(reader, reader.projection)
-            # Another call may have folded the request meanwhile: look before reading past it.
+            # Another call may have folded the request meanwhile, so check before reading past it.
             call.views = await reader.projection.load(targets, call.event_id, reader.domain)
             saw = _recognise(call)
             if saw is not _NO_HIT:
                 return saw
         if call.may_rest:
-            # The expected version proves that nothing is newer, this request's own event included: if
-            # something is, the log refuses the write, and then it is read.
+            # Skip the read. If a newer event exists, including this request's own, the expected
+            # version makes the log reject the write, and the next attempt reads it.
             call.may_rest = False
             if call.policy.scan_horizon_s is None and all(view.version for view in call.views):
                 return _look_for_other_writer(call)
@@ -100,7 +102,7 @@ async def catch_up_all(call: Execution[S, R]) -> Saw:
         for index, view in enumerate(call.views):
             caught_up = await catch_up(reader, view, call.event_id, is_doubted=call.is_doubted)
             if caught_up is view:
-                # Nothing is new, and the request was looked for in it already.
+                # There are no new events, and this view was already checked.
                 continue
             if isinstance(caught_up, CannotFold):
                 # Another part may still prove that the whole request landed (rule S24).
@@ -121,7 +123,7 @@ async def catch_up_all(call: Execution[S, R]) -> Saw:
 
 
 async def judge(call: Execution[S, R]) -> Saw:
-    """Weigh every unknown attempt against what is visible now."""
+    """Determine whether each attempt with an unknown outcome can still commit."""
     if call.rejected:
         call.rejected = tuple([one for one in call.rejected if can_land(one, call.views)])
     if not call.unknown:
@@ -142,13 +144,13 @@ async def judge(call: Execution[S, R]) -> Saw:
 
 
 async def decide(call: Execution[S, R]) -> Saw:
-    """Run the business rules, and make the write that they ask for."""
+    """Run the command's business rules and build the write."""
     try:
         return _decide(call)
     except Exception:
         if call.is_fresh:
             raise
-        return Saw.STALE  # like a rejection: an old state may lack what the request names
+        return Saw.STALE  # a stale state may lack something that the request refers to
 
 
 def _decide(call: Execution[S, R]) -> Saw:
@@ -173,12 +175,12 @@ def _decide(call: Execution[S, R]) -> Saw:
         for client_seq, new in enumerate(proposed, first_seq):
             major, value, minor, event_ms, iv = new
             event = _tuple_new(Event, (client_seq, 0, event_id, event_ms, major, minor, value, iv))
-            # Folded before it is sent, so that a mistake in a domain cannot hide a success.
+            # Fold before sending, so that a bug in the domain cannot hide a successful write.
             state = fold(state, event, key)
             events.append(event)
         _check_fingerprint(call, events, key)
         states.append(state)
-        # The guard is this attempt's own cursor, and only a cursor of 0 may create.
+        # The expected version comes from this attempt's view. Only version 0 may create.
         guards.append(version)
         parts.append(_tuple_new(Part, (key, tuple(events), version, version == 0, True)))
     call.attempt = _tuple_new(Attempt, (client_seqs, tuple(guards)))
@@ -188,7 +190,7 @@ def _decide(call: Execution[S, R]) -> Saw:
 
 
 async def send(call: Execution[S, R]) -> Saw:
-    """Send the write, once."""
+    """Send the write once, without retrying."""
     assert call.write is not None
     timeout_s = call.reader.timeout_s()
     if timeout_s <= 0:
@@ -212,10 +214,10 @@ async def send(call: Execution[S, R]) -> Saw:
 
 
 async def record(call: Execution[S, R]) -> Saw:
-    """Keep the answer and move the cursor, all parts in one step.
+    """Store the result and advance the projection, atomically for all targets.
 
-    A projection that fails here changes nothing for the caller: the event is in the log, and the
-    next catch-up folds it (rule S14).
+    A projection failure does not affect the caller. The event is in the log, and the next catch-up
+    folds it (rule S14).
     """
     assert call.write is not None
     expected = next_versions(call.attempt)
@@ -241,14 +243,15 @@ async def record(call: Execution[S, R]) -> Saw:
         call.note("loop.record_failed", {"event_id": call.event_id, "detail": str(error)})
     if versions != expected:
         call.broken = CannotFold(
-            FaultKind.REGRESSED, f"landed at versions {versions} instead of {expected}"
+            FaultKind.REGRESSED,
+            (f"The write was committed at versions {versions} instead of the expected {expected}."),
         )
         return Saw.ASTRAY
     return _KEPT
 
 
 async def verify(call: Execution[S, R]) -> Saw:
-    """Ask the log who owns the sequences of the attempt that was refused (rule S20)."""
+    """Look up which events hold the client sequences of the rejected attempt (rule S20)."""
     saw = await _ask_owners(call, call.attempt, tuple(range(len(call.attempt.client_seqs))))
     if saw is Saw.UNWRITTEN:
         await _raise_floors(call)
@@ -256,10 +259,9 @@ async def verify(call: Execution[S, R]) -> Saw:
 
 
 async def settle(call: Execution[S, R]) -> Saw:
-    """Find the answer of a request that is in the log, or rebuild it.
+    """Find or rebuild the result of a request that is known to be committed.
 
-    Each part without an answer is caught up anew, since what was seen of it before may be older
-    than the proof.
+    Each target without a result is caught up again, because its view may predate the commit.
     """
     call.is_landed = True
     reader = call.reader
@@ -269,7 +271,7 @@ async def settle(call: Execution[S, R]) -> Saw:
                 continue
             (view,) = await reader.projection.load((key,), call.event_id, reader.domain)
             if view.own_answer is None:
-                # A part that landed was written: "not found" is always looked into here.
+                # The aggregate is known to have been written, so always verify "not found".
                 caught_up = await catch_up(reader, view, call.event_id, is_doubted=True)
                 if isinstance(caught_up, CannotFold):
                     call.broken = caught_up
@@ -279,7 +281,9 @@ async def settle(call: Execution[S, R]) -> Saw:
             if answered is None:
                 version = call.landed_at.get(index, 1)
                 if is_behind(view, version):
-                    call.detail = f"version {version} of {key} is not readable yet"
+                    call.detail = (
+                        f"Version {version} of aggregate {key} is committed but not readable yet."
+                    )
                     return Saw.BEHIND
                 answered = RecordedAnswer(view.state, view.version, None, is_exact=False)
             elif is_other_wish(answered.fingerprint, call.command.fingerprint):
@@ -304,7 +308,7 @@ STEPS: Final[dict[At, Callable[[Execution[Any, Any]], Awaitable[Saw]]]] = {
 
 
 def _recognise(call: Execution[S, R]) -> Saw:
-    """Say whether the views hold the request's answer, wholly, in part, or another request's."""
+    """Check whether the views hold this request's result, for all targets or for some."""
     call.answers = [view.own_answer for view in call.views]
     if call.answers.count(None) == len(call.answers):
         return _NO_HIT
@@ -315,10 +319,10 @@ def _recognise(call: Execution[S, R]) -> Saw:
 
 
 def _look_for_other_writer(call: Execution[S, R]) -> Saw:
-    """Say whether the very request is there under a client id that is not known to be ours.
+    """Check whether this request was written under a client id that is not configured.
 
-    Another service may use the same key for a wish of its own. The same wish is more likely our own,
-    written by a replica that has another client id already.
+    Another service may use the same key for a different command. An identical command was more
+    likely written by a replica of this service that already has a new client id.
     """
     for view in call.views:
         answered = view.answered
@@ -326,16 +330,17 @@ def _look_for_other_writer(call: Execution[S, R]) -> Saw:
             continue
         if not is_other_wish(answered.fingerprint, call.command.fingerprint):
             call.detail = (
-                f"this request is in the log under client id {answered.other_writer}, which this "
-                "replica does not know. If it is this service's, name it in other_client_ids on every "
-                "replica before any of them writes under it; if it is another service's, send a new key"
+                "This request is in the log under the unknown client id "
+                f"{answered.other_writer}. If the id belongs to this service, add it to "
+                "other_client_ids on every replica before any replica writes under it. If "
+                "it belongs to another service, use a new idempotency key."
             )
             return Saw.OTHER_WRITER
     return _NO_HIT
 
 
 async def _scan(call: Execution[S, R], horizon_s: float) -> Saw:
-    """Look back in the log for a request whose answer has expired."""
+    """Scan the log for a request whose stored result has expired."""
     reader = call.reader
     views = list(call.views)
     for index, view in enumerate(views):
@@ -352,7 +357,7 @@ async def _scan(call: Execution[S, R], horizon_s: float) -> Saw:
         if found is None:
             continue
         if is_behind(view, found.version):
-            # It landed after this attempt's catch-up: the view is older than the answer.
+            # It was committed after this attempt's catch-up, so the view is too old.
             call.has_scanned = True
             call.landed_at = {**call.landed_at, index: found.version}
             is_other = is_other_wish(found.fingerprint, call.command.fingerprint)
@@ -377,7 +382,11 @@ async def _scan(call: Execution[S, R], horizon_s: float) -> Saw:
 
 
 async def _ask_owners(call: Execution[S, R], attempt: Attempt, parts: tuple[int, ...]) -> Saw:
-    """Ask about each part: any of them ours proves the whole, any sibling's disproves it."""
+    """Look up the owner of each part's sequence.
+
+    One event of this request proves that the whole write committed. One event of another request
+    proves that it did not.
+    """
     is_sibling = False
     try:
         for index in parts:
@@ -404,7 +413,10 @@ async def _ask_owners(call: Execution[S, R], attempt: Attempt, parts: tuple[int,
 
 
 async def _why_below(call: Execution[S, R]) -> Saw:
-    """Say why the log named a version below ours: some servers call a deleted aggregate version 0."""
+    """Classify a conflict whose actual version is below the expected one.
+
+    Some servers report a deleted aggregate as version 0.
+    """
     for view in call.views:
         if not view.version:
             continue
@@ -413,9 +425,9 @@ async def _why_below(call: Execution[S, R]) -> Saw:
         except AggregateMissingError:
             return Saw.REGRESSED
         except LandedError:
-            return Saw.CONFLICT  # nothing was written, and the next catch-up says what is wrong
+            return Saw.CONFLICT  # nothing was written, and the next catch-up reports the cause
         if details.is_deleted:
-            call.broken = CannotFold(FaultKind.CLOSED, f"{view.key} is deleted")
+            call.broken = CannotFold(FaultKind.CLOSED, f"Aggregate {view.key} is deleted.")
             return Saw.CLOSED
         if details.version < view.version:
             return Saw.REGRESSED
@@ -423,9 +435,9 @@ async def _why_below(call: Execution[S, R]) -> Saw:
 
 
 async def _raise_floors(call: Execution[S, R]) -> None:
-    """Remember, for later calls, how far the log says the sequence is taken.
+    """Store the highest client sequence that the log reported, for later calls.
 
-    Never used inside this call: the taken sequence may be on our own event, out of sight.
+    This call must not use it, because the sequence may belong to its own event, not yet visible.
     """
     taken = call.taken
     if taken is None or taken.highest_seq is None:
@@ -442,22 +454,22 @@ async def _raise_floors(call: Execution[S, R]) -> None:
 def _check_shape(decision: Accept, targets: int) -> None:
     if len(decision.events) != targets or not all(decision.events):
         raise ValueError(
-            f"a decision holds events for each of the {targets} targets, at least one each; "
-            f"got {[len(events) for events in decision.events]}"
+            f"A decision must contain at least one event for each of the {targets} targets, "
+            f"but the event counts are {[len(events) for events in decision.events]}."
         )
 
 
 def _check_fingerprint(call: Execution[S, R], events: Seq[Event], key: AggregateKey) -> None:
-    """Insist that the events tell the command's own fingerprint.
+    """Check that the domain derives the command's fingerprint from the events.
 
-    Otherwise this process would recognise a retry, and every replica that reads the events from the
-    log would refuse it as another request.
+    Otherwise this process would recognize a retry, but replicas that read the events from the log
+    would reject it as a reused key.
     """
     domain, wished = call.reader.domain, call.command.fingerprint
     told = fingerprint_in(events, call.event_id, key, domain)
     if told is not None and told != wished:
         raise ValueError(
-            f"not sent: the command's fingerprint is {wished!r}, but "
-            f"{type(domain).__name__}.fingerprint_of reads {told!r} back from its event; make both "
-            "of the same operation and parts, in the same order"
+            f"The write was not sent. The command's fingerprint is {wished!r}, but "
+            f"{type(domain).__name__}.fingerprint_of returns {told!r} for its event. Build "
+            "both from the same operation and parts, in the same order."
         )

@@ -1,8 +1,7 @@
-"""Commands of one process take turns on each aggregate, so that they do not refuse each other.
+"""In-process locks that serialize the commands on each aggregate.
 
-Nothing depends on it for being right: other processes write to the same aggregates, and the expected
-version of each write keeps them apart. Without turns, though, fifty commands at once on one aggregate
-would make forty-nine conflicts of each round.
+Correctness does not depend on them, because expected versions detect concurrent writes. Without
+them, 50 concurrent commands on one aggregate would cause 49 conflicts per round.
 """
 
 from __future__ import annotations
@@ -15,20 +14,23 @@ from typing import Final
 from landed.shared.ids import AggregateKey
 
 Turn = Sequence[AggregateKey]
-"""The aggregates that a command may work on."""
+"""The aggregates whose locks a command holds."""
 
 NO_TURN: Final[Turn] = ()
 
 
 class Turns:
-    """Who waits for each aggregate that a command is at work on; others are not in it."""
+    """First-in, first-out locks, one for each aggregate that is in use."""
 
     def __init__(self) -> None:
         self._waiting: dict[bytes, deque[asyncio.Future[None]] | None] = {}
-        """By packed key, as bytes are hashed in C. None: there is a command at work, and nobody waits."""
+        """The waiters by packed key, because bytes are hashed in C.
+
+        None means locked without waiters.
+        """
 
     def take_free(self, keys: Sequence[AggregateKey]) -> bool:
-        """Take the turn on every aggregate if no command is at work on any of them: the usual case."""
+        """Acquire all the locks if they are all free, and return whether they were acquired."""
         waiting = self._waiting
         for key in keys:
             if key.packed in waiting:
@@ -38,12 +40,10 @@ class Turns:
         return True
 
     async def take(self, keys: Iterable[AggregateKey], *, timeout_s: float) -> Turn | None:
-        """Wait for the turn on every aggregate, first come, first served.
-
-        They are taken in the order of their keys, so that no two commands wait for each other.
+        """Acquire the locks on all aggregates, in key order to prevent deadlocks.
 
         Returns:
-            What to hand to ``end``; None if time is over, and then nothing is held.
+            The keys to release afterwards, or None on timeout, in which case no lock is held.
         """
         wanted = sorted(set(keys))
         if self.take_free(wanted):
@@ -64,13 +64,13 @@ class Turns:
         return held
 
     def end(self, turn: Turn) -> None:
-        """Let the next ones go on."""
+        """Release the locks and wake the next waiter of each."""
         for key in turn:
             queue = self._waiting[key.packed]
             while queue:
                 following = queue.popleft()
                 if not following.done():
-                    following.set_result(None)  # the turn is its own from now on
+                    following.set_result(None)  # the waiter now owns the lock
                     break
             else:
                 del self._waiting[key.packed]
@@ -84,6 +84,6 @@ class Turns:
         try:
             await following
         except asyncio.CancelledError:
-            if not following.cancelled():  # the turn came at the very moment
+            if not following.cancelled():  # the lock was granted just before the cancellation
                 self.end((key,))
             raise

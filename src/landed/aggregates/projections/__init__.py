@@ -1,7 +1,4 @@
-"""State folded from events, with the answers already given, in memory or in PostgreSQL.
-
-Start with interface.py. State and answers always move in one step.
-"""
+"""Projections, which store aggregate states and recent command results atomically."""
 
 from landed.aggregates.projections.fold import (
     Folded,

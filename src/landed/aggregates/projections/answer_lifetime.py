@@ -1,6 +1,7 @@
-"""How long an answer is kept: ages in server time, remaining lives on the local clock.
+"""Expiry of stored results.
 
-No host's wall clock enters anywhere, so a wrong one cannot shorten the window (rule S27).
+Ages use the log server's time, and remaining lifetimes use a monotonic clock. An incorrect wall
+clock on a replica therefore cannot shorten the retry window (rule S27).
 """
 
 from __future__ import annotations
@@ -13,33 +14,30 @@ S = TypeVar("S")
 
 
 class ExpiringAnswer(NamedTuple, Generic[S]):
-    """An answer and the moment it may be dropped, on the projection's own monotonic clock."""
+    """A stored result and its expiry time on the projection's monotonic clock."""
 
     answered: RecordedAnswer[S]
     expires_at_ms: float
 
 
 def life_left_ms(*, batch_ms: int, newest_ms: int, life_ms: float) -> float:
-    """How long a replayed event's answer is still to be kept; 0 or less: not at all.
+    """Return the remaining lifetime of a replayed event's result. It is 0 or less if expired.
 
-    The age is the newest server time known minus the batch's own, never below 0: stamps may step
-    back at a leader change. An event that is the newest thing known counts as just written, which
-    keeps it too long rather than too short.
+    The age is measured from the newest known server time. It is clamped at 0, because timestamps
+    can go backwards when the leader changes. The newest event counts as just written, which errs on
+    the side of retaining it.
     """
     return life_ms - max(0, newest_ms - batch_ms)
 
 
 def merge(known: ExpiringAnswer[S], fresh: ExpiringAnswer[S]) -> ExpiringAnswer[S]:
-    """Combine two answers to one request: the better result, the later expiry.
-
-    A life is never shortened (rule S28).
-    """
+    """Combine two results of one request into the preferred one, with the later expiry (rule S28)."""
     expires_at_ms = max(known.expires_at_ms, fresh.expires_at_ms)
     return ExpiringAnswer(better(known.answered, fresh.answered), expires_at_ms)
 
 
 def better(known: RecordedAnswer[S], fresh: RecordedAnswer[S]) -> RecordedAnswer[S]:
-    """Of two answers to one request our own before another writer's, else the higher version's."""
+    """Choose between two results of one request. Prefer this service's, then the higher version."""
     is_better = (fresh.other_writer is None, fresh.version) > (
         known.other_writer is None,
         known.version,

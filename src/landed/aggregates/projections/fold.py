@@ -1,7 +1,4 @@
-"""From batches to a state: the same fold for every projection. Pure.
-
-What a fold returns moves the cursor and carries the answers it passed, in one value.
-"""
+"""Pure functions that fold batches into a state, shared by all projections."""
 
 from __future__ import annotations
 
@@ -24,28 +21,30 @@ S = TypeVar("S")
 
 
 class OwnWrites(NamedTuple):
-    """Whose batches are our own work, and how long answers live."""
+    """The client ids of this service, and the lifetime of its stored results."""
 
     client_id: ClientId
-    """Only its batches raise the highest own sequence."""
+    """The current client id. Only its batches advance the client sequence."""
     all_ids: frozenset[ClientId]
-    """It, its predecessors and its successor: only their batches give answers (rule S3)."""
+    """The current, previous and upcoming ids. Only their batches yield own results (rule S3)."""
     life_ms: float
-    """Window and margin together."""
+    """The retry window plus its margin, in milliseconds."""
 
 
 class Folded(NamedTuple, Generic[S]):
-    """A page, folded."""
+    """The result of folding one page."""
 
     step: Advance[S]
-    """What the projection is to take."""
+    """The update to store in the projection."""
     view: View[S]
-    """The view after it. ``answered`` is set if it was before, or if the request was found in the
-    page, whatever its age."""
+    """The resulting view.
+
+    It includes the request's result if that was found, regardless of its age.
+    """
 
 
 class VersionGap(NamedTuple):
-    """The page does not follow on the cursor: not the aggregate that was folded so far."""
+    """A page that does not continue from the cursor, which indicates a different history."""
 
     expected: int
     found: int
@@ -59,17 +58,17 @@ def fold_page(
     ours: OwnWrites,
     event_id: EventId | None,
 ) -> Folded[S] | VersionGap:
-    """Fold the batches that follow on a view, in version order, without a gap.
+    """Fold consecutive batches into a view, or return the version gap that prevents it.
 
     Args:
-        view: where the fold starts; its ``key`` names the aggregate.
-        batches: what was read from ``view.version + 1`` on.
-        domain: what the events mean.
-        ours: whose batches count as our own.
-        event_id: a request to look for, or None.
+        view: The starting state.
+        batches: The batches from ``view.version + 1`` onwards.
+        domain: Applies the events.
+        ours: This service's client ids.
+        event_id: A request to search for, or None.
 
     Raises:
-        UndecodableEventError: the domain does not understand an event.
+        UndecodableEventError: The domain cannot decode an event.
     """
     state, version, client_seq = view.state, view.version, view.client_seq
     newest_ms = max([view.newest_ms, *(batch.server_ms for batch in batches)])
@@ -115,11 +114,10 @@ def fold_page(
 
 
 def from_snapshot(view: View[S], batches: Sequence[Batch], *, domain: Domain[S]) -> View[S] | None:
-    """Where to start folding after a trim: the initial state, just before a snapshot event.
+    """Return the view from which to fold a trimmed aggregate.
 
-    None if the first batch left does not begin with one: then the history is lost.
-    A snapshot does not say which requests came before it: never trim an aggregate above a request whose
-    window is still open.
+    Returns None if the first remaining batch does not start with a snapshot event. A snapshot does
+    not record earlier requests, so never trim a request whose retry window is still open.
     """
     if not batches or not batches[0].events or not isinstance(domain, SnapshotDomain):
         return None
@@ -131,7 +129,7 @@ def from_snapshot(view: View[S], batches: Sequence[Batch], *, domain: Domain[S])
 def fingerprint_in(
     events: Iterable[Event], event_id: EventId, key: AggregateKey, domain: Domain[S]
 ) -> bytes | None:
-    """The fingerprint of a request, from whichever of its events can tell it."""
+    """Return a request's fingerprint from the first of its events that provides one."""
     for event in events:
         if event.event_id == event_id:
             fingerprint = domain.fingerprint_of(event, key)

@@ -1,8 +1,8 @@
-"""What a projection must be able to do, and what a domain must be able to say.
+"""The ``Domain`` and ``Projection`` protocols, and the values that they exchange.
 
-A projection is one object that owns the cursor of an aggregate **and** the answers given on it.
-Both move in one step, and nothing here takes one without the other: to move a cursor past
-an event keeps its answer in the same motion, or nobody ever will (rule S25).
+A projection stores an aggregate's cursor together with the results of recent requests. It must
+update both atomically, because a result is lost if the cursor passes its event without storing it
+(rule S25).
 """
 
 from __future__ import annotations
@@ -18,92 +18,91 @@ S = TypeVar("S")
 
 
 class Domain(Protocol[S]):
-    """What the events of a user's aggregates mean. Pure: no I/O, no clock.
+    """The rules that turn your events into states. The methods must not use I/O or the clock.
 
-    A state is never changed in place; ``fold`` returns another one. Answers keep the state they
-    were given from.
+    States must be treated as immutable, because stored results refer to earlier states.
     """
 
     def initial(self, key: AggregateKey, /) -> S:
-        """The state of an aggregate that has no events yet."""
+        """Return the state of an aggregate that has no events."""
 
     def fold(self, state: S, event: Event, key: AggregateKey, /) -> S:
-        """The state after one more event.
+        """Return a new state with the event applied.
 
         Raises:
-            UndecodableEventError: the type or the payload is not understood. Never skip an event
-                and never count it as nothing: a skipped event is a wrong balance (rule S10).
+            UndecodableEventError: The event's type or payload is unknown. Raise it instead of
+                skipping the event, which would produce a wrong state (rule S10).
         """
 
     def fingerprint_of(self, event: Event, key: AggregateKey, /) -> bytes | None:
-        """The fingerprint of the command that made this event, from the event alone.
+        """Return the fingerprint of the command that produced this event.
 
-        It must equal the ``fingerprint`` of that command, so that a replica that only folded the
-        event can tell a retry from a key used twice. None: this event does not tell
-        (another one of its batch may). A batch of which no event tells passes for any command.
+        It must equal that command's ``fingerprint``, so that any replica can distinguish a retry
+        from a reused key. Return None if the event does not carry enough information. If all events
+        of a batch return None, the batch matches any command.
         """
 
 
 @runtime_checkable
 class SnapshotDomain(Protocol):
-    """A domain that also has snapshot events, so that aggregates may be trimmed below one."""
+    """A domain with snapshot events. The history before a snapshot event can be trimmed."""
 
     def is_snapshot(self, event: Event, /) -> bool:
-        """Say whether folding this event alone, on the initial state, gives the whole state."""
+        """Return True if applying only this event to the initial state yields the complete state."""
 
 
 class RecordedAnswer(NamedTuple, Generic[S]):
-    """What a request made of one aggregate, kept so that its retry gets the same answer."""
+    """The result of a request on one aggregate, stored so that retries receive the same result."""
 
     state: S
     """The state after the last of the request's events."""
     version: int
-    """The version of the batch that holds them."""
+    """The version of the batch that contains the request's events."""
     fingerprint: bytes | None
     is_exact: bool = True
-    """False where a scan found the request and the state is a later one."""
+    """False if a scan found the request, in which case ``state`` is a later state."""
     other_writer: ClientId | None = None
-    """The client id that wrote it, where it is none of this service's as far as the fold knew."""
+    """The client id that wrote the events, if it is not one of this service's ids."""
 
 
 class View(NamedTuple, Generic[S]):
-    """One consistent look at one aggregate."""
+    """A consistent read of one aggregate from a projection."""
 
     key: AggregateKey
     state: S
     version: int
-    """The cursor: the version folded up to; 0 if nothing was."""
+    """The cursor: the last folded version, or 0."""
     client_seq: int
-    """The highest sequence of our own client id that was folded; 0 if none."""
+    """The highest folded sequence of this service's client id, or 0."""
     client_seq_floor: int
-    """A lower bound for the next sequence, learned from a violation; 0 if none."""
+    """The highest sequence that the log reported as taken, or 0."""
     newest_ms: int
-    """The newest server time folded, milliseconds since 1970; 0 if none."""
+    """The newest folded server time, as Unix time in milliseconds, or 0."""
     answered: RecordedAnswer[S] | None
-    """The unexpired answer to the event id that was asked for, ours or another writer's."""
+    """The unexpired result for the requested event id, from this service or another writer."""
 
     @property
     def own_answer(self) -> RecordedAnswer[S] | None:
-        """The answer, if this service gave it."""
+        """The stored result, if this service wrote the request."""
         answered = self.answered
         return None if answered is None or answered.other_writer is not None else answered
 
 
 class AnswerToKeep(NamedTuple, Generic[S]):
-    """An answer to be kept, and for how long from now on."""
+    """A result to store, with its time to live."""
 
     event_id: EventId
     answered: RecordedAnswer[S]
     life_ms: float
-    """Milliseconds on the projection's own clock, from the moment it is kept."""
+    """Time to live in milliseconds, measured on the projection's clock."""
 
 
 class Advance(NamedTuple, Generic[S]):
-    """One step of one aggregate: the cursor and the answers it passes, never one alone."""
+    """An atomic update of one aggregate: the new cursor and the results of the events it passes."""
 
     key: AggregateKey
     base: int
-    """The cursor from which this step was made."""
+    """The cursor that this update was computed from."""
     state: S
     version: int
     client_seq: int
@@ -112,43 +111,42 @@ class Advance(NamedTuple, Generic[S]):
 
 
 class Projection(Protocol[S]):
-    """Folded states, their cursors and their answers, in one store.
+    """A store of folded states, their cursors and recent results.
 
-    Every method is one transaction. Failures of a store are raised as ``StorageError``.
+    Each method is one transaction. Storage failures are raised as ``StorageError``.
     """
 
     async def load(
         self, keys: Sequence[AggregateKey], event_id: EventId | None, domain: Domain[S], /
     ) -> tuple[View[S], ...]:
-        """Look at every key, in the order given, each from one consistent view.
+        """Return a consistent view of each key, in order, including any result for ``event_id``.
 
-        A key that was never folded shows the initial state at version 0.
+        An unknown key has the initial state at version 0.
         """
 
     async def advance(self, step: Advance[S], /) -> bool:
-        """Take what a fold of the log made of an aggregate.
+        """Store the result of folding events from the log.
 
-        Answers are kept first, then the cursor moves; it never goes back. An answer that is known
-        already takes the result of the higher version and the later expiry.
+        The results are stored before the cursor moves, and the cursor never moves back. If a result
+        is already stored, the higher version and the later expiry win.
 
         Returns:
-            False if the cursor is below ``base`` now (the aggregate was evicted meanwhile):
-            nothing was taken, and the catch-up must start over.
+            False if the cursor is below ``base`` because the aggregate was evicted. Nothing is
+            stored then, and the catch-up must restart.
         """
 
     async def record(self, steps: Sequence[Advance[S]], /) -> None:
-        """Take what our own write made, all parts in one step.
+        """Store the results of this service's own write, atomically for all its aggregates.
 
-        The answers are kept in any case; a cursor moves only if it still is at ``base``, and only
-        by one version.
+        The results are always stored. A cursor moves only from ``base``, and only by one version.
         """
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
-        """Remember that sequences up to this one are taken, by any writer."""
+        """Record that all client sequences up to this one are taken."""
 
     async def meet(self, *, log_id: UUID, restore_epoch: int) -> None:
-        """Be told which log is read. Of another log than before nothing may be kept.
+        """Bind the projection to a log, and stop using any data that came from a different log.
 
         Raises:
-            StorageError: this projection belongs to another log and cannot let go of it by itself.
+            StorageError: The projection belongs to another log and cannot reset itself.
         """

@@ -1,7 +1,6 @@
-"""A projection in the memory of one process: every replica folds the log itself.
+"""An in-process projection. Each process folds the log independently.
 
-Everything here runs without an ``await`` between looking at an aggregate and changing it, so the
-event loop is the only lock. N worker processes are N replicas.
+No lock is needed, because there is no ``await`` between reading an aggregate and changing it.
 """
 
 from __future__ import annotations
@@ -19,16 +18,16 @@ from landed.shared.ids import AggregateKey, EventId
 S = TypeVar("S")
 
 _tuple_new = tuple.__new__
-"""Named tuples are made by it where every command passes: a third of the cost."""
+"""Builds named tuples on the hot path, at a third of the constructor's cost."""
 
 AGGREGATES_MAX: Final = 100_000
-"""Some 100 MB with small states; what is evicted is folded again when it is touched."""
+"""The default capacity. It takes about 100 MB with small states."""
 _SWEEP_MIN: Final = 64
-"""Answers below which expired ones are not worth looking for."""
+"""Expired results are not swept while an aggregate has fewer results than this."""
 
 
 class _Aggregate(Generic[S]):
-    """One folded aggregate: its cursor and its answers, which live and go together."""
+    """The cursor and the results of one aggregate. They are always evicted together."""
 
     __slots__ = (
         "answers",
@@ -42,21 +41,17 @@ class _Aggregate(Generic[S]):
 
     def __init__(self, state: S) -> None:
         self.state = state
-        """Means nothing while the version is 0."""
+        """Undefined while the version is 0."""
         self.version = 0
         self.client_seq = 0
         self.client_seq_floor = 0
         self.newest_ms = 0
         self.answers: dict[int, ExpiringAnswer[S]] = {}
-        """By the event id's number: a UUID hashes in Python, a number does not."""
+        """Keyed by the event id as an integer, which hashes faster than a UUID."""
         self.sweep_at = _SWEEP_MIN
 
     def keep(self, entries: Iterable[AnswerToKeep[S]], now_ms: float) -> None:
-        """Keep answers, and now and then drop the expired ones.
-
-        Now and then, so that an aggregate with a hundred thousand open windows is not walked for
-        each write.
-        """
+        """Store results, and sweep expired ones whenever their number has doubled."""
         for event_id, answered, life_ms in entries:
             known = self.answers.get(event_id.int)
             kept = _tuple_new(ExpiringAnswer, (answered, now_ms + life_ms))
@@ -73,33 +68,33 @@ class _Aggregate(Generic[S]):
 
 
 class MemoryProjection(Generic[S]):
-    """Hold at most ``aggregates_max`` aggregates, the least recently used going first.
+    """An in-memory ``Projection`` that holds at most ``aggregates_max`` aggregates.
 
-    An aggregate is evicted whole, with its answers; when it is touched again it is folded from the
-    start, which finds them again. Implements ``Projection``.
+    The least recently used aggregate is evicted together with its results. Its next use folds it
+    from the start, which restores them.
     """
 
     def __init__(self, *, aggregates_max: int = AGGREGATES_MAX, clock: Clock | None = None) -> None:
         if aggregates_max < 1:
-            raise ValueError("aggregates_max must be at least 1")
+            raise ValueError(f"aggregates_max must be at least 1, not {aggregates_max}.")
         self._aggregates_max = aggregates_max
         self._clock = clock or SystemClock()
         self._aggregates: OrderedDict[bytes, _Aggregate[S]] = OrderedDict()
-        """By packed key: bytes are hashed and compared in C."""
+        """Keyed by packed key, because bytes are hashed and compared in C."""
         self._log: tuple[UUID, int] | None = None
 
     def __len__(self) -> int:
-        """How many aggregates are held now."""
+        """Return the number of aggregates in memory."""
         return len(self._aggregates)
 
     async def load(
         self, keys: Sequence[AggregateKey], event_id: EventId | None, domain: Domain[S], /
     ) -> tuple[View[S], ...]:
-        """See ``Projection.load``."""
+        """Return a view of each key. See ``Projection.load``."""
         return tuple([self._view(key, event_id, domain) for key in keys])
 
     async def advance(self, step: Advance[S], /) -> bool:
-        """See ``Projection.advance``."""
+        """Store the result of a fold. See ``Projection.advance``."""
         aggregate = self._aggregates.get(step.key.packed)
         if aggregate is None:
             if step.base:
@@ -113,13 +108,13 @@ class MemoryProjection(Generic[S]):
         return True
 
     async def record(self, steps: Sequence[Advance[S]], /) -> None:
-        """See ``Projection.record``."""
+        """Store the results of a write. See ``Projection.record``."""
         now_ms = self._clock.monotonic_ms()
         for step in steps:
             aggregate = self._aggregates.get(step.key.packed)
             if aggregate is None:
                 if step.base:
-                    # Evicted meanwhile: the fold from the start will find this answer again.
+                    # The aggregate was evicted. Folding it from the start will restore this result.
                     continue
                 aggregate = self._admit(step)
             aggregate.keep(step.entries, now_ms)
@@ -127,13 +122,13 @@ class MemoryProjection(Generic[S]):
                 aggregate.move(step)
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
-        """See ``Projection.raise_floor``."""
+        """Record that all client sequences up to this one are taken."""
         aggregate = self._aggregates.get(key.packed)
         if aggregate is not None:
             aggregate.client_seq_floor = max(aggregate.client_seq_floor, client_seq)
 
     async def meet(self, *, log_id: UUID, restore_epoch: int) -> None:
-        """See ``Projection.meet``. Another log than before: forget everything and fold again."""
+        """Bind the projection to a log, and clear it if the log has changed."""
         if self._log is not None and self._log != (log_id, restore_epoch):
             self._aggregates.clear()
         self._log = (log_id, restore_epoch)

@@ -1,9 +1,8 @@
-"""``TableProjection``: the log's changes in tables of your own, through transactions of your own.
+"""``TableProjection``, which applies the log's change feed to your own tables.
 
-Your function writes what a change means; the cursor is a row beside your tables and moves in the same
-transaction. So both are there or neither is, wherever a process dies: nothing is lost and nothing
-taken twice, and your function needs no guard against repeats. Needs SQLAlchemy 2 (extra ``postgres``
-or ``effects``); any database of it that has transactions, PostgreSQL and SQLite are tested.
+The cursor is stored in your database and updated in the same transaction as your rows. Each change
+is therefore applied exactly once, even after a crash, and your function need not be idempotent.
+Requires SQLAlchemy 2 and a transactional database. PostgreSQL and SQLite are tested.
 """
 
 from __future__ import annotations
@@ -38,36 +37,39 @@ from landed.shared.errors import IncompatibleStorageError, LandedError, StorageE
 from landed.shared.instrumentation import EventCallback, ignore_event
 
 PAGE: Final = 200
-"""Changes in one transaction, unless told otherwise: enough that commits cost little."""
+"""The default number of changes per transaction."""
 WAIT_S: Final = 2.0
-"""How long one request waits for the next change."""
+"""How long one feed request waits for a change."""
 PAUSE_S: Final = 0.5
-"""After a failure of the log or the database, before it is tried again."""
+"""The delay before retrying after a failure of the log or the database."""
 
 Apply = Callable[[Connection, FeedEntry], None]
 
 
 class LogIdentified(Protocol):
-    """Which log answered."""
+    """The identity of a log."""
 
     @property
-    def log_id(self) -> UUID: ...
+    def log_id(self) -> UUID:
+        """The log's unique id."""
+
     @property
-    def restore_epoch(self) -> int: ...
+    def restore_epoch(self) -> int:
+        """A number that changes when the log is restored from a backup."""
 
 
 class Feeding(Protocol):
-    """What is needed of a log; every ``Log`` has it."""
+    """The subset of ``Log`` that a ``TableProjection`` uses."""
 
     async def feed(self, read: FeedRead, *, timeout_s: float | None = None) -> FeedPage:
-        """Changes after a position."""
+        """Return the changes after a position."""
 
     async def info(self, *, timeout_s: float | None = None) -> LogIdentified:
-        """Which log this is."""
+        """Return the log's identity."""
 
 
 def cursor_table(metadata: MetaData) -> Table:
-    """The table of cursors, for your own migrations. ``prepare`` makes it if you have none."""
+    """Define the cursor table for use in your migrations. Alternatively, call ``prepare``."""
     return Table(
         "landed_cursors",
         metadata,
@@ -79,19 +81,19 @@ def cursor_table(metadata: MetaData) -> Table:
 
 
 class TableProjection:
-    """Follow a log into your own tables.
+    """A consumer that applies a log's changes to your own tables.
 
-    Any number of processes may run one with the same name: a page is taken by one of them.
+    Several processes can run it under the same name. Each page is applied by exactly one of them.
 
     Args:
-        log: any log, open.
-        engine: of your database. Every page is one transaction of it, on a thread.
-        apply: called for every change, in the feed's order. It uses the connection it is given (a
-            ``Session(bind=connection)`` is fine), and neither commits nor reaches outside. What it
-            raises stops the run and rolls the page back: a change is never skipped.
-        name: of these tables' cursor.
-        page: changes in one transaction at most.
-        note: takes facts; ``tables.moved`` after each commit.
+        log: An open log.
+        engine: Your database. Each page is applied in one transaction, in a worker thread.
+        apply: Called for every change, in feed order. It must write through the given connection,
+            or a ``Session(bind=connection)``, and must not commit or have external side effects. An
+            exception rolls back the page and stops the run, so no change is skipped.
+        name: The name of the cursor.
+        page: The maximum number of changes per transaction.
+        note: Receives log events, such as ``tables.moved`` after each commit.
     """
 
     def __init__(
@@ -113,20 +115,20 @@ class TableProjection:
         self._cursors = cursor_table(MetaData())
 
     def prepare(self) -> None:
-        """Make the table of cursors. Safe from several processes at once, and again at any time."""
+        """Create the cursor table if it does not exist. Concurrent calls are safe."""
         try:
             self._cursors.create(self._engine, checkfirst=True)
         except (IntegrityError, ProgrammingError, OperationalError):
-            # Another process made it in the same moment; if not, this says what is wrong.
+            # Another process may have just created it. If not, this query raises the real error.
             with self._engine.connect() as connection:
                 connection.execute(select(self._cursors.c.name).limit(1))
 
     async def run(self) -> None:
-        """Follow until cancelled. A log or database that fails is tried again after a pause.
+        """Apply changes until cancelled, retrying after failures of the log or the database.
 
         Raises:
-            StorageForeignError: these tables were made from another log, or it was restored.
-            Exception: what ``apply`` raised; nothing of its page was kept.
+            IncompatibleStorageError: The tables were built from another log, or the log was restored.
+            Exception: Any exception that ``apply`` raises. Its page is rolled back.
         """
         while True:
             try:
@@ -138,22 +140,22 @@ class TableProjection:
                 await asyncio.sleep(PAUSE_S)
 
     async def catch_up(self) -> None:
-        """Take every change that the log has now.
+        """Apply all changes that the log currently has.
 
         Raises:
-            StorageForeignError, Exception: as ``run``.
-            LandedError: the log or the database failed; call it again.
+            IncompatibleStorageError, Exception: See ``run``.
+            LandedError: The log or the database failed. Retry the call.
         """
         while not await self.run_once():
             pass
 
     async def run_once(self, *, wait_s: float = 0.0) -> bool:
-        """Take one page, in one transaction; say whether it was the last one for now.
+        """Apply one page in one transaction, and return True if it reached the end of the feed.
 
         Raises:
-            StorageForeignError, Exception: as ``run``.
-            LandedError: the log or the database failed. If a commit's answer was lost, the next call
-                goes on from what the database really holds.
+            IncompatibleStorageError, Exception: See ``run``.
+            LandedError: The log or the database failed. The next call resumes from the stored
+                cursor, so it is safe even if the outcome of a commit is unknown.
         """
         info = await self._log.info()
         after = await asyncio.to_thread(self._begin, info)
@@ -168,11 +170,11 @@ class TableProjection:
         return page.is_at_end
 
     def start_over(self, connection: Connection) -> None:
-        """Forget the cursor, in the transaction in which you empty your tables."""
+        """Delete the cursor. Call this in the transaction that empties your tables."""
         connection.execute(self._cursors.delete().where(self._cursors.c.name == self._name))
 
     def _begin(self, info: LogIdentified) -> int:
-        """Where to go on; refuses a log that these tables were not made from."""
+        """Return the stored position, after checking that the tables were built from this log."""
         cursors, log_id = self._cursors, str(info.log_id)
         row = select(cursors).where(cursors.c.name == self._name)
         try:
@@ -192,15 +194,18 @@ class TableProjection:
             raise _failed(e) from e
         if (found.log_id, found.restore_epoch) != (log_id, info.restore_epoch):
             raise IncompatibleStorageError(
-                f"the tables of {self._name!r} were made from log {found.log_id} (restored "
-                f"{found.restore_epoch} times), and this is {log_id} (restored "
-                f"{info.restore_epoch} times): they may hold what it does not; empty them and call "
-                "start_over in one transaction"
+                f"The tables of {self._name!r} were built from log {found.log_id} (restore "
+                f"epoch {found.restore_epoch}), but this is log {log_id} (restore epoch "
+                f"{info.restore_epoch}). They may contain changes that this log lacks. Empty "
+                "them and call start_over() in one transaction."
             )
         return int(found.position)
 
     def _take(self, page: FeedPage, after: int) -> bool:
-        """One transaction: the cursor first, which also keeps every other process out, then rows."""
+        """Apply a page in one transaction.
+
+        The cursor is updated first, which locks out other processes.
+        """
         cursors = self._cursors
         move = (
             update(cursors)
@@ -210,28 +215,28 @@ class TableProjection:
         try:
             with self._engine.begin() as connection:
                 if connection.execute(move).rowcount == 0:
-                    return False  # another process took this page
+                    return False  # another process applied this page
                 for entry in page.entries:
                     self._apply(connection, entry)
         except DBAPIError as e:
             if not _may_pass(e):
-                raise  # a mistake in ``apply``: trying again would hide it
+                raise  # a bug in ``apply``, which a retry would hide
             raise _failed(e) from e
         return True
 
 
 def _may_pass(error: DBAPIError) -> bool:
-    """Say whether the database was in the way, and not the statement."""
+    """Return True if the error is transient and not caused by the statement."""
     if error.connection_invalidated:
         return True
     state: str | None = getattr(error.orig, "sqlstate", "none")
-    if state == "none":  # a driver without them: SQLite's
+    if state == "none":  # SQLite's driver has no SQLSTATE
         return isinstance(error, OperationalError) and "locked" in str(error.orig)
-    if state is None:  # psycopg, and no server said it
+    if state is None:  # a client-side psycopg error
         return isinstance(error, OperationalError | InterfaceError)
     return state[:2] in {"08", "40", "53", "55", "57"}
 
 
 def _failed(error: DBAPIError) -> StorageError:
     line = str(error.orig).strip().partition("\n")[0]
-    return StorageError(f"the database failed: {line}", is_outcome_known=False)
+    return StorageError(f"The projection's database failed: {line}", is_outcome_known=False)

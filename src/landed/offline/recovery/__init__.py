@@ -1,1 +1,1 @@
-"""After a restored backup or a copied file: which events are in the log already."""
+"""Recovery of a queue that was restored from a backup or copied."""

@@ -1,4 +1,4 @@
-"""What a recovery changes in a store, within its transaction."""
+"""Applying a repair plan to a queue file."""
 
 from __future__ import annotations
 
@@ -13,10 +13,7 @@ Block = Callable[[sqlite3.Connection, int, int, int, str], None]
 
 
 def apply_repair(sql: sqlite3.Connection, repair: AggregateRepair, *, block: Block) -> Recovered:
-    """Mark what the log holds, move the counter above it, renumber what cannot have landed.
-
-    The order of the events stays.
-    """
+    """Mark committed events as synced, advance the counter, and renumber the others."""
     sql.execute("UPDATE counter SET next_seq = max(next_seq, ?)", (repair.highest_seq + 1,))
     sql.executemany(
         "UPDATE events SET state = ? WHERE client_seq = ?", [(SYNCED, n) for n in repair.synced]
@@ -37,6 +34,6 @@ def _renumber(sql: sqlite3.Connection, old: int) -> int:
     ).fetchone()
     sql.execute(
         "UPDATE events SET client_seq = ?, attempted = 0, note = ? WHERE client_seq = ?",
-        (new, f"had number {old} before a recovery", old),
+        (new, f"had sequence {old} before a recovery", old),
     )
     return int(new)

@@ -1,4 +1,4 @@
-"""After a restore or a copy: which events are in the log, and which need new numbers."""
+"""Planning the repair of a queue that was restored from a backup or copied."""
 
 from __future__ import annotations
 
@@ -10,30 +10,30 @@ from landed.shared.ids import AggregateKey, EventId
 
 
 class Recovered(NamedTuple):
-    """What a recovery did. Show it to the user."""
+    """The changes made to a queue that was restored or copied. Show them to the user."""
 
     synced: tuple[int, ...]
-    """Numbers of events that the log was found to hold."""
+    """The sequences of events that were already in the log."""
     renumbered: tuple[tuple[int, int], ...]
-    """Old and new number of events that cannot have landed."""
+    """The old and new sequence of each event that had not been committed."""
     stuck: tuple[int, ...]
-    """Numbers of events of which the log does not show whether they landed; their aggregates are blocked."""
+    """The sequences of events with an unknown outcome. Their aggregates are blocked."""
 
 
 class AggregateRepair(NamedTuple):
-    """What a recovery changes in one aggregate."""
+    """The repair plan for one aggregate."""
 
     aggregate: int
     key: AggregateKey
     entries: tuple[QueuedEvent, ...]
     highest_seq: int
-    """The highest number under this client id that the log is known to have seen."""
+    """The highest sequence that the log is known to have seen for this client id."""
     synced: tuple[int, ...]
-    """In the log, under this number or, since an earlier recovery, under another."""
+    """Events that are in the log, possibly under a sequence assigned by an earlier recovery."""
     renumber: tuple[int, ...]
-    """These cannot have landed, and cannot land under their old numbers any more."""
+    """Events that were not committed, and whose sequences can no longer be used."""
     stuck_at: int | None
-    """The first event of which the log does not show whether it landed."""
+    """The first event with an unknown outcome."""
 
 
 def plan_repair(
@@ -44,19 +44,23 @@ def plan_repair(
     owners: Mapping[int, EventId | None],
     reported: int,
 ) -> AggregateRepair:
-    """Compare an aggregate's queue with what the log shows under this client id (rule Q18).
+    """Compare an aggregate's queued events with the log, and return a repair plan (rule Q18).
 
-    An event is recognised by its id at any number: an earlier recovery of an older backup may have
-    given it another one. The first event whose number is another's has not landed, and neither has
-    anything behind it: events leave in order, so each request that carried a later one carried that
-    one too, or came after it, and the log judges a request by its lowest number. The same holds
-    behind one that never left. All of them move, so that their order stays.
+    Events are matched by id, because an earlier recovery may have renumbered them.
 
-    An event that was tried and is not shown is left to a person: it may be in a part of the history
-    that is gone.
+    If another event holds an event's sequence, that event was not committed, and neither was any
+    later one. Events are sent in order and the log checks a request's lowest sequence, so no later
+    event could have been accepted. The same applies after an event that was never sent. All these
+    events are renumbered to preserve their order.
 
-    ``entries`` are the queued ones in order, ``owners`` event ids by number as the log shows them,
-    ``reported`` is the highest sequence that the log named when it refused; 0 if it named none.
+    An event that was sent but is not visible may be in trimmed history, so it needs manual review.
+
+    Args:
+        aggregate: The aggregate's row id in the queue file.
+        key: The aggregate's key.
+        entries: The queued events, in order.
+        owners: The event id for each sequence that is visible in the log.
+        reported: The highest sequence in the log's rejection, or 0 if it had none.
     """
     highest_seq = max(reported, *owners) if owners else reported
     there = set(owners.values())

@@ -1,1 +1,1 @@
-"""Sending what is queued. Start with sender.py."""
+"""Sending queued events to a log."""

@@ -1,6 +1,6 @@
-"""What the queue does after each answer of the log.
+"""Classification of write errors for the queue's sender.
 
-A queue sends no expected version, so a conflict is a bug (rule Q12).
+A queue sends no expected version, so a version conflict indicates a bug (rule Q12).
 """
 
 from __future__ import annotations
@@ -19,21 +19,24 @@ from landed.log.errors import (
 from landed.shared.errors import ConfigurationError, LandedError, Outcome, RetryAction, StorageError
 
 _NOT_THIS: Final = 10007
-"""The device is known, and may not write to this aggregate."""
+"""The error code for a known device that may not write to this aggregate."""
 
 
 class Next(StrEnum):
-    """What the sender does."""
+    """The sender's next action after a failed write."""
 
-    CHECK = "the number is taken: check how far the run got"
-    REPEAT = "pause, then send the same events with the same numbers again, without limit"
-    BLOCK = "the aggregate is blocked, and shown"
+    CHECK = "the sequence is taken: check which events were committed"
+    REPEAT = "back off, then resend the same events with the same sequences"
+    BLOCK = "block the aggregate and report it"
     FAULT = "stop: a bug in Landed"
-    RAISE = "the caller's log is closed or misconfigured: tell the caller"
+    RAISE = "the log is closed or misconfigured: raise the error"
 
 
 def after_write(error: LandedError) -> Next:
-    """Say what follows an error of a write. An error that is not listed means: send again (rule Q11)."""
+    """Return the action for a failed write.
+
+    Errors with an unknown outcome are retried (rule Q11).
+    """
     match error:
         case SequenceTakenError():
             return Next.CHECK
@@ -44,7 +47,7 @@ def after_write(error: LandedError) -> Next:
         case StorageError() | IdentityRejectedError():
             return Next.REPEAT
         case NotAllowedError() if error.code != _NOT_THIS:
-            # The server does not know this device, or takes it for another: nothing is wrong with the event.
+            # The server did not accept the device's identity. The event itself is valid.
             return Next.REPEAT
         case LocalProtocolError():
             return Next.BLOCK

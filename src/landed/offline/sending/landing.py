@@ -1,4 +1,4 @@
-"""One request to the log, and what became of it: the same judgement for a queue on SQLite and in a browser."""
+"""Appending a run of events and determining its outcome, for both SQLite and browser queues."""
 
 from __future__ import annotations
 
@@ -27,18 +27,18 @@ from landed.shared.ids import ClientId, UserId
 
 
 class InLog(NamedTuple):
-    """The log holds the run up to a number."""
+    """The run is committed up to sequence ``upto``."""
 
     upto: int
     version: int | None
-    """The aggregate's, with these events in it. None: they were there before, and an answer was lost."""
+    """The aggregate's new version, or None if an earlier attempt had already written the events."""
 
 
 class NotTaken(NamedTuple):
-    """The log refuses the first event of the run, for good."""
+    """The log permanently rejected the first event of the run."""
 
     code: int
-    """The protocol's number; 0 where the refusal has none."""
+    """The protocol error code, or 0 if there is none."""
     reason: str
 
 
@@ -51,15 +51,15 @@ async def land(
     timeout_s: float,
     expected_version: int | None = ANY,
 ) -> InLog | NotTaken | Regressed | NotShown:
-    """Append a run, or find out that it is there.
+    """Append a run, or determine how much of it is already in the log.
 
-    Where the log refuses several events, half of them are tried, and half of those: what is before the
-    event at fault lands, and then it is alone.
+    A rejected run is halved repeatedly, until its valid prefix is committed or the invalid event is
+    isolated.
 
     Raises:
-        SendingFaultError: the log gave an answer that is impossible here: a bug in Landed.
-        VersionConflictError: the aggregate is not at ``expected_version``.
-        LandedError: nobody knows, or not now: send the same events again.
+        SendingFaultError: The log returned an impossible response, which indicates a bug.
+        VersionConflictError: The aggregate is not at ``expected_version``.
+        LandedError: The failure is transient or the outcome is unknown. Resend the same events.
     """
     write = Write.to(
         run.key,
@@ -74,14 +74,16 @@ async def land(
     except SequenceTakenError as taken:
         if taken.highest_seq is not None or not fewer:
             return await _judge(log, run, client_id, taken)
-        fewer = run.entries[:1]  # without the highest sequence, each is asked about alone
+        # the server omitted the highest sequence, so check one event at a time
+        fewer = run.entries[:1]
     except LandedError as error:
         if isinstance(error, VersionConflictError) and expected_version is not ANY:
             raise
         following = after_write(error)
         if following is Next.FAULT:
             raise SendingFaultError(
-                f"a write without an expected version was answered: {error}; nothing was marked as synced"
+                "The log reported a version conflict for a write without an expected "
+                f"version: {error}. Nothing was marked as synced."
             ) from error
         if following is not Next.BLOCK:
             raise
@@ -112,7 +114,8 @@ async def _judge(
             return InLog(upto, None)
         case Contradiction():
             raise SendingFaultError(
-                f"number {run.first} was called taken, and {highest} the highest one seen"
+                f"The log reported sequence {run.first} as taken, but its highest sequence "
+                f"is {highest}. Nothing was marked as synced."
             ) from error
         case verdict:
             return verdict

@@ -1,7 +1,4 @@
-"""The loop that sends a queue: in order, without expected versions, each event under its own number.
-
-taken_numbers.py decides what a refused number means; offline/store.py keeps the state.
-"""
+"""The loop that sends queued events in order, with their stored sequences and no expected version."""
 
 from __future__ import annotations
 
@@ -33,28 +30,33 @@ _HUNG_UP: Final = frozenset({"eof", "reset"})
 
 
 class InThread(Protocol):
-    """Run a function on the one thread that touches the file."""
+    """A callable that runs a function in the thread that accesses the queue file."""
 
-    def __call__(self, work: Callable[[], T], /) -> Awaitable[T]: ...
+    def __call__(self, work: Callable[[], T], /) -> Awaitable[T]:
+        """Run ``work`` and return its result."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SendingPolicy:
-    """Timeouts and pauses of a sync, in seconds. It tries without limit."""
+    """Timeouts and backoff for syncing, in seconds. The number of retries is unlimited."""
 
     attempt_timeout_s: float = 30.0
     backoff_first_s: float = 0.5
-    """Upper bound of the first pause; it doubles. The pause is drawn between half of it and it."""
+    """Upper bound of the first delay, doubled after each failure.
+
+    A delay is 50 to 100% of the bound.
+    """
     backoff_max_s: float = 60.0
 
     def __post_init__(self) -> None:
         if not 0 < self.backoff_first_s <= self.backoff_max_s or not self.attempt_timeout_s > 0:
             raise ConfigurationError(
-                "attempt_timeout_s and backoff_first_s are above 0, backoff_max_s not below the latter"
+                "attempt_timeout_s and backoff_first_s must be above 0, and backoff_max_s "
+                "must be at least backoff_first_s."
             )
 
     def pause_s(self, failures: int, rng: Random) -> float:
-        """The pause after so many failures in a row, the first being 1."""
+        """Return the delay in seconds after the given number of consecutive failures."""
         most = min(self.backoff_max_s, self.backoff_first_s * 2.0 ** min(failures - 1, 30))
         return most * (0.5 + 0.5 * rng.random())
 
@@ -63,20 +65,20 @@ class Synced(NamedTuple):
     """The result of a sync."""
 
     landed: int
-    """Events that the log was found to hold, this time."""
+    """The number of events that this sync confirmed to be in the log."""
     left: int
-    """Events still queued, blocked ones included."""
+    """The number of events still queued, including blocked ones."""
     blocked: tuple[Blocked, ...]
     is_in_time: bool
-    """False: the time was up before everything sendable was sent."""
+    """False if the sync timed out before all unblocked events were sent."""
     last_trouble: str | None
-    """Why the last pause was made; None if there was none."""
+    """The error that caused the last backoff, or None."""
     recovered: Recovered
-    """What was put right because the store had been restored from a backup, or copied."""
+    """The repairs made because the queue was restored from a backup or copied."""
 
 
 class Sender:
-    """Sends what a store holds to a log. ``DeviceQueue`` sees to it that a store has one at a time."""
+    """Sends a store's events to a log. The queue runs only one sender at a time."""
 
     def __init__(
         self,
@@ -98,19 +100,23 @@ class Sender:
         self._connected = connected
         self._failures = 0
         self._singly: dict[int, int] = {}
-        """Aggregates whose events go one by one up to a number, to find the one at fault."""
+        """Aggregates that are sent one event at a time up to a sequence, to isolate a failing
+        event.
+        """
         self._hung_up: tuple[int, int] | None = None
-        """Aggregate and first number of the last request, if the connection ended without an answer."""
+        """The aggregate and first sequence of the last request, if its connection closed without a
+        response.
+        """
         self.landed = 0
         self.trouble: str | None = None
         self.recovered = Recovered((), (), ())
 
     async def run(self) -> None:
-        """Send until nothing is left that may be sent.
+        """Send until no unblocked events remain.
 
         Raises:
-            SendingFaultError: a bug.
-            PoolClosedError: the log was closed.
+            SendingFaultError: The log's response indicates a bug.
+            PoolClosedError: The log was closed.
         """
         settled: SettledNumbers | None = None
         after = 0
@@ -124,7 +130,7 @@ class Sender:
 
     async def _take(self, settled: SettledNumbers | None, after: int) -> Run | None:
         store, most = self._store, self._store.limits.run_events_max
-        # While any aggregate is sent event by event, all are: simple, rare, and soon over.
+        # If one aggregate is sent event by event, all are. This is rare and brief.
         events_max = 1 if self._singly else most
         return await self._do(lambda: store.take(settled, after=after, events_max=events_max))
 
@@ -159,9 +165,10 @@ class Sender:
         return SettledNumbers(run, upto)
 
     def _suspect(self, run: Run, error: LandedError) -> str:
-        """Find the event that ends its connection twice: some servers refuse too large requests that way.
+        """Isolate an event that keeps closing the connection, for example due to its size.
 
-        Such a run is sent one by one from then on. Returns a description of the event, once it is known.
+        After two disconnects, the run is sent one event at a time. Returns a description of the
+        event once it is identified, and otherwise an empty string.
         """
         is_hung_up = isinstance(error, OutcomeUnknownError) and error.reason in _HUNG_UP
         sent = (run.aggregate, run.first) if is_hung_up else None
@@ -172,7 +179,7 @@ class Sender:
         if len(run.entries) > 1:
             return ""
         size = len(run.entries[0].value)
-        return f"; again for event {run.first} of {run.key} alone, with {size} bytes"
+        return f" (repeatedly for event {run.first} of {run.key}, sent alone with {size} bytes)"
 
     async def _block(self, run: Run, *, code: int, reason: str) -> None:
         await self._do(lambda: self._store.block(run, code=code, reason=reason))
@@ -180,10 +187,10 @@ class Sender:
         fields = {"key": str(run.key), "client_seq": run.first, "code": code, "reason": reason}
         self._note("offline.blocked", fields)
 
-    # --- again --------------------------------------------------------------------------------
+    # --- retries and recovery ---
 
     async def _pause(self, error: LandedError, about: str = "") -> None:
-        """Pause; ``connected`` ends the pause early."""
+        """Back off after a failure. ``connected`` ends the delay early."""
         self._failures += 1
         self.trouble = f"{error}{about}"
         pause_s = self._policy.pause_s(self._failures, self._rng)
@@ -199,7 +206,7 @@ class Sender:
         self._failures = 0
 
     async def _recover(self, run: Run, found: Regressed) -> None:
-        """The store was restored or copied: compare the aggregate with the log, and go on."""
+        """Repair an aggregate's queue after the file was restored or copied."""
         store, key = self._store, run.key
         fields = {"key": str(key), "sent": run.attempted_seq, "seen": found.highest_seq}
         self._note("offline.regressed", fields)

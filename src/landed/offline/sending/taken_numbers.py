@@ -1,7 +1,4 @@
-"""What it means that the log calls a number taken (2002).
-
-The store knows what it ever sent, and the log shows which event has the number; both are compared here.
-"""
+"""Interpreting a "sequence taken" rejection (code 2002) by comparing sent events with the log."""
 
 from __future__ import annotations
 
@@ -16,18 +13,18 @@ from landed.shared.ids import AggregateKey, ClientId, EventId
 
 
 class Regressed(NamedTuple):
-    """The log knows more under this client id than this store ever sent."""
+    """The log has events under this client id that this queue did not send."""
 
     highest_seq: int
     detail: str
 
 
 class NotShown(NamedTuple):
-    """The log does not show which event has the first number: its history is trimmed or deleted."""
+    """The event at the first sequence is not visible, because it was trimmed or deleted."""
 
 
 class Contradiction(NamedTuple):
-    """The log calls a number taken, and names a highest sequence below it."""
+    """The log reported a sequence as taken, but also reported a lower highest sequence."""
 
     highest_seq: int
 
@@ -35,13 +32,11 @@ class Contradiction(NamedTuple):
 def judge_taken(
     run: Run, highest_seq: int, owners: Mapping[int, EventId | None]
 ) -> SettledNumbers | Regressed | NotShown | Contradiction:
-    """Say how far a refused run is in the log (rules Q13 and Q15).
+    """Determine how much of a rejected run is already in the log (rules Q13 and Q15).
 
-    A number above everything ever sent cannot be a lost acknowledgement of ours: another copy of this
-    store used it. Nor can a number that holds another event, even if we did try it: after a restore the
-    first try may have been refused, and the refusal lost. Only an event that the log shows is ours, and so is what was
-    queued before it, since events leave in order. ``owners`` is what the log shows; what it does not show
-    proves nothing.
+    Another copy of this queue must have written any sequence above those ever sent, or any sequence
+    that holds a different event. An event counts as committed only if it or a later event of the
+    run is visible in ``owners``. Absence from ``owners`` proves nothing.
     """
     if highest_seq < run.first:
         return Contradiction(highest_seq)
@@ -51,7 +46,9 @@ def judge_taken(
         if entry.client_seq > highest_seq:
             break
         if owners.get(entry.client_seq, entry.event_id) != entry.event_id:
-            return Regressed(highest_seq, f", and number {entry.client_seq} is another event's")
+            return Regressed(
+                highest_seq, f", and sequence {entry.client_seq} belongs to another event"
+            )
     shown = [e.client_seq for e in run.entries if owners.get(e.client_seq) == e.event_id]
     return SettledNumbers(run, max(shown)) if shown else NotShown()
 
@@ -65,13 +62,13 @@ async def owners_of(
     last: int | None = None,
     is_all_needed: bool = False,
 ) -> dict[int, EventId | None]:
-    """Read back which events have the numbers from ``first`` to ``last`` of a client id.
+    """Return the event id for each of a client's sequences from ``first`` to ``last``.
 
-    A trimmed aggregate is read once more from the first version left, unless ``is_all_needed``. Not
-    found shows nothing, which proves nothing.
+    A trimmed aggregate is read from its first remaining version, unless ``is_all_needed`` is set. A
+    missing aggregate yields an empty result, which does not prove that the sequences are unused.
 
     Raises:
-        LandedError: the read failed; look again.
+        LandedError: The read failed. Retry the call.
     """
     filters = ReadFilters(include_client=client_id, min_client_seq=first, max_client_seq=last)
     try:

@@ -1,8 +1,4 @@
-"""A projection that several processes share, in PostgreSQL.
-
-Needs the extra ``postgres``. Start with store.py; statements.py holds one SQL statement for each
-step.
-"""
+"""A projection in PostgreSQL that several processes share. Requires the ``postgres`` extra."""
 
 from landed.shared.postgres.dsn import require_driver
 

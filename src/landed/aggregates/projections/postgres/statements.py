@@ -1,9 +1,8 @@
-"""The statements of the projection. Each step is exactly one, in its own transaction.
+"""The projection's SQL. Each operation is one statement in its own transaction.
 
-One statement sees one snapshot and commits as a whole, so READ COMMITTED is enough: a
-look cannot miss an answer and yet see the cursor past it, and no cursor moves without its
-answers. Rows are locked in one order everywhere: answers by event id and key, then views by
-key; so replicas that fold one backlog wait for each other and never in a circle.
+A statement sees one snapshot and commits atomically, so READ COMMITTED keeps cursors and results
+consistent. To prevent deadlocks, rows are always locked in the same order: results by event id and
+key, then views by key.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ RIGHTS: Final = {
     "landed.landed_views": "SELECT, INSERT, UPDATE, DELETE",
     "landed.landed_answers": "SELECT, INSERT, UPDATE, DELETE",
 }
-"""What a role needs that did not make the tables."""
+"""The privileges needed by a role that does not own the tables."""
 
 STEPS: Final = (
     Migration(
@@ -73,8 +72,11 @@ CREATE INDEX landed_answers_expiry ON landed.landed_answers (expires_at);
 """,
     ),
 )
-"""``landed.landed_folds`` names what was folded from what: one log, one client id, one build. Another log,
-a restored one or a rebuild is another fold, so nothing of the old one can be taken for the new."""
+"""The schema.
+
+A row of ``landed_folds`` identifies one log, restore epoch, client id and build, so data from
+another log or an earlier build is never used by mistake.
+"""
 
 MEET: Final = """
 WITH newest AS (
@@ -88,7 +90,7 @@ SELECT %(projection)s, %(client_id)s, %(log_id)s, %(restore_epoch)s, build, now(
 ON CONFLICT (projection, client_id, log_id, restore_epoch, build) DO UPDATE SET met_at = now()
 RETURNING fold
 """
-"""Find the fold of a log, or begin one."""
+"""Finds or creates the fold for a log."""
 
 REBUILD: Final = """
 INSERT INTO landed.landed_folds (projection, client_id, log_id, restore_epoch, build, met_at)
@@ -96,7 +98,10 @@ SELECT projection, client_id, log_id, restore_epoch, max(build) + 1, max(met_at)
 FROM landed.landed_folds WHERE projection = %(projection)s
 GROUP BY projection, client_id, log_id, restore_epoch
 """
-"""Begin every fold of a projection anew. Nothing is deleted under a replica that is at work."""
+"""Starts a new build of every fold.
+
+It deletes nothing, because replicas may still use the old one.
+"""
 
 LOAD: Final = """
 SELECT v.version, v.client_seq, v.client_seq_floor, v.newest_ms, v.state,
@@ -110,8 +115,7 @@ LEFT JOIN landed.landed_answers AS a
     AND a.org = k.org AND a.type = k.type AND a.id = k.id AND a.expires_at > now()
 ORDER BY k.place
 """
-"""Cursor and answer from one snapshot (rule S26). A row without a view is an answer whose cursor
-is 0: it is found again by folding."""
+"""Reads cursors and results from one snapshot (rule S26). A result without a view has cursor 0."""
 
 _STEP: Final = """
 WITH step AS (
@@ -167,7 +171,7 @@ _TAKEN: Final = """
 )
 SELECT EXISTS (SELECT FROM fit), (SELECT count(*) FROM kept)
 """
-# Reading ``kept`` makes it run before ``moved``: answers are locked first, everywhere.
+# Reading ``kept`` makes it run before ``moved``, so results are always locked first.
 
 _VIEW: Final = """EXISTS (
         SELECT FROM landed.landed_views AS v WHERE v.fold = %(fold)s
@@ -184,7 +188,7 @@ ADVANCE: Final = (
     + "v.version < excluded.version AND v.version >= (SELECT max(base) FROM step)"
     + _TAKEN
 )
-"""Take a fold of one aggregate: answers and cursor, unless the cursor is below the fold's base. The cursor never goes back."""
+"""Stores one aggregate's results and cursor, unless the cursor is below the update's base."""
 
 RECORD: Final = (
     _STEP
@@ -197,7 +201,7 @@ RECORD: Final = (
     + "v.version = excluded.version - 1"
     + _TAKEN
 )
-"""Take our own write, all parts: answers in any case, each cursor by one and from its base only."""
+"""Stores a write's results. Each cursor moves only from its base, and only by one version."""
 
 RAISE_FLOOR: Final = """
 INSERT INTO landed.landed_views AS v
@@ -214,8 +218,7 @@ DELETE FROM landed.landed_answers AS a USING (
 ) AS expired
 WHERE a.ctid = expired.ctid
 """
-"""Expired answers, never in a statement that keeps any. Rows that are being renewed are
-passed over."""
+"""Deletes expired results, skipping rows that are being updated."""
 
 SWEEP_FOLDS: Final = """
 WITH old AS (
@@ -230,4 +233,4 @@ WITH old AS (
 DELETE FROM landed.landed_folds AS f WHERE f.fold IN (SELECT fold FROM old)
     AND NOT EXISTS (SELECT FROM landed.landed_views AS v WHERE v.fold = f.fold)
 """
-"""Folds that were followed by another one a day ago; every replica that runs renews its own."""
+"""Deletes folds that were superseded over a day ago. Running replicas refresh their own fold."""

@@ -1,8 +1,7 @@
-"""``PostgresProjection``: the port over the statements. It can be lost at any time: the log has it all.
+"""``PostgresProjection``, a shared cache of states that can be rebuilt from the log at any time.
 
-Its commits are not flushed before they are answered (``synchronous_commit=off``): a crash loses the
-newest ones, cursors and answers together, and they are folded again. A lost *acknowledgement* is
-harmless for the same reason: every step may be taken twice.
+It uses ``synchronous_commit=off``. A crash loses the newest cursors and results together, and they
+are folded again. Every operation is idempotent, so a lost acknowledgement is also harmless.
 """
 
 from __future__ import annotations
@@ -34,45 +33,48 @@ from landed.shared.postgres.settings import SESSION
 S = TypeVar("S")
 
 TIMEOUT_S: Final = 5.0
-"""For one step, waiting for a connection included; a caller has more than one attempt."""
+"""Timeout for one operation, including the wait for a connection."""
 SETTINGS: Final = {
     **SESSION,
     "statement_timeout": "4000",
     "lock_timeout": "2000",
     "synchronous_commit": "off",
 }
-"""Of our sessions. The server gives up before we do (milliseconds), so that it does not work for nobody;
-a commit waits for no disk and no standby, because what is lost is folded again."""
+"""Session settings.
+
+The timeouts, in milliseconds, expire before the client's, so that the server does not continue
+abandoned work.
+"""
 OPEN_TIMEOUT_S: Final = 90.0
-"""Longer than one waits for another replica's migration."""
+"""Exceeds the time that a replica waits for another replica's migration."""
 KEEP_EVERY_S: Final = 10.0
-"""Between two rounds of housekeeping."""
+"""Interval between cleanup runs."""
 SWEEP_ROWS: Final = 1_000
-"""Rows of one delete, so that no lock is held long."""
+"""Rows per DELETE, limited so that locks are held briefly."""
 SWEEPS_MAX: Final = 50
-"""Deletes of one round: 5,000 expired answers a second keep up with any fleet on one database."""
+"""DELETE statements per cleanup run, which allows 5,000 expired results per second."""
 
 StateRow = tuple[Any, ...]
 
 
 class PostgresProjection(Generic[S]):
-    """Folded states that all replicas of a service share. Implements ``Projection``.
+    """A ``Projection`` in PostgreSQL, shared by all replicas of a service.
 
     Use it inside ``async with projection.running():``.
 
     Args:
-        url: ``postgresql://user@host[,host2]/database``; see ``landed.shared.postgres.dsn``.
-        name: of this projection in the database: one for each domain. A domain that folds otherwise
-            than before takes another name, or is rebuilt.
-        client_id: of the service; what was folded under another one is not used.
-        state_type: of the states, for msgspec: anything it can encode and decode without loss.
-        config: what every replica must agree on. The first one writes it down.
-        is_config_accepted: write this ``config`` down although another one stands there.
-        size: connections of this process at most.
-        timeout_s: for each step.
+        url: ``postgresql://user@host[,host2]/database``.
+        name: The projection's name, one per domain. If the domain's fold logic changes, use a new
+            name or rebuild the projection.
+        client_id: The service's client id. Data folded under another id is not used.
+        state_type: The type of the states. msgspec must encode and decode it without loss.
+        config: Settings that all replicas must agree on. The first replica stores them.
+        is_config_accepted: Whether to overwrite a stored ``config`` that differs.
+        size: The maximum number of connections in this process.
+        timeout_s: Timeout for each operation.
 
     Raises:
-        ConfigurationError: the URL cannot be read, or the extra is missing.
+        ConfigurationError: The URL is invalid, or the ``postgres`` extra is not installed.
     """
 
     def __init__(
@@ -104,11 +106,11 @@ class PostgresProjection(Generic[S]):
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
-        """Prepare the tables, check the configuration, and keep house, for the time of the block.
+        """Create the tables, check the configuration, and run periodic cleanup during the block.
 
         Raises:
-            ConfigurationError: the server is no use, or replicas disagree; the message names both.
-            StorageError: the database cannot be reached, or a newer version wrote it.
+            ConfigurationError: The server is unsuitable, or the replicas' configurations differ.
+            StorageError: The database is unreachable, or has the schema of a newer release.
         """
         keeping = None
         try:
@@ -129,15 +131,15 @@ class PostgresProjection(Generic[S]):
         except StorageError as e:
             if "startup parameter" in str(e):
                 raise ConfigurationError(
-                    f"a pooler stands before the database and takes no settings: add ?prepare=off "
-                    f"to the URL ({e})"
+                    "A connection pooler rejected the session settings. Add ?prepare=off to "
+                    f"the URL. ({e})"
                 ) from e
             raise
 
     async def load(
         self, keys: Sequence[AggregateKey], event_id: EventId | None, domain: Domain[S], /
     ) -> tuple[View[S], ...]:
-        """See ``Projection.load``. Before ``meet`` nothing is known to be of this log."""
+        """Return a view of each key. All views are empty until ``meet`` has been called."""
         if self._fold is None:
             return tuple([View(key, domain.initial(key), 0, 0, 0, 0, None) for key in keys])
         rows = await self._ask(
@@ -148,16 +150,16 @@ class PostgresProjection(Generic[S]):
         return tuple([self._view(key, row, domain) for key, row in zip(keys, rows, strict=True)])
 
     async def advance(self, step: Advance[S], /) -> bool:
-        """See ``Projection.advance``."""
+        """Store the result of a fold. See ``Projection.advance``."""
         ((is_taken, _),) = await self._ask(statements.ADVANCE, self._steps([step]))
         return bool(is_taken)
 
     async def record(self, steps: Sequence[Advance[S]], /) -> None:
-        """See ``Projection.record``."""
+        """Store the results of a write. See ``Projection.record``."""
         await self._ask(statements.RECORD, self._steps(steps))
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
-        """See ``Projection.raise_floor``. Kept for an aggregate that was never folded as well."""
+        """Record that all client sequences up to this one are taken."""
         await self._ask(
             statements.RAISE_FLOOR,
             {
@@ -170,26 +172,26 @@ class PostgresProjection(Generic[S]):
         )
 
     async def meet(self, *, log_id: UUID, restore_epoch: int) -> None:
-        """See ``Projection.meet``. Another log has another fold; the old one is swept away later."""
+        """Bind the projection to a log. Data from a previous log is ignored and deleted later."""
         if self._log != (log_id, restore_epoch):
             self._log, self._fold = (log_id, restore_epoch), None
         await self._find_fold()
 
     async def ping(self) -> None:
-        """Ask the database anything.
+        """Check that the database is reachable.
 
         Raises:
-            StorageError: it does not answer.
+            StorageError: The database did not respond.
         """
         await self._ask("SELECT 1", {}, phase=TransactionPhase.WORKING)
 
     async def sweep(self) -> int:
-        """Delete expired answers, in bounded pieces; returns how many there were.
+        """Delete expired results in bounded batches and return their number.
 
-        The request path never does this, and nothing depends on it being done.
+        This only reclaims space. Requests never call it or depend on it.
 
         Raises:
-            StorageError: the database failed; the next round goes on.
+            StorageError: The database failed. The next call continues the work.
         """
         swept = 0
         for _ in range(SWEEPS_MAX):
@@ -208,7 +210,7 @@ class PostgresProjection(Generic[S]):
         while True:
             await asyncio.sleep(KEEP_EVERY_S)
             try:
-                # Says that this fold is in use, and learns whether it was begun anew.
+                # Mark this fold as in use, and pick up a rebuild.
                 await self._find_fold()
                 await self.sweep()
                 await self._connections.run(
@@ -220,7 +222,10 @@ class PostgresProjection(Generic[S]):
                 self._note("projection.not_swept", {"error": str(e)})
 
     async def _find_fold(self) -> None:
-        """Ask for the fold of the log that was met last; another may be met while this is asked."""
+        """Look up the fold for the current log.
+
+        The result is discarded if the log changed meanwhile.
+        """
         log = self._log
         if log is None:
             return
@@ -247,7 +252,7 @@ class PostgresProjection(Generic[S]):
 
     def _known_fold(self) -> int:
         if self._fold is None:
-            raise StorageError("it is not known yet which log this is: meet it first")
+            raise StorageError("The projection is not bound to a log yet. Call `meet` first.")
         return self._fold
 
     def _place(self, log_id: UUID, restore_epoch: int) -> dict[str, object]:
@@ -280,12 +285,13 @@ class PostgresProjection(Generic[S]):
             return self._decode(data)
         except msgspec.DecodeError as e:
             raise IncompatibleStorageError(
-                f"projection {self._name!r} holds states of another shape than "
-                f"{self._state_type}: give it another name, or run landed projection rebuild ({e})"
+                f"Projection {self._name!r} contains states that cannot be decoded as "
+                f"{self._state_type}. Use another name, or run `landed log projection "
+                f"rebuild`. ({e})"
             ) from None
 
     def _steps(self, steps: Sequence[Advance[S]]) -> dict[str, object]:
-        """Everything of some steps, as arrays."""
+        """Return the statement parameters for the updates, as parallel arrays."""
         entries = [(step.key, entry) for step in steps for entry in step.entries]
         return {
             **_keys([step.key for step in steps]),
@@ -308,7 +314,7 @@ class PostgresProjection(Generic[S]):
         }
 
     def _prepare(self, connection: psycopg.Connection[Any]) -> None:
-        """Before anything else, on a thread: tables, and what replicas must agree on (rule S29)."""
+        """Migrate the tables and check that all replicas have the same configuration (rule S29)."""
         checks.check(checks.look(connection))
         migrate(connection, statements.PART, statements.STEPS)
         checks.check_rights(connection, statements.RIGHTS)
@@ -326,34 +332,37 @@ class PostgresProjection(Generic[S]):
         ).fetchone()
         if row is not None and row[0] != self._config:
             raise ConfigurationError(
-                f"the replicas of {self._name!r} disagree: {_differences(row[0], self._config)}; "
-                "set all alike, or stop all and start with --accept-config"
+                f"The replicas of {self._name!r} have different settings: "
+                f"{_differences(row[0], self._config)}. Use the same settings everywhere, or "
+                "stop all replicas and start with --accept-config."
             )
 
 
 def connect(url: str, *, size: int = SIZE) -> Connections:
-    """Connections as this projection needs them.
+    """Create the connection pool for a projection.
 
-    With ``?prepare=off``, for a pooler in transaction mode, nothing is kept in a session: no prepared
-    statement and no setting. Then our own time limits bound what the server's would have bound.
+    ``?prepare=off`` disables prepared statements and session settings, for a pooler in transaction
+    mode. Only the client's timeouts apply then.
     """
     dsn = parse_dsn(url, own=("prepare",))
     if dsn.options.get("prepare", "on") not in {"on", "off"}:
-        raise ConfigurationError("prepare is on or off")
+        raise ConfigurationError(
+            f"The URL option prepare must be on or off, not {dsn.options['prepare']!r}."
+        )
     if dsn.options.get("prepare") == "off":
         return Connections(dsn, size=size, prepare=_prepare_nothing)
     return Connections(dsn.with_settings(SETTINGS), size=size)
 
 
 def rebuild(url: str, name: str) -> int:
-    """Let every fold of a projection begin anew; returns how many there were.
+    """Start a new, empty build of each fold of a projection, and return their number.
 
-    Replicas that are at work go on with the old fold and take up the new one within seconds; both
-    are right, and answers within their window are found again by folding.
+    Running replicas switch to the new build within seconds. Both builds are correct, and unexpired
+    results are restored by folding.
 
     Raises:
-        ConfigurationError: the URL cannot be read, or no projection has this name.
-        StorageError: the database failed.
+        ConfigurationError: The URL is invalid, or no projection has this name.
+        StorageError: The database failed.
     """
     with checks.open_connection(parse_dsn(url, own=("prepare",))) as connection:
         try:
@@ -362,12 +371,16 @@ def rebuild(url: str, name: str) -> int:
                 "SELECT name FROM landed.landed_projections ORDER BY 1"
             ).fetchall()
         except psycopg.errors.UndefinedTable:
-            raise ConfigurationError("there is no projection in this database") from None
+            raise ConfigurationError(
+                "There is no projection in this database. Check the URL."
+            ) from None
         except psycopg.Error as e:
             raise storage_error(e, TransactionPhase.COMMITTING) from e
     if (name,) not in known:
         names = ", ".join(row[0] for row in known) or "none"
-        raise ConfigurationError(f"no projection is called {name!r}; there are: {names}")
+        raise ConfigurationError(
+            f"No projection is named {name!r}. Available projections: {names}."
+        )
     return begun
 
 
@@ -387,7 +400,7 @@ def _keys(keys: Iterable[AggregateKey]) -> dict[str, object]:
 def _differences(found: Mapping[str, object], wanted: Mapping[str, object]) -> str:
     names = sorted(found.keys() | wanted.keys())
     return ", ".join(
-        f"{name} is {wanted.get(name)!r} here and {found.get(name)!r} there"
+        f"{name} is {wanted.get(name)!r} here and {found.get(name)!r} in the database"
         for name in names
         if found.get(name) != wanted.get(name)
     )
