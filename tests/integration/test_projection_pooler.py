@@ -29,7 +29,7 @@ async def test_a_projection_behind_a_pooler_keeps_nothing_in_a_session(
     options: dict[str, Any] = {"name": "p", "client_id": CLIENT, "state_type": int}
     with pooler(postgres_place, ROLE, tmp_path, database) as port:
         url = f"postgresql://{ROLE}@127.0.0.1:{port}/{database}"
-        with pytest.raises(ConfigurationError, match=r"add \?prepare=off"):
+        with pytest.raises(ConfigurationError, match=r"Add \?prepare=off"):
             async with PostgresProjection(url, **options).running():
                 raise AssertionError("it must not start")
         async with AsyncExitStack() as stack:

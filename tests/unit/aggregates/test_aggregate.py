@@ -79,7 +79,7 @@ async def test_a_key_gets_its_first_answer_for_good_also_from_another_process():
     for again in (store, AggregateStore("shop", log)):
         assert await take(again, "k1", 60) == (b"40 left", True)
         assert await take(again, "k2", 60) == (b"too little", True)
-        with pytest.raises(Rejected, match="another request"):
+        with pytest.raises(Rejected, match="a different request"):
             await take(again, "k1", 61)
     seen = await AggregateStore("shop", log).get(Card, "x")
     assert (seen.version, seen.cents, seen.rate) == (2, 40, Decimal("1.5"))
@@ -149,7 +149,7 @@ def test_an_event_whose_arguments_cannot_be_stored_is_told_when_it_is_declared()
         @event
         def happened(self, what) -> None: ...
 
-    with pytest.raises(ConfigurationError, match="say what what is"):
+    with pytest.raises(ConfigurationError, match="parameter what has no type annotation"):
         Vague.check()
 
     class Odd(Aggregate):
@@ -162,7 +162,7 @@ def test_an_event_whose_arguments_cannot_be_stored_is_told_when_it_is_declared()
     class Empty(Aggregate):
         cents: int
 
-    with pytest.raises(ConfigurationError, match="write one, as `cents: int = 0`"):
+    with pytest.raises(ConfigurationError, match="Add one, for example `cents: int = 0`"):
         Empty.check()
     with pytest.raises(ConfigurationError, match="both called 'gone'"):
 

@@ -149,7 +149,7 @@ def test_a_function_that_decides_cannot_ask_for_more(landed):
         landed.get_sync(Card, "other")
         return card
 
-    with pytest.raises(ConfigurationError, match="take the other aggregate as a parameter"):
+    with pytest.raises(ConfigurationError, match="Take the other aggregate as a parameter"):
         landed.run_sync(look, key="1", card="x")
 
 
@@ -212,7 +212,7 @@ def test_a_servers_loop_takes_the_log_in(tmp_path):
         async with shop.lifespan():
             assert (await shop.run(add, key="2", card="x", cents=5)).cents == 10
             assert "landed shop" not in {thread.name for thread in threading.enumerate()}
-            with pytest.raises(ConfigurationError, match="take the other aggregate"):
+            with pytest.raises(ConfigurationError, match="Take the other aggregate"):
                 await shop.run(look, key="3", card="x")
             with pytest.raises(ConfigurationError, match="await"):
                 shop.get_sync(Card, "x")

@@ -60,9 +60,9 @@ def test_an_aggregate_is_erased_with_its_states_and_answers_and_is_not_brought_b
     assert run([*erase, "--yes"]) == 0
     left = asyncio.run(_everything(url))
     assert (PERSON.encode() in left, b"bob@example.org" in left) == (False, True)
-    with pytest.raises(Rejected, match="answered"):
+    with pytest.raises(Rejected, match="no longer stored"):
         asyncio.run(in_new_process(0, "ann"))
-    with pytest.raises(Rejected, match="deleted for good"):
+    with pytest.raises(Rejected, match="permanently deleted"):
         asyncio.run(in_new_process(10, "ann"))
     assert run(erase) == 0
     assert "0 aggregates" in capsys.readouterr().out

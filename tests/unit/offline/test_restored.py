@@ -187,7 +187,7 @@ async def test_a_restored_store_takes_no_number_for_its_own_that_the_log_does_no
         synced = await device.queue.sync(log)
         assert (synced.landed, synced.left) == (0, 2)
         (blocked,) = synced.blocked
-        assert "the log does not show whether it landed" in blocked.reason
+        assert "the log does not show whether it was committed" in blocked.reason
 
 
 async def test_an_outbox_row_that_the_log_does_not_show_is_unknown():

@@ -270,7 +270,7 @@ async def test_an_event_that_ends_its_connection_does_not_hold_up_those_before_i
         synced = await device.queue.sync(log, timeout_s=10)
         assert await landed(log) == [(1, "1"), (2, "2")]
         assert (synced.landed, synced.left) == (2, 2)
-        assert f"event 3 of {NOTES} alone, with 5 bytes" in synced.last_trouble
+        assert f"event 3 of {NOTES}, sent alone with 5 bytes" in synced.last_trouble
 
 
 async def test_a_failed_read_of_the_log_marks_nothing_and_is_repeated():

@@ -122,7 +122,7 @@ async def test_a_counter_in_memory_is_found_out():
 
         return start
 
-    with pytest.raises(AssertionError, match="several numbers"):
+    with pytest.raises(AssertionError, match="several sequences"):
         await assert_restart_stable(make_world)
 
 
@@ -166,7 +166,7 @@ def test_a_sequence_is_not_made_from_a_bare_number():
 async def test_the_writer_takes_no_bare_number():
     async with world() as (_, log):
         writer = SequencedWriter(log, client_id=CLIENT)
-        with pytest.raises(TypeError, match="bare number"):
+        with pytest.raises(TypeError, match="must be a Sequence"):
             await writer.write(NOTES, 1, b"a", sequence=1, event_id=event_id("a"))
         assert [] == log.writes
         with pytest.raises(ConfigurationError):
@@ -175,7 +175,7 @@ async def test_the_writer_takes_no_bare_number():
 
 def test_number_and_data_are_one_transaction_or_nothing():
     sql = sqlite3.connect(":memory:")
-    with pytest.raises(ConfigurationError, match="begin it first"):
+    with pytest.raises(ConfigurationError, match="Begin the transaction first"):
         number_with_data(sql)
     sql.execute("CREATE TABLE data (number INTEGER)")
     for expected in (1, 2):

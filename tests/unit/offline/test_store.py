@@ -208,18 +208,18 @@ async def test_saves_of_twenty_tasks_are_whole_or_absent_beside_housekeeping(tmp
 
 def test_a_save_cannot_end_or_nest_its_transaction_nor_wait(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
-        with pytest.raises(QueueError, match="already within a save"):
+        with pytest.raises(QueueError, match="transaction is already open"):
             queue.save(lambda saving: queue.enqueue(NOTES, 1, b"a"))
-        with pytest.raises(QueueError, match="not by a statement"):
+        with pytest.raises(QueueError, match="executed COMMIT or ROLLBACK"):
             queue.save(lambda saving: saving.execute("COMMIT"))
 
         async def wait(saving):
             pass
 
-        with pytest.raises(ConfigurationError, match="plain function"):
+        with pytest.raises(ConfigurationError, match="synchronous function"):
             queue.save(wait)
         kept = queue.save(lambda saving: saving)
-        with pytest.raises(QueueError, match="over"):
+        with pytest.raises(QueueError, match="has ended"):
             kept.enqueue(NOTES, 1, b"a")
 
 

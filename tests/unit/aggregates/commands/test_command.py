@@ -76,7 +76,7 @@ async def test_several_events_of_one_command_are_one_batch_with_rising_sequences
 async def test_a_decision_without_events_is_a_mistake_and_nothing_is_sent() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
-        with pytest.raises(ValueError, match="at least one each"):
+        with pytest.raises(ValueError, match="at least one event for each"):
             await a.loop.execute(_on([]))
         assert a.log.writes == []
 

@@ -60,7 +60,7 @@ def test_callers_with_a_scope_cannot_meet_in_one_event_id() -> None:
 
 @pytest.mark.parametrize("key", ["", str(UUID(int=0))])
 def test_a_key_that_names_no_request_is_refused(key: str) -> None:
-    with pytest.raises(ValueError, match="names no request"):
+    with pytest.raises(ValueError, match="idempotency key must not be"):
         ServiceIdentity.from_config(SERVICE).event_id_of(key)
 
 
@@ -71,5 +71,5 @@ def test_the_bytes_of_a_fingerprint_are_the_published_ones() -> None:
 
 
 def test_a_line_feed_cannot_make_two_wishes_look_alike() -> None:
-    with pytest.raises(ValueError, match="line feed"):
+    with pytest.raises(ValueError, match="must not contain a newline"):
         fingerprint("deposit", ("note", "a\ncents:5"))

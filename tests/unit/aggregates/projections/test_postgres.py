@@ -196,7 +196,7 @@ async def test_a_sweep_takes_expired_answers_only_and_in_bounded_pieces(
 async def test_replicas_that_disagree_do_not_run_on_one_database(postgres_url: str) -> None:
     async with open_on(postgres_url).running():
         other = open_on(postgres_url, config={"windowSeconds": 60.0})
-        with pytest.raises(ConfigurationError, match=r"60\.0 here and 90\.0 there"):
+        with pytest.raises(ConfigurationError, match=r"60\.0 here and 90\.0 in the database"):
             async with other.running():
                 raise AssertionError("it must not start")
         accepted = open_on(postgres_url, config={"windowSeconds": 60.0}, is_config_accepted=True)
@@ -223,7 +223,7 @@ async def test_another_client_id_or_a_rebuild_starts_from_nothing_and_disturbs_n
         assert rebuild(postgres_url, "p") == 2
         assert (await look(one)).answered is not None, "a replica at work goes on"
         assert (await look(await met(one))).version == 0
-        with pytest.raises(ConfigurationError, match="there are: p"):
+        with pytest.raises(ConfigurationError, match="Available projections: p"):
             rebuild(postgres_url, "q")
 
 
@@ -259,7 +259,7 @@ async def test_states_of_another_shape_are_named_and_not_taken(postgres_url: str
             await stack.enter_async_context(it.running())
             await met(it)
         await one.advance(step())
-        with pytest.raises(IncompatibleStorageError, match="landed projection rebuild"):
+        with pytest.raises(IncompatibleStorageError, match="landed log projection rebuild"):
             await look(other)
 
 
