@@ -29,8 +29,9 @@ from landed.effects.records.effect_view import EffectView, views
 from landed.effects.rules.states import TERMINAL
 from landed.shared.payload_keys import StoredPayload, UnreadablePayload, if_readable
 from landed.webhooks.deliveries.events import RejectedDelivery
-from landed.webhooks.operations.explain import StoryLine, function_name, stories
+from landed.webhooks.operations.explain import StoryLine, stories
 from landed.webhooks.receiving.receive import word_of
+from landed.webhooks.records.names import function_name
 from landed.webhooks.source import Intake, Source
 from landed.webhooks.todo.reading import format_timeline
 from landed.webhooks.todo.sentences import moment

@@ -181,7 +181,7 @@ class _Stories:
         )
 
     def _job(self, row: RowMapping) -> Story:
-        about = f"{self._abouts.get(row['type'], row['type'])}/{row['message_id']}"
+        about = names.format_key(self._abouts, row["type"], row["message_id"])
         asked = StoryLine(row["created_at"], f"{row['type']} was asked for")
         return Story(
             kind=OUTBOX,
@@ -227,7 +227,7 @@ class _Stories:
         return Story(
             kind=EFFECT,
             id=id,
-            about=f"{self._abouts.get(effect.effect_type, effect.effect_type)}/{effect.effect_key}",
+            about=names.format_key(self._abouts, effect.effect_type, effect.effect_key),
             state=effect.state.value,
             why=_effect_why(effect),
             lines=_in_order([*lines, *self._people(EFFECT, id)]),
@@ -280,14 +280,9 @@ _ASKED: Final = {
 """How a doubt was looked into."""
 
 
-def function_name(destination: str) -> str:
-    """Return the function's own name: ``paid`` for ``handler:stripe.paid/invoice.paid``."""
-    return destination.removeprefix("handler:").partition("/")[0].rpartition(".")[2]
-
-
 def _handling(row: RowMapping) -> list[StoryLine]:
     """What became of one function's work on it."""
-    function = function_name(row["destination"])
+    function = names.function_name(row["destination"])
     match row["state"]:
         case "done":
             return [StoryLine(row["done_at"], f"{function} handled it", "", GOOD)]

@@ -109,6 +109,16 @@ def abouts(conn: Connection) -> Mapping[str, str]:
     return {row.name.removeprefix(_ABOUT): row.value for row in rows}
 
 
+def format_key(subjects: Mapping[str, str], function: str, key: str | None) -> str:
+    """Return the key of a job or effect as operators see it, such as ``order/77``. See ``abouts``."""
+    return f"{subjects.get(function, function)}/{key}"
+
+
+def function_name(destination: str) -> str:
+    """Return the function's own name: ``paid`` for ``handler:stripe.paid/invoice.paid``."""
+    return destination.removeprefix("handler:").partition("/")[0].rpartition(".")[2]
+
+
 def retire(conn: Connection, name: str) -> list[str]:
     """Remove every function of this name, or one event type of a handler. Return the removed names."""
     rows = conn.execute(select(meta.c.name).where(meta.c.name.startswith(_PREFIX))).scalars()

@@ -20,6 +20,7 @@ from landed.effects.declaring.registry import Handler, Registry
 from landed.effects.queue import outbox
 from landed.effects.records.origins import origin_of
 from landed.webhooks.deliveries.classify import TYPE_IGNORED
+from landed.webhooks.records.names import function_name
 from landed.webhooks.records.quarantine import reclassify, stored_event
 from landed.webhooks.records.receipts import (
     KeptReceipt,
@@ -85,7 +86,7 @@ def chosen_handlers(
     return [
         handler
         for handler in registry.handlers_for(namespace, type, version)
-        if name in (None, handler.name, handler.name.partition("/")[0].rpartition(".")[2])
+        if name in (None, handler.name, function_name(handler.name))
     ]
 
 

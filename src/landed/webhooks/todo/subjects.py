@@ -110,7 +110,7 @@ class Subjects:
 
     def about(self, effect: EffectView) -> str:
         """``order/77``: what the effect's key is about, and the key."""
-        return f"{self._abouts.get(effect.effect_type, effect.effect_type)}/{effect.effect_key}"
+        return names.format_key(self._abouts, effect.effect_type, effect.effect_key)
 
     def _effect(self, kind: str, review: Review, effect: EffectView) -> Told:
         values = plain_values(if_readable(effect.payload), self._abouts.get(effect.effect_type))
@@ -138,7 +138,7 @@ class Subjects:
         if kind == "no_key":
             return Told(kind, row.subject or row.message_id, _for_key(review))
         error = _error(row.last_error, row.failed_in)
-        function = row.destination.removeprefix("handler:").partition("/")[0].rpartition(".")[2]
+        function = names.function_name(row.destination)
         words = {
             "function": function,
             "source": written(row.namespace or ""),
@@ -150,7 +150,7 @@ class Subjects:
             kind = "unsettled" if kind == "failing" else kind
             return Told(kind, self.about(effect), words, error)
         if row.kind == "job":
-            key = f"{self._abouts.get(row.type, row.type)}/{row.message_id}"
+            key = names.format_key(self._abouts, row.type, row.message_id)
             return Told(kind, key, words | {"function": row.type}, error)
         about = row.subject or row.event_id
         words |= {"is_unnamed": about is None}
