@@ -30,7 +30,6 @@ NAMES: Final = (
     "memory",
     "offline",
     "browser",
-    "handling",
     "todo",
     "peers",
     "postgres",

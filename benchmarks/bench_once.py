@@ -17,7 +17,6 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Annotated, Any, Final
 
-from benchmarks.bench_handling import on_disk
 from benchmarks.http_deposit import posting
 from benchmarks.report import Figure, Plan, Report, micros, ratios
 from fastapi import Depends, FastAPI, Header, HTTPException, Request, Response
@@ -33,6 +32,7 @@ from sqlalchemy.ext.asyncio import (
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 from landed import Landed
+from tests.support import postgres
 
 DRIVERS: Final = {"SQLite": "sqlite+aiosqlite", "PostgreSQL": "postgresql+asyncpg"}
 TARGETS: Final = {"SQLite": 1.5, "PostgreSQL": 1.1}
@@ -119,7 +119,8 @@ def run(plan: Plan, report: Report) -> None:
     """Measure, and add to the report."""
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="landed-bench-")))
-        cluster = stack.enter_context(on_disk(folder))
+        folder.chmod(0o755)
+        cluster = stack.enter_context(postgres.cluster(folder))
         urls = {"SQLite": f"sqlite:///{folder}/s.db", "PostgreSQL": cluster.url(cluster.create())}
         for where, url in urls.items():
             report.doing(f"once: a route on {where}")

@@ -75,6 +75,12 @@ class LedgerDb:
 
 
 @pytest.fixture
+def digest_key(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Give applications the digest key with which ``ledger_db`` was prepared."""
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+
+
+@pytest.fixture
 def ledger_context() -> LedgerContext:
     """The ledger context that ``ledger_db`` was prepared for; ``ledger_db.ledger_context`` is the same value."""
     return LedgerContext(LEDGER, DIGEST_KEY)

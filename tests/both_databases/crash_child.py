@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import Any, Final
 
 from sqlalchemy import insert
+from sqlalchemy.orm import Session
 
+from landed import Result
 from landed.effects.database.session import LedgerContext, open_engine
-from landed.effects.declaring.events import Settlement
 from landed.effects.rules.contract import Contract, contract_of
-from landed.effects.transactions.tx import Tx
 from landed.webhooks.worker import Worker
 from tests.both_databases import workers
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
@@ -73,11 +73,11 @@ def _main(point: str, dialect: str, url: str, port: int, declaration: bytes) -> 
 
 
 def _handle(dialect: str, url: str, deadly: str) -> None:
-    def handle(tx: Tx, done: Any) -> None:
-        id = done.effect_key if isinstance(done, Settlement) else done.data.id
+    def handle(done: Any, db: Session) -> None:
+        id = done.key if isinstance(done, Result) else done.data.id
         if id == deadly:
             os._exit(DEATH)
-        tx.conn.execute(insert(bills).values(id=id, cents=1))
+        db.execute(insert(bills).values(id=id, cents=1))
 
     async def until_idle(made: Shop) -> None:
         agent = made.agent()
@@ -85,7 +85,7 @@ def _handle(dialect: str, url: str, deadly: str) -> None:
             pass
 
     db = LedgerDb(dialect, url, LedgerContext(LEDGER, DIGEST_KEY), open_engine(url))
-    with shop(db, handle, declare=lambda made: made.collect.settled(handle)) as made:
+    with shop(db, handle, declare=lambda made: made.collect.done(handle)) as made:
         asyncio.run(until_idle(made))
 
 

@@ -127,8 +127,8 @@ def backfill(
 def grow_by_ten(engine: Engine, ledger_context: LedgerContext, point: str) -> object:
     """A worker handles an event, until it is killed at a crash point (crash-7, crash-8)."""
 
-    def grow(tx: Any, _event: Any) -> None:
-        tx.conn.execute(update(bills).values(cents=bills.c.cents + 10))
+    def grow(_event: Any, db: Any) -> None:
+        db.execute(update(bills).values(cents=bills.c.cents + 10))
 
     url = engine.url.render_as_string(hide_password=False)
     with shop(LedgerDb("", url, ledger_context, engine), grow) as made:

@@ -1,4 +1,4 @@
-"""What the tests of the ledger's face share: a ledger as a user writes one, on a database of a test."""
+"""An application with one source, one API and one outbox, whose handlers a test runs by hand."""
 
 from __future__ import annotations
 
@@ -7,37 +7,37 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any
+from uuid import UUID
 
-from sqlalchemy import Column, Engine, Integer, MetaData, Table, Text, insert, select
+from sqlalchemy import Column, Engine, Integer, MetaData, Table, Text, create_engine, insert, select
+from sqlalchemy.orm import Session, sessionmaker
 
+from landed import Api, Landed, ReceivedEvent
 from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import LedgerContext
-from landed.effects.database.tables import outbox
+from landed.effects.database.tables import effects, outbox
 from landed.effects.publishing import LogSink
 from landed.effects.queue.outbox import rows
-from landed.shared.instrumentation import EventCallback, ignore_event
-from landed.webhooks import (
+from landed.effects.records.settle import Delays
+from landed.effects.rules.answers import Success
+from landed.effects.rules.contract import (
     Answers,
     Contract,
-    EffectType,
     Fence,
     Key,
-    Ledger,
     Lookup,
     PayloadEquality,
-    Producer,
     SameKey,
-    SigningKey,
-    StandardScheme,
-    Tx,
 )
+from landed.providers import StandardWebhooks
+from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.webhooks.handling.handlers import HandlerAgent
 from landed.webhooks.handling.settings import HandlingSettings
 from landed.webhooks.records import receipts
-from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
-from tests.both_databases.worker_lives import arrival
+from tests.both_databases.conftest import LEDGER, LedgerDb
+from tests.both_databases.delivering import TYPE, prepare, whsec
+from tests.both_databases.worker_lives import arrival, attempted
 
-KEY = SigningKey(id="k1", secret=b"a secret of the shop's own")
 ACME = Contract(
     source="tests",
     key=Key(
@@ -49,7 +49,7 @@ ACME = Contract(
     series_max_s=3600.0,
 )
 QUICK = HandlingSettings(backoff_us=0, backoff_max_us=0, tries_max=3, limit_s=20.0)
-"""Comes again at once, so that no test waits."""
+"""Retries at once, so that no test waits."""
 
 user_tables = MetaData()
 bills = Table(
@@ -71,27 +71,47 @@ class Charge:
 
 @dataclass
 class Shop:
-    """A ledger with one producer, one recipient, two effect types, and what its handlers saw."""
+    """The application, its registrations, and the events that its handler has seen."""
 
     db: LedgerDb
-    ledger: Ledger
-    producer: Producer
-    collect: EffectType[Charge]
-    ordered: EffectType[Charge]
+    landed: Landed
+    sessions: sessionmaker[Session]
+    source: Any
+    collect: Any
+    ordered: Any
+    bus: Any
     seen: list[Any] = field(default_factory=list)
 
     @property
     def engine(self) -> Engine:
-        return self.ledger.engine
+        return self.db.engine
+
+    @property
+    def runtime(self) -> Any:
+        return self.landed.runtime
 
     @property
     def ledger_context(self) -> LedgerContext:
-        return self.ledger.ledger_context
+        return self.runtime.ledger_context
+
+    def confirm(self, key: str, result: bytes) -> None:
+        """Record a successful attempt of an effect, which enqueues its ``done`` functions."""
+        delays = Delays(settled_handlers=tuple(self.collect.type.settled_handlers))
+        effect_id, outcome = self.effect_id(key), Success(result, "ch_1", "200")
+        self.db.transact(
+            lambda conn: attempted(self.ledger_context.on(conn), effect_id, outcome, ACME, delays)
+        )
+
+    def effect_id(self, key: str) -> UUID:
+        with self.engine.connect() as conn:
+            return conn.scalars(
+                select(effects.c.effect_id).where(effects.c.effect_key == key)
+            ).one()
 
     def receive(self, id: str, data: bytes | None = None, **more: Any) -> Any:
-        """One event, taken as the receiver would take it."""
+        """Store one event as the receiver would."""
         body = b'{"id":"%b","cents":1200}' % id.encode() if data is None else data
-        names = tuple(h.name for h in self.ledger.registry.handlers_of("shop", "invoice.finalized"))
+        names = tuple(h.name for h in self.runtime.registry.handlers_of("shop", TYPE))
         taken = self.db.transact(
             lambda conn: receipts.keep(
                 self.ledger_context.on(conn), [arrival(id, body, handlers=names, **more)]
@@ -107,8 +127,8 @@ class Shop:
         owner: str = "w1",
     ) -> HandlerAgent:
         return HandlerAgent(
-            LedgerDatabase(self.engine, self.ledger_context),
-            self.ledger.registry,
+            LedgerDatabase(self.runtime.engine, self.ledger_context),
+            self.runtime.registry,
             owner=owner,
             note=note,
             chance=random.Random(1),
@@ -133,64 +153,51 @@ class Shop:
 @contextmanager
 def shop(
     db: LedgerDb,
-    handler: Callable[..., object] | None = None,
+    handler: Callable[[Any, Session], object] | None = None,
     *,
-    declare: Callable[[Shop], None] | None = None,
-    **on: Any,
+    declare: Callable[[Shop], object] | None = None,
+    engine: Engine | None = None,
 ) -> Iterator[Shop]:
-    """A started ledger whose one handler is ``handler`` (by default it notes what it sees)."""
-    ledger = Ledger(LEDGER, db.url, digest_key=DIGEST_KEY)
-    producer = ledger.producer(
-        "shop",
-        authentication=StandardScheme(keys=(KEY,)),
-        types={"invoice.finalized": Invoice},
-        owner="team-billing",
-    )
-    acme = ledger.recipient("acme", ACME)
-    made = Shop(
-        db,
-        ledger,
-        producer,
-        acme.effect("collect", Charge),
-        acme.effect("remind", Charge, ordered="invoice"),
-    )
-    made.collect.send(_never)
-    made.collect.lookup(_never)
-    made.ordered.send(_never)
-    made.ordered.lookup(_never)
-    ledger.destination("bus", LogSink())
+    """Start an application whose handler ``bill`` records its event and then calls ``handler``."""
+    engine = engine or create_engine(db.url)
+    sessions = sessionmaker(engine)
+    landed = Landed(LEDGER, sessions)
+    source = landed.webhooks(StandardWebhooks(whsec()), name="shop", owner="team-billing")
+    acme = Api("acme", "https://acme.example", contract=ACME)
 
-    def bill(tx: Any, event: Any) -> None:
+    @landed.effect(acme)
+    async def collect(api, key: str, charge: Charge):
+        await api.post("/charges", json={"cents": charge.cents})
+
+    @landed.effect(acme, order_by="{invoice}", version="{version}")
+    async def remind(api, key: str, invoice: str, version: int):
+        await api.post("/reminders")
+
+    @collect.lookup
+    async def find_charge(api, key: str, charge: Charge): ...
+
+    @remind.lookup
+    async def find_reminder(api, key: str, invoice: str, version: int): ...
+
+    made = Shop(db, landed, sessions, source, collect, remind, landed.outbox("bus", LogSink()))
+
+    @source.on(TYPE)
+    def bill(event: ReceivedEvent[Invoice], db: Session) -> Any:
         made.seen.append(event)
-        if handler is not None:
-            result = handler(tx, event)
-            if result is not None:
-                return result  # type: ignore[return-value]
-        return None
+        return None if handler is None else handler(event, db)
 
-    ledger.on(producer, "invoice.finalized", name="bill", **on)(bill)
     if declare is not None:
         declare(made)
     with db.engine.begin() as conn:
         user_tables.create_all(conn)
-    ledger.prepare()
     try:
+        prepare(landed)
         yield made
     finally:
-        ledger.close()
+        made.runtime.close()
+        engine.dispose()
 
 
-async def _never(_call: Any) -> Any:
-    raise AssertionError("no network in these tests")
-
-
-def bill_row(tx: Any, event: Any) -> None:
-    """A handler: a row of one's own, and the effect that goes with it."""
-    tx.conn.execute(insert(bills).values(id=event.data.id, cents=event.data.cents))
-
-
-@contextmanager
-def begun(ledger: Ledger) -> Iterator[Tx]:
-    """A transaction of a test's own, which the ledger joins."""
-    with ledger.engine.begin() as conn:
-        yield ledger.join(conn)
+def bill_row(event: Any, db: Session) -> None:
+    """Write the application's row for an event."""
+    db.execute(insert(bills).values(id=event.data.id, cents=event.data.cents))

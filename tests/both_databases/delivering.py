@@ -1,4 +1,4 @@
-"""What the tests of receiving share: signed deliveries, and a receiver reached over ASGI."""
+"""Signed deliveries, and an application's receiver that is reached over ASGI."""
 
 from __future__ import annotations
 
@@ -6,18 +6,24 @@ import base64
 import hashlib
 import hmac
 import json
-from collections.abc import AsyncIterator, Mapping
+import os
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Any
+from unittest.mock import patch
 
 import httpx
-from sqlalchemy import func, select
+import pydantic
+from sqlalchemy import create_engine, func, select
+from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.pool import NullPool
 
+from landed import Landed, ReceivedEvent
 from landed.effects.database.tables import metadata
+from landed.providers import CloudEvents, StandardWebhooks
 from landed.shared.instrumentation import EventCallback, ignore_event
-from landed.webhooks import Ledger, Producer, SigningKey, StandardScheme
-from landed.webhooks.deliveries.events import IdentityRule
+from landed.shared.signing_key import SigningKey
 from landed.webhooks.receiving import Receiver, ReceiverLimits, WebhookApp
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 
@@ -25,6 +31,22 @@ SECRET = b"a secret of the shop's own"
 KEY = SigningKey(id="k1", secret=SECRET)
 NEXT_KEY = SigningKey(id="k2", secret=b"the secret that comes after it")
 TYPE = "invoice.finalized"
+
+
+def prepare(landed: Landed) -> None:
+    """Start the application on a database of ``ledger_db``, without an event loop."""
+    with patch.dict(os.environ, LANDED_DIGEST_KEY=DIGEST_KEY.decode()):
+        landed.runtime.prepare()
+
+
+def whsec(secret: bytes = SECRET) -> str:
+    """Return a secret in the form in which a provider issues it."""
+    return "whsec_" + base64.b64encode(secret).decode()
+
+
+def cloudevents(secret: bytes = SECRET, **options: Any) -> CloudEvents:
+    """Return a provider that accepts CloudEvents in every mode."""
+    return CloudEvents(whsec(secret), binary=True, **options)
 
 
 def sign(
@@ -41,16 +63,15 @@ def sign(
 
 @dataclass
 class Door:
-    """A started ledger, its receiver, and a client in front of it."""
+    """A started application, its receiver, and a client in front of it."""
 
     db: LedgerDb
-    ledger: Ledger
-    producer: Producer
+    runtime: Any
     intake: Receiver
     client: httpx.AsyncClient
 
     def now_s(self) -> int:
-        return self.ledger.ledger_context.now_us() // 1_000_000
+        return self.runtime.ledger_context.now_us() // 1_000_000
 
     def webhook(
         self,
@@ -99,58 +120,73 @@ class Door:
                 ).scalar_one()
                 for table in metadata.sorted_tables
             }
-        for name in ("meta", "ingest_clock", "forms"):
+        for name in ("meta", "ingest_clock", "forms", "subscriptions"):
             found.pop(name, None)
         return {name: count for name, count in found.items() if count}
 
 
-def plain_ledger(db: LedgerDb, **more: Any) -> tuple[Ledger, Producer]:
-    """A ledger with one producer of webhooks and one handler that does nothing."""
-    ledger = Ledger(LEDGER, db.url, digest_key=DIGEST_KEY)
-    declared: dict[str, Any] = {
-        "authentication": StandardScheme(keys=(KEY,)),
-        "types": {TYPE: None},
-        "ignore": {"invoice.viewed"},
-        "owner": "team-billing",
-        "identity": IdentityRule.WEBHOOK_ID,
-        "accepts_unsigned_attributes": more.get("identity") is IdentityRule.CLOUDEVENTS,
-        **more,
-    }
-    producer = ledger.producer("shop", **declared)
-    for event_type in producer.types:
-        ledger.on(producer, event_type, name=f"on {event_type}")(_nothing)
-    return ledger, producer
+def application(
+    db: LedgerDb,
+    provider: Any = None,
+    *,
+    types: Iterable[str] = (TYPE,),
+    handler: Callable[..., None] | None = None,
+    **options: Any,
+) -> Landed:
+    """Create an application with the source ``shop`` and one handler. ``options`` are those of ``webhooks``."""
+    landed = Landed(LEDGER, sessionmaker(create_engine(db.url, poolclass=NullPool)))
+    source = landed.webhooks(
+        provider or StandardWebhooks(whsec()),
+        name="shop",
+        ignore=["invoice.viewed"],
+        owner="team-billing",
+        **options,
+    )
+    source.on(*types, name="bill")(handler or ignore)
+    return landed
 
 
 @asynccontextmanager
 async def door(
     db: LedgerDb,
+    provider: Any = None,
     *,
-    ledger: tuple[Ledger, Producer] | None = None,
+    landed: Landed | None = None,
     note: EventCallback = ignore_event,
     bounds: ReceiverLimits | None = None,
-    is_grouping: bool = True,
-    endpoints: Mapping[str, tuple[str, ...]] | None = None,
-    **more: Any,
+    **options: Any,
 ) -> AsyncIterator[Door]:
-    made, producer = plain_ledger(db, **more) if ledger is None else ledger
-    made.prepare()
+    """Start ``landed``, or else ``application(db, provider, **options)``, and connect a client."""
+    landed = landed or application(db, provider, **options)
+    prepare(landed)
+    runtime = landed.runtime
     intake = Receiver(
-        made.engine,
-        made.ledger_context,
-        made.registry,
-        endpoints=endpoints,
-        note=note,
-        bounds=bounds,
-        is_grouping=is_grouping,
+        runtime.engine, runtime.ledger_context, runtime.registry, note=note, bounds=bounds
     )
     transport = httpx.ASGITransport(app=WebhookApp(intake))
     try:
         async with httpx.AsyncClient(transport=transport, base_url="http://landed") as client:
-            yield Door(db, made, producer, intake, client)
+            yield Door(db, runtime, intake, client)
     finally:
         await intake.close()
-        made.close()
+        await landed.close()
 
 
-def _nothing(_tx: object, _event: object) -> None: ...
+def checking(check: Callable[[Any], object]) -> Callable[..., None]:
+    """Return a handler whose model calls ``check`` with the event's data while it is validated."""
+
+    class Checked(pydantic.BaseModel):
+        @pydantic.model_validator(mode="before")
+        @classmethod
+        def _check(cls, data: Any) -> Any:
+            check(data)
+            return {}
+
+    def handler(event, db): ...
+
+    handler.__annotations__ = {"event": ReceivedEvent[Checked], "db": Session}
+    return handler
+
+
+def ignore(event: ReceivedEvent, db: Session) -> None:
+    """Handle an event by doing nothing."""

@@ -20,9 +20,8 @@ from typing import Any
 from sqlalchemy import event
 
 from landed.effects.database.session import LedgerContext
-from landed.webhooks.deliveries.events import IdentityRule
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
-from tests.both_databases.delivering import door, plain_ledger
+from tests.both_databases.delivering import cloudevents, door
 from tests.support import forked
 from tests.support.lines import kill_with_children, next_line
 
@@ -115,14 +114,11 @@ async def _live(request: Mapping[str, Any], writer: int) -> None:
             os.kill(os.getpid(), signal.SIGKILL)
 
     db = LedgerDb("", request["url"], LedgerContext(LEDGER, DIGEST_KEY), None)  # type: ignore[arg-type]
-    made = plain_ledger(db, identity=IdentityRule.CLOUDEVENTS)
-    engine = made[0].engine
-    made[0].prepare()
-    async with door(db, ledger=made, note=note) as at:
+    async with door(db, cloudevents(), note=note) as at:
         # What opens and beats is not what is killed here.
         at.intake.verifier()
         at.intake._do_chores = lambda: None  # type: ignore[method-assign]
-        _arm(engine, kill)
+        _arm(at.runtime.engine, kill)
 
         async def deliver(wanted: Mapping[str, Any]) -> None:
             answer = await at.post(at.cloudevent(**wanted))

@@ -437,6 +437,10 @@ class Effect(Generic[P]):
         """
 
         def register(found: F) -> F:
+            if self.type is not None:
+                raise ConfigurationError(
+                    f"@{self.name}.done is used after the application has started. Register it at import"
+                )
             self.handlers.append(taken(found, limits=limits))
             return found
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -15,15 +16,14 @@ from landed.effects.database import receiving_time, stored_time
 from landed.effects.database.session import transact
 from landed.effects.database.tables import ingest_clock
 from landed.effects.queue import schedule
+from landed.providers import StandardWebhooks
 from landed.shared.clock import MonotonicMs, SystemClock, WallMs
-from landed.webhooks import Ledger, StandardScheme
 from landed.webhooks.deliveries.events import RejectedDelivery
-from landed.webhooks.receiving.receive import Acknowledged
+from landed.webhooks.receiving.receive import Acknowledged, Receiver
 from landed.webhooks.records import receipts
 from landed.webhooks.records.receipts import HANDLE_QUEUE
-from tests.both_databases.conftest import DIGEST_KEY, LEDGER
-from tests.both_databases.declarations import KEY, Invoice
-from tests.both_databases.webhooks.test_ledger import delivery
+from landed.webhooks.worker import create_worker
+from tests.both_databases.delivering import TYPE, application, prepare, whsec
 from tests.both_databases.worker_lives import arrival
 
 HOUR_MS = 3_600_000
@@ -45,39 +45,30 @@ class Host:
 
 
 @contextmanager
-def life(folder: Path, host: Host, told: list[Any] | None = None) -> Iterator[Ledger]:
-    """One process's life with the ledger."""
-    ledger = Ledger(
-        LEDGER,
-        f"sqlite:///{folder / 'ledger.db'}",
-        digest_key=DIGEST_KEY,
-        clock=host,
-        note=lambda name, fields: None if told is None else told.append((name, fields)),
-    )
-    producer = ledger.producer(
-        "shop",
-        authentication=StandardScheme(keys=(KEY,)),
-        types={"invoice.finalized": Invoice},
-    )
-    ledger.on(producer, "invoice.finalized", name="bill")(lambda _tx, _event: None)
-    ledger.prepare()
+def life(folder: Path, host: Host, told: list[Any] | None = None) -> Iterator[Any]:
+    """Start the application on a host, and yield its runtime."""
+    landed = application(SimpleNamespace(url=f"sqlite:///{folder / 'ledger.db'}"))
+    runtime = landed.runtime
+    runtime.clock = host
+    runtime.note = lambda name, fields: None if told is None else told.append((name, fields))
+    prepare(landed)
     try:
-        yield ledger
+        yield runtime
     finally:
-        ledger.close()
+        runtime.close()
 
 
-def receive(ledger: Ledger) -> None:
-    given = arrival("e1", b'{"id":"i1","cents":1}', handlers=("bill",))
-    transact(ledger.engine, lambda conn: receipts.keep(ledger.ledger_context.on(conn), [given]))
+def receive(runtime: Any) -> None:
+    given = arrival("e1", b'{"id":"i1","cents":1}', handlers=(f"shop.bill/{TYPE}",))
+    transact(runtime.engine, lambda conn: receipts.keep(runtime.ledger_context.on(conn), [given]))
 
 
-def claim(ledger: Ledger, owner: str) -> int:
+def claim(runtime: Any, owner: str) -> int:
     return len(
         transact(
-            ledger.engine,
+            runtime.engine,
             lambda conn: schedule.claim(
-                ledger.ledger_context.on(conn),
+                runtime.ledger_context.on(conn),
                 queue=HANDLE_QUEUE,
                 owner=owner,
                 limit=9,
@@ -100,12 +91,12 @@ def test_a_claim_of_a_killed_worker_ends_in_time_although_the_clock_was_put_back
 
 def test_what_is_due_a_second_later_is_so_although_the_clock_is_put_back_meanwhile(tmp_path: Path):
     host = Host()
-    with life(tmp_path, host) as ledger:
-        receive(ledger)
-        assert claim(ledger, "killed") == 1
+    with life(tmp_path, host) as runtime:
+        receive(runtime)
+        assert claim(runtime, "killed") == 1
         host.off_ms = -HOUR_MS
         host.passed_ms += 31_000
-        assert claim(ledger, "next") == 1
+        assert claim(runtime, "next") == 1
 
 
 @pytest.mark.parametrize("by", ["receipt", "beat", "housekeeping"])
@@ -124,14 +115,14 @@ def test_time_goes_on_from_the_newest_record_and_the_jump_is_told(tmp_path: Path
     told: list[Any] = []
     with life(tmp_path, Host(off_ms=-HOUR_MS), told) as second:
         assert second.ledger_context.now_us() >= before_us - 1000, "ids tell milliseconds"
-        (behind,) = [fields for name, fields in told if name == "ledger.clock_behind"]
+        (behind,) = [fields for name, fields in told if name == "app.clock_behind"]
         assert 3595 < behind["seconds"] < 3605
 
 
 async def test_workers_write_down_what_time_it_is(tmp_path: Path):
     host = Host(off_ms=HOUR_MS)
     with life(tmp_path, host) as first:
-        await first.worker(queues=["housekeeping"]).run_until_idle()
+        await create_worker(first, queues=["housekeeping"]).run_until_idle()
         before_us = first.ledger_context.now_us()
         transact(first.engine, lambda conn: conn.execute(delete(ingest_clock)))
     with life(tmp_path, Host()) as second:
@@ -141,9 +132,9 @@ async def test_workers_write_down_what_time_it_is(tmp_path: Path):
 def test_nothing_is_told_of_a_clock_that_is_right(tmp_path: Path):
     told: list[Any] = []
     for _ in range(2):
-        with life(tmp_path, Host(), told) as ledger:
-            receive(ledger)
-    assert [name for name, _ in told if name == "ledger.clock_behind"] == []
+        with life(tmp_path, Host(), told) as runtime:
+            receive(runtime)
+    assert [name for name, _ in told if name == "app.clock_behind"] == []
 
 
 async def test_a_signed_time_is_judged_by_the_hosts_clock_and_not_by_one_that_was_ahead(
@@ -154,10 +145,11 @@ async def test_a_signed_time_is_judged_by_the_hosts_clock_and_not_by_one_that_wa
         receive(first)
     with life(tmp_path, Host()) as second:
         assert second.ledger_context.now_us() > second.ledger_context.wall_us() + 3_000_000_000
-        headers, body = delivery("e2")
-        taken = await second.intake.receive(
+        headers, body = StandardWebhooks(whsec()).sign(TYPE, {}, "e2")
+        receiver = Receiver(second.engine, second.ledger_context, second.registry)
+        taken = await receiver.receive(
             "shop", {name.lower(): [value] for name, value in headers.items()}, body
         )
         assert not isinstance(taken, RejectedDelivery)
         assert isinstance(taken, Acknowledged)
-        await second.aclose()
+        await receiver.close()

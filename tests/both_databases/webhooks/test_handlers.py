@@ -13,8 +13,9 @@ from typing import Any
 import pytest
 from sqlalchemy import insert, select, text, update
 from sqlalchemy.exc import DBAPIError
-from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
+from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
+from landed import ReceivedEvent, Result
 from landed.effects.database import ledger_database
 from landed.effects.database.session import read
 from landed.effects.database.tables import effect_causes, effects, schedule
@@ -23,11 +24,8 @@ from landed.effects.queue import reviews
 from landed.effects.queue.outbox import OUTBOX
 from landed.effects.queue.schedule import ScheduledWork, put
 from landed.effects.records.origins import origin_of
-from landed.effects.records.settle import Delays
-from landed.effects.rules.answers import Success
 from landed.shared.errors import StorageError
 from landed.testing import no_sockets
-from landed.webhooks import Order
 from landed.webhooks.handling.settings import HandlingSettings
 from landed.webhooks.records import runs
 from landed.webhooks.todo import Todo
@@ -35,16 +33,14 @@ from tests.both_databases import worker_lives
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.cut_short import cut_short, grow_by_ten
 from tests.both_databases.declarations import (
-    ACME,
     QUICK,
     Charge,
     Shop,
-    begun,
     bill_row,
     bills,
     shop,
 )
-from tests.both_databases.worker_lives import attempted
+from tests.both_databases.delivering import TYPE, ignore
 
 CHARGE = Charge("i1", 1200)
 
@@ -81,17 +77,17 @@ def open_kinds(made: Shop) -> list[str]:
         return [review["kind"] for review in worker_lives.open_reviews(conn)]
 
 
-def request_and_bill(made: Shop, tx: Any, event: Any) -> None:
-    bill_row(tx, event)
-    tx.request(made.collect, f"{event.data.id}/collect", CHARGE)
-    tx.publish("billing.opened", {"id": event.data.id}, key=event.data.id)
+def request_and_bill(made: Shop, event: Any, db: Session) -> None:
+    bill_row(event, db)
+    made.collect.later(db, f"{event.data.id}/collect", CHARGE)
+    made.bus.publish(db, "billing.opened", {"id": event.data.id}, key=event.data.id)
 
 
 # --- Once, together ------------------------------------------------------------------------------
 
 
 def test_a_handlers_rows_effects_and_done_mark_are_kept_together(ledger_db: LedgerDb):
-    with shop(ledger_db, lambda tx, event: request_and_bill(made, tx, event)) as made:
+    with shop(ledger_db, lambda event, db: request_and_bill(made, event, db)) as made:
         receipt = made.receive("i1")
         assert work(made) == 1
         assert made.billed() == {"i1": 1200}
@@ -102,7 +98,7 @@ def test_a_handlers_rows_effects_and_done_mark_are_kept_together(ledger_db: Ledg
             assert (cause["cause_kind"], cause["cause_id"], cause["handler"]) == (
                 "receipt",
                 str(receipt.receipt_id),
-                "bill",
+                f"shop.bill/{TYPE}",
             )
             queues = conn.execute(select(schedule.c.queue).order_by("queue")).scalars().all()
             assert list(queues) == ["effect:acme", "publish:bus"], (
@@ -113,8 +109,8 @@ def test_a_handlers_rows_effects_and_done_mark_are_kept_together(ledger_db: Ledg
 
 
 def test_two_events_that_mean_one_effect_share_it(ledger_db: LedgerDb):
-    def handler(tx, event):
-        tx.request(made.collect, f"{event.data.id}/collect", CHARGE)
+    def handler(event, db):
+        made.collect.later(db, f"{event.data.id}/collect", CHARGE)
 
     with shop(ledger_db, handler) as made:
         made.receive("e1", b'{"id":"i1","cents":1200}')
@@ -126,9 +122,9 @@ def test_two_events_that_mean_one_effect_share_it(ledger_db: LedgerDb):
 
 
 def test_one_event_may_ask_for_three_effects_and_its_redelivery_adds_none(ledger_db: LedgerDb):
-    def handler(tx, event):
+    def handler(event, db):
         for what in ("collect", "notify", "file"):
-            tx.request(made.collect, f"{event.data.id}/{what}", CHARGE)
+            made.collect.later(db, f"{event.data.id}/{what}", CHARGE)
 
     with shop(ledger_db, handler) as made:
         for _ in range(2):
@@ -142,7 +138,7 @@ def test_one_event_may_ask_for_three_effects_and_its_redelivery_adds_none(ledger
 def test_a_handler_that_is_killed_before_its_commit_leaves_nothing_and_runs_again(
     ledger_db: LedgerDb,
 ):
-    with shop(ledger_db, lambda tx, event: request_and_bill(made, tx, event)) as made:
+    with shop(ledger_db, lambda event, db: request_and_bill(made, event, db)) as made:
         made.receive("i1")
         with pytest.raises(Killed):
             work(made, note=killing("crash-7"))
@@ -154,7 +150,7 @@ def test_a_handler_that_is_killed_before_its_commit_leaves_nothing_and_runs_agai
 
 
 def test_work_that_comes_up_again_after_its_commit_finds_the_done_mark(ledger_db: LedgerDb):
-    with shop(ledger_db, lambda tx, event: request_and_bill(made, tx, event)) as made:
+    with shop(ledger_db, lambda event, db: request_and_bill(made, event, db)) as made:
         made.receive("i1")
         with pytest.raises(Killed):
             work(made, note=killing("crash-8"))
@@ -172,7 +168,7 @@ def test_work_that_comes_up_again_after_its_commit_finds_the_done_mark(ledger_db
 
 def test_two_workers_that_hold_one_event_run_its_handler_once(ledger_db: LedgerDb):
     """The first one's lease ended while it was alive."""
-    with shop(ledger_db, lambda tx, event: request_and_bill(made, tx, event)) as made:
+    with shop(ledger_db, lambda event, db: request_and_bill(made, event, db)) as made:
         made.receive("i1")
 
         async def both() -> None:
@@ -193,7 +189,7 @@ def test_two_workers_that_hold_one_event_run_its_handler_once(ledger_db: LedgerD
 def test_a_commit_whose_answer_is_lost_is_looked_up_and_counts_only_if_it_was_not_kept(
     ledger_db: LedgerDb, monkeypatch, is_kept: bool
 ):
-    with shop(ledger_db, lambda tx, event: request_and_bill(made, tx, event)) as made:
+    with shop(ledger_db, lambda event, db: request_and_bill(made, event, db)) as made:
         made.receive("i1")
         real = ledger_database.transact
 
@@ -224,8 +220,8 @@ def test_a_row_grows_by_ten_exactly_once_though_the_process_is_killed(
 ):
     """A real process, killed by the system after its statement, before and after the commit."""
 
-    def grow(tx, _event):
-        tx.conn.execute(update(bills).values(cents=bills.c.cents + 10))
+    def grow(_event, db):
+        db.execute(update(bills).values(cents=bills.c.cents + 10))
 
     with shop(ledger_db, grow) as made:
         with made.engine.begin() as conn:
@@ -244,11 +240,11 @@ def test_one_handlers_failure_does_not_run_another_again(ledger_db: LedgerDb):
     others: list[str] = []
 
     def declare(made):
-        made.ledger.on(made.producer, "invoice.finalized", name="tell")(
-            lambda _tx, event: others.append(event.data.id)
-        )
+        @made.source.on(TYPE)
+        def tell(event: ReceivedEvent, db: Session):
+            others.append(event.id)
 
-    def failing(_tx, _event):
+    def failing(_event, _db):
         raise ValueError("not today")
 
     with shop(ledger_db, failing, declare=declare) as made:
@@ -257,7 +253,10 @@ def test_one_handlers_failure_does_not_run_another_again(ledger_db: LedgerDb):
             work(made)
         assert others == ["i1"]
         states = {row.destination: row.state for row in made.outbox() if row.kind == "handle"}
-        assert states == {"handler:bill": "parked", "handler:tell": "done"}
+        assert states == {
+            f"handler:shop.bill/{TYPE}": "parked",
+            f"handler:shop.tell/{TYPE}": "done",
+        }
 
 
 def test_a_handlers_orm_session_writes_in_its_transaction(ledger_db: LedgerDb):
@@ -269,9 +268,9 @@ def test_a_handlers_orm_session_writes_in_its_transaction(ledger_db: LedgerDb):
         id: Mapped[str] = mapped_column(primary_key=True)
         cents: Mapped[int]
 
-    def handler(tx, event):
-        tx.session.add(Bill(id=event.data.id, cents=event.data.cents))
-        tx.session.commit()
+    def handler(event, db):
+        db.add(Bill(id=event.data.id, cents=event.data.cents))
+        db.commit()
         if len(made.seen) == 1:
             raise ValueError("after the session's own commit")
 
@@ -287,8 +286,8 @@ def test_a_handlers_orm_session_writes_in_its_transaction(ledger_db: LedgerDb):
 
 
 def test_a_handler_that_fails_comes_again_and_its_writes_are_present_once(ledger_db: LedgerDb):
-    def handler(tx, event):
-        bill_row(tx, event)
+    def handler(event, db):
+        bill_row(event, db)
         if len(made.seen) < 3:
             raise ValueError(f"not ready ({len(made.seen)})")
 
@@ -304,7 +303,7 @@ def test_a_handler_that_fails_comes_again_and_its_writes_are_present_once(ledger
 
 
 def test_a_failed_handler_waits_longer_each_time(ledger_db: LedgerDb):
-    def handler(_tx, _event):
+    def handler(_event, _db):
         raise ValueError("no")
 
     slow = HandlingSettings(backoff_us=10_000_000, backoff_max_us=25_000_000, tries_max=9)
@@ -325,10 +324,10 @@ def test_a_failed_handler_waits_longer_each_time(ledger_db: LedgerDb):
 
 
 def test_a_handler_that_always_fails_is_set_aside_with_review_and_alert(ledger_db: LedgerDb):
-    def handler(tx, event):
+    def handler(event, db):
         if event.id == "bad":
             raise ValueError("poison")
-        bill_row(tx, event)
+        bill_row(event, db)
 
     with shop(ledger_db, handler) as made:
         made.receive("bad")
@@ -345,7 +344,7 @@ def test_a_handler_that_always_fails_is_set_aside_with_review_and_alert(ledger_d
 
 
 def test_a_failure_whose_text_no_database_could_hold_is_counted_and_set_aside(ledger_db: LedgerDb):
-    def handler(tx, event):
+    def handler(event, db):
         raise ValueError("no customer '\0\ud800'")
 
     with shop(ledger_db, handler) as made:
@@ -357,24 +356,24 @@ def test_a_failure_whose_text_no_database_could_hold_is_counted_and_set_aside(le
         assert open_kinds(made) == ["handler_poison"]
 
 
-def mismatching(made: Shop, tx: Any, event: Any) -> None:
-    bill_row(tx, event)
-    tx.request(made.collect, "known", Charge("i1", 1300))
+def mismatching(made: Shop, event: Any, db: Session) -> None:
+    bill_row(event, db)
+    made.collect.later(db, "known", Charge("i1", 1300))
 
 
-def conflicting(made: Shop, tx: Any, event: Any) -> None:
-    bill_row(tx, event)
-    tx.request(made.ordered, "other", CHARGE, order=Order("i1", version=1))
+def conflicting(made: Shop, event: Any, db: Session) -> None:
+    bill_row(event, db)
+    made.ordered.later(db, "other", "i1", 1)
 
 
 @pytest.mark.parametrize(
     ("handler", "kind"), [(mismatching, "effect_payload_conflict"), (conflicting, "order_conflict")]
 )
 def test_a_conflict_of_effects_is_set_aside_at_once(ledger_db: LedgerDb, handler, kind: str):
-    with shop(ledger_db, lambda tx, event: handler(made, tx, event)) as made:
-        with begun(made.ledger) as tx:
-            tx.request(made.collect, "known", CHARGE)
-            tx.request(made.ordered, "first", CHARGE, order=Order("i1", version=1))
+    with shop(ledger_db, lambda event, db: handler(made, event, db)) as made:
+        with made.sessions.begin() as db:
+            made.collect.later(db, "known", CHARGE)
+            made.ordered.later(db, "first", "i1", 1)
         made.receive("e1")
         work(made)
         assert row_of(made).state == "parked"
@@ -383,46 +382,41 @@ def test_a_conflict_of_effects_is_set_aside_at_once(ledger_db: LedgerDb, handler
         assert work(made) == 0
 
 
-def returns_a_number(_tx, _event):
-    return 5
-
-
-def returns_a_coroutine(_tx, _event):
+def returns_a_coroutine(_event, _db):
     return asyncio.sleep(0)
 
 
-def exits(_tx, _event):
+def exits(_event, _db):
     raise SystemExit(3)
 
 
-def is_cancelled(_tx, _event):
+def is_cancelled(_event, _db):
     raise asyncio.CancelledError("stop")
 
 
-def commits(tx, event):
-    bill_row(tx, event)
-    tx.conn.commit()
+def commits(event, db):
+    bill_row(event, db)
+    db.connection().commit()
 
 
-def rolls_back(tx, event):
-    bill_row(tx, event)
-    tx.conn.rollback()
+def rolls_back(event, db):
+    bill_row(event, db)
+    db.connection().rollback()
 
 
-def breaks_the_transaction(tx, event):
+def breaks_the_transaction(event, db):
     """Swallows a database error; PostgreSQL then keeps nothing, and would say so to nobody."""
-    bill_row(tx, event)
+    bill_row(event, db)
     with suppress(DBAPIError):
-        bill_row(tx, event)
-    if not tx.conn.dialect.name.startswith("postgres"):
+        bill_row(event, db)
+    if not db.connection().dialect.name.startswith("postgres"):
         raise ValueError("SQLite goes on after a failed statement")
 
 
 @pytest.mark.parametrize(
     ("handler", "reason"),
     [
-        (returns_a_number, "returned int"),
-        (returns_a_coroutine, "returned coroutine"),
+        (returns_a_coroutine, "unfinished coroutine"),
         (exits, "SystemExit: 3"),
         (is_cancelled, "CancelledError: stop"),
         (commits, "do not commit"),
@@ -447,8 +441,8 @@ def test_an_event_stays_with_a_reason_whatever_its_handler_does(
 def test_a_serialization_failure_runs_the_handler_again_at_once_and_counts_no_try(
     ledger_db: LedgerDb,
 ):
-    def handler(tx, event):
-        bill_row(tx, event)
+    def handler(event, db):
+        bill_row(event, db)
         if len(made.seen) < 3:
             raise RetryTransactionError("run it again")
 
@@ -462,15 +456,15 @@ def test_a_serialization_failure_runs_the_handler_again_at_once_and_counts_no_tr
 
 def test_a_handler_that_is_no_longer_declared_keeps_its_events(ledger_db: LedgerDb):
     def declare(made):
-        made.ledger.on(made.producer, "invoice.finalized", name="gone")(lambda _tx, _event: None)
+        made.source.on(TYPE, name="gone")(ignore)
 
     with shop(ledger_db, declare=declare) as before:
         before.receive("i1")
     with shop(ledger_db) as made:
         assert work(made) == 1
         rows = {row.destination: row for row in made.outbox()}
-        assert rows["handler:bill"].state == "done"
-        left = rows["handler:gone"]
+        assert rows[f"handler:shop.bill/{TYPE}"].state == "done"
+        left = rows[f"handler:shop.gone/{TYPE}"]
         assert (left.state, left.tries) == ("queued", 0)
         assert work(made) == 0, "it does not keep everybody busy"
 
@@ -481,18 +475,22 @@ def test_what_a_release_has_no_function_for_is_one_matter_and_names_that_release
     """Guards against two cards for one event, of which one says for ever that it is being done."""
 
     def declare(made):
-        made.ledger.on(made.producer, "invoice.finalized", name="gone")(lambda _tx, _event: None)
+        made.source.on(TYPE, name="gone")(ignore)
 
     with shop(ledger_db, declare=declare) as before:
         before.receive("i1")
-        (id,) = [row.outbox_id for row in before.outbox() if row.destination == "handler:gone"]
+        (id,) = [
+            row.outbox_id
+            for row in before.outbox()
+            if row.destination == f"handler:shop.gone/{TYPE}"
+        ]
     about = {"subject_kind": "outbox", "subject_id": str(id), "severity": "warning", "note": ""}
     failed = reviews.Review(kind="handler_poison", **about)
     ledger_db.transact(lambda conn: reviews.open_review(ledger_db.on(conn), failed))
     monkeypatch.setenv("LANDED_RELEASE", "4f2c")
     with shop(ledger_db) as made:
         ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
-        asyncio.run(made.ledger.worker().run_until_idle())
+        asyncio.run(made.landed.worker().run_until_idle())
     monkeypatch.setenv("LANDED_RELEASE", "the next one")
     found = read(ledger_db.engine, lambda c: Todo(ledger_db.on(c)).page()[0])
     (entry,) = [entry for entry in found if entry["about"] == "i1"]
@@ -501,14 +499,14 @@ def test_what_a_release_has_no_function_for_is_one_matter_and_names_that_release
 
 def test_a_handler_that_was_renamed_handles_what_waits_under_its_old_name(ledger_db: LedgerDb):
     def declare(made):
-        made.ledger.on(made.producer, "invoice.finalized", name="old")(lambda _tx, _event: None)
+        made.source.on(TYPE, name="old")(ignore)
 
     seen: list[str] = []
 
     def renamed(made):
-        made.ledger.on(made.producer, "invoice.finalized", name="new", aliases=["old"])(
-            lambda _tx, event: seen.append(event.data.id)
-        )
+        @made.source.on(TYPE, aliases=["old"])
+        def new(event: ReceivedEvent, db: Session):
+            seen.append(event.id)
 
     with shop(ledger_db, declare=declare) as before:
         before.receive("i1")
@@ -524,14 +522,14 @@ def test_a_handler_that_hangs_is_left_behind_and_can_write_nothing_later(
 ):
     release, ended = threading.Event(), threading.Event()
 
-    def handler(tx, event):
-        bill_row(tx, event)
+    def handler(event, db):
+        bill_row(event, db)
         if len(made.seen) > 1:
             return
         try:
             release.wait(60)
             if writes:
-                tx.conn.execute(insert(bills).values(id="late", cents=1))
+                db.execute(insert(bills).values(id="late", cents=1))
         finally:
             ended.set()
 
@@ -564,12 +562,12 @@ def test_a_handler_in_a_statement_without_end_is_cut_off_and_the_worker_lives(le
     endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n"
     ended = threading.Event()
 
-    def handler(tx, event):
-        bill_row(tx, event)
+    def handler(event, db):
+        bill_row(event, db)
         if len(made.seen) > 1:
             return
         try:
-            tx.conn.execute(text(endless))
+            db.execute(text(endless))
         finally:
             ended.set()
 
@@ -598,7 +596,7 @@ def test_claims_that_might_end_before_their_handlers_do_are_given_back(ledger_db
 
 
 def test_a_run_that_may_cause_no_more_effects_is_paused_and_its_item_kept(ledger_db: LedgerDb):
-    with shop(ledger_db, lambda tx, event: request_and_bill(made, tx, event)) as made:
+    with shop(ledger_db, lambda event, db: request_and_bill(made, event, db)) as made:
 
         def begin(conn):
             plan = runs.RunPlan(
@@ -628,7 +626,7 @@ def test_a_run_that_may_cause_no_more_effects_is_paused_and_its_item_kept(ledger
 def test_a_handler_that_opens_a_connection_is_found_and_set_aside(ledger_db: LedgerDb):
     with socket.create_server(("127.0.0.1", 0)) as bank:
 
-        def handler(_tx, _event):
+        def handler(_event, _db):
             with socket.socket() as opened:
                 opened.connect(bank.getsockname())
 
@@ -654,7 +652,7 @@ async def test_events_of_one_serial_key_are_handled_one_at_a_time_in_receipt_ord
     running: list[str] = []
     met: list[tuple[str, ...]] = []
 
-    def handler(_tx, event):
+    def handler(event, _db):
         running.append(event.id)
         met.append(tuple(id for id in running if id[0] == event.id[0]))
         try:
@@ -683,7 +681,7 @@ async def test_events_of_one_serial_key_are_handled_one_at_a_time_in_receipt_ord
 
 
 def test_an_event_set_aside_holds_up_its_serial_key_and_no_other(ledger_db: LedgerDb):
-    def handler(_tx, event):
+    def handler(event, _db):
         if event.id == "a1":
             raise ValueError("poison")
 
@@ -704,45 +702,32 @@ def test_a_settlement_handler_that_crashes_three_times_writes_once(ledger_db: Le
     seen: list[Any] = []
 
     def declare(made):
-        @made.collect.settled
-        def paid(tx, done):
+        @made.collect.done
+        def paid(done: Result, db: Session):
             seen.append(done)
-            tx.conn.execute(insert(bills).values(id=done.effect_key, cents=1))
+            db.execute(insert(bills).values(id=done.key, cents=1))
             if len(seen) <= 3:
                 raise ValueError("crash")
 
     with shop(ledger_db, declare=declare) as made:
-        with begun(made.ledger) as tx:
-            ref = tx.request(made.collect, "one", CHARGE)
-        delays = Delays(settled_handlers=tuple(made.collect.settled_handlers))
-        made.db.transact(
-            lambda conn: attempted(
-                made.ledger_context.on(conn),
-                ref.effect_id,
-                Success(b"receipt 7", "ch_1", "200"),
-                ACME,
-                delays,
-            )
-        )
+        with made.sessions.begin() as db:
+            made.collect.later(db, "one", CHARGE)
+        made.confirm("one", b'{"receipt": 7}')
         for _ in range(4):
             assert work(made, settings=HandlingSettings(backoff_us=0, tries_max=9)) == 1
         assert work(made) == 0
         assert len(seen) == 4
         assert made.billed() == {"one": 1}
-        assert (seen[0].state.value, seen[0].result, seen[0].recipient_ref) == (
-            "confirmed",
-            b"receipt 7",
-            "ch_1",
-        )
+        assert (seen[0].state, seen[0].value) == ("confirmed", {"receipt": 7})
 
 
 @pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
 def test_a_handler_is_bounded_by_the_server_too(ledger_db: LedgerDb):
     """A worker that stands still cannot hold its locks for ever."""
 
-    def handler(tx, _event):
+    def handler(_event, db):
         if len(made.seen) == 1:
-            tx.conn.execute(text("SELECT pg_sleep(60)"))
+            db.execute(text("SELECT pg_sleep(60)"))
 
     with shop(ledger_db, handler) as made:
         made.receive("i1")
@@ -757,7 +742,7 @@ def test_a_lease_is_renewed_while_a_handler_runs_and_ends_with_its_worker(ledger
     settings = replace(QUICK, takeover_s=0.3)
     taken: list[Any] = []
 
-    def handler(_tx, event):
+    def handler(event, _db):
         if ledger_db.is_postgres and not taken:
             taken.append(event)
             deadline = made.ledger_context.clock.monotonic_ms() + 1000

@@ -9,65 +9,63 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import pytest
-from sqlalchemy import create_engine, event, insert, select
+from sqlalchemy import Connection, create_engine, event, insert, select
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session
 
 from landed.effects.database.session import configure_sqlite
 from landed.effects.database.tables import effects, order_heads, outbox, schedule
 from landed.effects.errors import NotInTransactionError, RetryTransactionError
-from landed.webhooks import Order
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.declarations import Charge, Shop, bills, shop
 from tests.both_databases.worker_lives import counts
+from tests.support.async_drivers import ASYNC_DRIVERS
+from tests.support.async_drivers import async_url as driver_url
 
 CHARGE = Charge("i1", 1200)
 
 
-def write(made: Shop, tx: Any) -> None:
-    tx.request(made.collect, "i1/collect", CHARGE)
-    tx.request(made.ordered, "i1/remind/1", CHARGE, order=Order("i1", version=1))
-    tx.publish("billing.invoice.opened", {"id": "i1"}, key="i1")
+def write(made: Shop, db: Session) -> None:
+    made.collect.later(db, "i1/collect", CHARGE)
+    made.ordered.later(db, "i1/remind/1", "i1", 1)
+    made.bus.publish(db, "billing.invoice.opened", {"id": "i1"}, key="i1")
+
+
+def enqueue(made: Shop, conn: Connection) -> bool:
+    """Enqueue the key ``one`` in a connection's transaction, and return whether it is new."""
+    with Session(conn) as db:
+        return made.collect.later(db, "one", CHARGE).created
+
+
+@asynccontextmanager
+async def users_transaction(made: Shop, kind: str, *, keeps: bool) -> AsyncIterator[Any]:
+    """Write in a transaction that the application begins, and commits or rolls back."""
+    if kind.startswith("async"):
+        engine = create_async_engine(async_url(made.db))
+        try:
+            async with engine.connect() as conn, AsyncSession(conn) as db:
+                owner: Any = db if kind == "async session" else conn
+                await owner.begin()
+                await owner.execute(insert(bills).values(id="i1", cents=1))
+                await db.run_sync(lambda session: write(made, session))
+                yield
+                await (owner.commit() if keeps else owner.rollback())
+        finally:
+            await engine.dispose()
+        return
+    with made.sessions.kw["bind"].connect() as conn, Session(conn) as db:
+        owner = db if kind == "session" else conn
+        owner.begin()
+        owner.execute(insert(bills).values(id="i1", cents=1))
+        write(made, db)
+        yield
+        owner.commit() if keeps else owner.rollback()
 
 
 def async_url(db: LedgerDb) -> str:
     if db.is_postgres:
         return "postgresql+psycopg" + db.url[db.url.index("://") :]
     return db.url.replace("sqlite:", "sqlite+aiosqlite:")
-
-
-@asynccontextmanager
-async def users_transaction(made: Shop, kind: str, *, keeps: bool) -> AsyncIterator[Any]:
-    """Write in the user's own transaction of each kind, committed or rolled back by the user."""
-    if kind.startswith("async"):
-        engine = create_async_engine(async_url(made.db))
-        try:
-            async with engine.connect() as conn:
-                await conn.begin()
-                target: Any = conn
-                if kind == "async session":
-                    target = AsyncSession(bind=conn, join_transaction_mode="control_fully")
-                    await target.begin()
-                await conn.execute(insert(bills).values(id="i1", cents=1))
-                await target.run_sync(lambda mine: write(made, made.ledger.join(mine)))
-                yield
-                await (target.commit() if keeps else target.rollback())
-                await target.close()
-        finally:
-            await engine.dispose()
-        return
-    engine = made.db.open()
-    with engine.connect() as conn:
-        conn.begin()
-        target = conn
-        if kind == "session":
-            target = Session(bind=conn, join_transaction_mode="control_fully")
-            target.begin()
-        conn.execute(insert(bills).values(id="i1", cents=1))
-        write(made, made.ledger.join(target))
-        yield
-        target.commit() if keeps else target.rollback()
-        target.close()
 
 
 KINDS = ["connection", "session", "async connection", "async session"]
@@ -103,15 +101,14 @@ async def test_what_is_written_in_a_users_transaction_is_kept_with_it(
 
 def test_a_savepoint_takes_its_effects_and_numbers_with_it(ledger_db: LedgerDb):
     with shop(ledger_db) as made:
-        with made.engine.begin() as conn:
-            tx = made.ledger.join(conn)
-            tx.request(made.collect, "kept", CHARGE)
-            tx.publish("a", {}, key="i1")
-            nested = conn.begin_nested()
-            tx.request(made.collect, "gone", CHARGE)
-            tx.publish("b", {}, key="i1")
+        with made.sessions.begin() as db:
+            made.collect.later(db, "kept", CHARGE)
+            made.bus.publish(db, "a", {}, key="i1")
+            nested = db.begin_nested()
+            made.collect.later(db, "gone", CHARGE)
+            made.bus.publish(db, "b", {}, key="i1")
             nested.rollback()
-            tx.publish("c", {}, key="i1")
+            made.bus.publish(db, "c", {}, key="i1")
         with made.engine.connect() as conn:
             assert list(conn.execute(select(effects.c.effect_key)).scalars()) == ["kept"]
             sent = conn.execute(select(outbox.c.type, outbox.c.order_seq).order_by("order_seq"))
@@ -158,10 +155,10 @@ def listening(engine: Any):
 
 
 def test_joining_begins_and_ends_nothing(ledger_db: LedgerDb):
-    with shop(ledger_db) as made, made.engine.connect() as conn:
+    with shop(ledger_db) as made, made.engine.connect() as conn, Session(conn) as db:
         transaction = conn.begin()
         with listening(made.engine) as heard:
-            write(made, made.ledger.join(conn))
+            write(made, db)
         assert heard.ends == []
         assert heard.statements, "the listener hears"
         words = ("BEGIN", "COMMIT", "ROLLBACK", "SAVEPOINT", "RELEASE", "SET ", "SELECT SET_CONFIG")
@@ -170,33 +167,24 @@ def test_joining_begins_and_ends_nothing(ledger_db: LedgerDb):
         transaction.rollback()
 
 
-async def test_joining_outside_a_transaction_is_refused(ledger_db: LedgerDb):
+@pytest.mark.parametrize(("ledger_db", "driver"), ASYNC_DRIVERS, indirect=["ledger_db"])
+async def test_every_driver_is_joined_unless_it_is_in_autocommit(ledger_db: LedgerDb, driver: str):
+    engine = create_async_engine(driver_url(ledger_db.url, driver))
     with shop(ledger_db) as made:
-        with made.engine.connect() as conn, pytest.raises(NotInTransactionError, match="begin"):
-            made.ledger.join(conn)
-        with Session(made.engine) as session, pytest.raises(NotInTransactionError, match="begin"):
-            made.ledger.join(session)
-        engine = create_async_engine(async_url(ledger_db))
-        async with engine.connect() as conn:
-            with pytest.raises(NotInTransactionError, match="begin"):
-                await conn.run_sync(made.ledger.join)
-        await engine.dispose()
+        async with AsyncSession(engine) as db, db.begin():
+            await made.collect.later(db, "kept", CHARGE)
+        assert await made.collect.get("kept") is not None
+        async with AsyncSession(engine.execution_options(isolation_level="AUTOCOMMIT")) as db:
+            with pytest.raises(NotInTransactionError, match="autocommit"):
+                await made.collect.later(db, "one", CHARGE)
+    await engine.dispose()
 
 
-async def test_joining_a_connection_in_autocommit_is_refused(ledger_db: LedgerDb):
+def test_a_session_in_autocommit_is_rejected(ledger_db: LedgerDb):
     with shop(ledger_db) as made:
-        engine = create_engine(async_url(ledger_db).replace("+aiosqlite", ""))
-        with engine.connect().execution_options(isolation_level="AUTOCOMMIT") as conn:
-            conn.begin()
-            with pytest.raises(NotInTransactionError, match="autocommit"):
-                made.ledger.join(conn)
-        engine.dispose()
-        there = create_async_engine(async_url(ledger_db), isolation_level="AUTOCOMMIT")
-        async with there.connect() as conn:
-            await conn.begin()
-            with pytest.raises(NotInTransactionError, match="autocommit"):
-                await conn.run_sync(made.ledger.join)
-        await there.dispose()
+        engine = made.sessions.kw["bind"].execution_options(isolation_level="AUTOCOMMIT")
+        with Session(engine) as db, pytest.raises(NotInTransactionError, match="autocommit"):
+            made.collect.later(db, "one", CHARGE)
 
 
 @pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
@@ -209,12 +197,12 @@ def test_two_transactions_that_request_one_key_share_one_effect(ledger_db: Ledge
         first.begin()
         second.begin()
         second.execute(select(bills)).all()  # takes its snapshot
-        ours = made.ledger.join(first).request(made.collect, "one", CHARGE)
+        assert enqueue(made, first)
         answers: list[Any] = []
 
         def ask() -> None:
             try:
-                answers.append(made.ledger.join(second).request(made.collect, "one", CHARGE))
+                answers.append(enqueue(made, second))
             except RetryTransactionError as e:
                 answers.append(e)
 
@@ -224,15 +212,14 @@ def test_two_transactions_that_request_one_key_share_one_effect(ledger_db: Ledge
         first.commit()
         waiting.join(60)
         if level == "READ COMMITTED":
-            assert answers[0].effect_id == ours.effect_id
+            assert answers == [False]
             second.commit()
         else:
             assert isinstance(answers[0], RetryTransactionError)
             assert answers[0].__cause__ is not None, "the original is inside"
             second.rollback()
             with engine.begin() as again:
-                found = made.ledger.join(again).request(made.collect, "one", CHARGE)
-            assert found.effect_id == ours.effect_id
+                assert not enqueue(made, again)
         first.close()
         second.close()
         engine.dispose()
@@ -268,7 +255,7 @@ def test_a_deferred_transaction_that_read_first_must_begin_again(ledger_db: Ledg
             with made.engine.begin() as other:
                 other.execute(insert(bills).values(id="other", cents=1))
             with pytest.raises(RetryTransactionError, match="BEGIN IMMEDIATE"):
-                made.ledger.join(conn).request(made.collect, "one", CHARGE)
+                enqueue(made, conn)
             conn.rollback()
         deferred.dispose()
         with made.engine.connect() as conn:
@@ -287,7 +274,7 @@ def test_an_immediate_transaction_waits_and_succeeds(ledger_db: LedgerDb):
             begun.set()
             with mine.begin() as conn:
                 conn.execute(select(bills)).all()
-                done.append(made.ledger.join(conn).request(made.collect, "one", CHARGE))
+                done.append(enqueue(made, conn))
 
         with made.engine.begin() as other:
             other.execute(insert(bills).values(id="other", cents=1))
@@ -296,5 +283,5 @@ def test_an_immediate_transaction_waits_and_succeeds(ledger_db: LedgerDb):
             begun.wait(60)
             assert done == []
         waiting.join(60)
-        assert done[0].is_created
+        assert done == [True]
         mine.dispose()

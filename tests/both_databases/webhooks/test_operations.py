@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import importlib
-import json
 import re
 import signal
 import subprocess
@@ -16,18 +15,18 @@ from typing import Any
 from uuid import UUID
 
 import pytest
-from sqlalchemy import func, select, update
-from sqlalchemy.orm import Session
+from sqlalchemy import create_engine, func, select, update
+from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.pool import NullPool
 
+from landed import Landed
 from landed.cli import app as door_of_cli
 from landed.cli import log_lines
 from landed.effects.database.tables import attempts, effects, outbox, quarantine, reviews, schedule
 from landed.effects.database.tables import receipts as receipt_rows
-from landed.effects.publishing.sink import Delivered, NotDelivered, OutgoingMessage
 from landed.effects.rules.states import EffectState
 from landed.shared.clock import SystemClock
 from landed.testing import FaultyRecipient
-from landed.webhooks import Ledger
 from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
 from landed.webhooks.operations.housekeeping import Housekeeper
 from landed.webhooks.records import receipts
@@ -41,7 +40,7 @@ from tests.support.lines import next_line
 
 __all__ = ["bank", "bus"]  # fixtures
 
-pytestmark = pytest.mark.real_loop
+pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
 
 
 def count(db: LedgerDb, table: Any, *conditions: Any) -> int:
@@ -59,14 +58,10 @@ class Pager:
         self.is_down = True
         self.got: list[dict[str, Any]] = []
 
-    async def send(self, message: OutgoingMessage) -> Delivered | NotDelivered:
+    async def page(self, incident: dict[str, Any]) -> None:
         if self.is_down:
-            return NotDelivered("nobody answers")
-        self.got.append(json.loads(message.data))
-        return Delivered({})
-
-    async def close(self) -> None:
-        """Nothing is open."""
+            raise ConnectionError("the pager is down")
+        self.got.append(incident)
 
 
 @pytest.mark.parametrize("events", [500, pytest.param(10_000, marks=pytest.mark.long)])
@@ -74,9 +69,10 @@ async def test_alerts_that_do_not_get_out_hold_up_no_receipt_and_are_few(
     ledger_db: LedgerDb, events: int
 ):
     pager = Pager()
-    ledger = Ledger(LEDGER, ledger_db.url, digest_key=DIGEST_KEY)
-    ledger.alerts(pager)
-    await ledger.start()
+    landed = Landed(LEDGER, sessionmaker(create_engine(ledger_db.url, poolclass=NullPool)))
+    landed.on_incident(pager.page)
+    await landed.start()
+    runtime = landed.runtime
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "unknown.v1")
     for start in range(0, events, 250):
         group = [
@@ -86,7 +82,7 @@ async def test_alerts_that_do_not_get_out_hold_up_no_receipt_and_are_few(
             lambda conn, group=group: receipts.keep(ledger_db.on(conn), group)
         )
         assert {one.disposition for one in taken} == {"quarantined"}
-    worker = ledger.worker(queues=["alert", "housekeeping"])
+    worker = landed.worker(queues=["alert", "housekeeping"])
     await worker.run_until_idle(rounds_max=5)
     raised = [count for count in (1, 10, 100, 1000, 10_000) if count <= events]
     assert count(ledger_db, receipt_rows) == count(ledger_db, quarantine) == events
@@ -100,22 +96,22 @@ async def test_alerts_that_do_not_get_out_hold_up_no_receipt_and_are_few(
             update(outbox).values(created_at=outbox.c.created_at - an_hour_us)
         )
     )
-    later = ledger.worker(queues=["alert", "housekeeping"])
+    later = landed.worker(queues=["alert", "housekeeping"])
     await later.run_until_idle(rounds_max=5)
     assert not later.health()["is_healthy"], "nobody was told for an hour"
     assert later.health()["alert_age_s"] >= 3600
 
     pager.is_down = False
     ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
-    mended = ledger.worker(queues=["alert", "housekeeping"])
+    mended = landed.worker(queues=["alert", "housekeeping"])
     await mended.run_until_idle(rounds_max=50)
-    assert sorted(alert["count"] for alert in pager.got) == raised
+    assert [incident["count"] for incident in pager.got] == [events] * len(raised)
     (housekeeper,) = [agent for agent in mended.agents if isinstance(agent, Housekeeper)]
     housekeeper._gauged_ms = None
     await housekeeper.run_once()
     assert mended.health()["is_healthy"]
-    invariants(ledger)
-    await ledger.aclose()
+    invariants(runtime)
+    await landed.close()
 
 
 # --- Logs ----------------------------------------------------------------------------------------

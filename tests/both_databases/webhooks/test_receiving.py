@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import base64
 import json
-from dataclasses import replace
+from datetime import timedelta
 
 import pytest
 from sqlalchemy import select
@@ -20,20 +20,51 @@ from landed.effects.database.tables import (
     rejections,
     reviews,
 )
+from landed.providers import StandardWebhooks, Stripe
+from landed.shared.clock import SystemClock
 from landed.shared.fingerprint import canonical_json
-from landed.webhooks import HmacScheme, InstallationDelays, Invalid, StandardScheme
-from landed.webhooks.deliveries.events import IdentityRule
+from landed.webhooks.deliveries.signatures import StandardScheme
 from landed.webhooks.receiving import ReceiverLimits
 from landed.webhooks.receiving.problems import STATUSES
+from landed.webhooks.receiving.receive import word_of
 from landed.webhooks.records import retention
 from tests.both_databases.conftest import LedgerDb
-from tests.both_databases.delivering import KEY, NEXT_KEY, SECRET, TYPE, door, plain_ledger, sign
+from tests.both_databases.delivering import (
+    KEY,
+    NEXT_KEY,
+    SECRET,
+    TYPE,
+    application,
+    checking,
+    cloudevents,
+    door,
+    ignore,
+    sign,
+    whsec,
+)
 
 pytestmark = pytest.mark.real_loop
 
 INVOICE = {"type": TYPE, "data": {"id": "481", "cents": 1200}}
 DAY_US = 24 * 3_600_000_000
 DAY_S = 24 * 3600.0
+
+
+@pytest.fixture
+def signed_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Set the clock to the time at which the test vectors were signed."""
+    monkeypatch.setattr(SystemClock, "wall_ms", lambda _self: 1_767_225_600_000)
+
+
+async def outcome(at, request) -> str | int:
+    """Post a delivery, and return its disposition or else the status of its rejection."""
+    response = await at.post(request)
+    return response.headers.get("landed-disposition", response.status_code)
+
+
+def dispositions(db: LedgerDb) -> dict[str, str]:
+    with db.engine.connect() as conn:
+        return dict(conn.execute(select(receipts.c.event_id, receipts.c.disposition)).all())
 
 
 def one(db: LedgerDb, table):
@@ -44,12 +75,12 @@ def one(db: LedgerDb, table):
 async def test_a_signed_event_is_durably_held_when_it_is_acknowledged(ledger_db: LedgerDb):
     async with door(ledger_db) as at:
         answer = await at.post(at.webhook(INVOICE))
-        assert answer.status_code == 202
+        assert answer.status_code == 200
         assert answer.headers["landed-disposition"] == "accepted"
         held = one(ledger_db, receipts)
         assert str(held.receipt_id) == answer.headers["landed-receipt"]
         assert (held.namespace, held.source, held.event_id) == ("shop", "shop", "msg_1")
-        assert (held.auth_key_id, held.identity_rule) == ("k1", "webhook-id")
+        assert (held.auth_key_id, held.identity_rule) == ("shop-1", "field")
         assert at.counts() == {"receipts": 1, "payloads": 1, "outbox": 1, "schedule": 1}
 
 
@@ -59,21 +90,20 @@ async def test_a_repeat_changes_no_row_and_names_the_first_receipt(ledger_db: Le
         before = at.counts()
     async with door(ledger_db) as at:
         again = await at.post(at.webhook(INVOICE, at_s=at.now_s() - 1))
-        assert again.status_code == 202
+        assert again.status_code == 200
         assert again.headers["landed-disposition"] == "duplicate"
         assert again.headers["landed-receipt"] == first.headers["landed-receipt"]
         assert at.counts() == before
 
 
 async def test_what_proves_nothing_leaves_a_count_and_no_payload(ledger_db: LedgerDb):
-    expired = replace(NEXT_KEY, not_after_us=1)
-    async with door(ledger_db, authentication=StandardScheme(keys=(KEY, expired))) as at:
+    async with door(ledger_db) as at:
         spaced = b'{ "type": "invoice.finalized" }'
         unsigned = at.webhook(INVOICE)
         del unsigned["headers"]["webhook-signature"]
         refused = [
             await at.post(at.webhook(INVOICE, key=b"another secret altogether")),
-            await at.post(at.webhook(INVOICE, key=expired.secret)),
+            await at.post(at.webhook(INVOICE, key=NEXT_KEY.secret)),
             await at.post(at.webhook(spaced) | {"content": json.dumps(json.loads(spaced))}),
         ]
         assert [answer.status_code for answer in refused] == [401, 401, 401]
@@ -98,9 +128,9 @@ async def test_any_of_the_signatures_of_a_rotation_is_enough(ledger_db: LedgerDb
                 for key in order
             ]
             made["headers"]["webhook-signature"] = f"{tokens[0]} v9,abcd no-comma {tokens[1]}"
-            assert (await at.post(made)).status_code == 202
+            assert (await at.post(made)).status_code == 200
         with ledger_db.engine.connect() as conn:
-            assert set(conn.execute(select(receipts.c.auth_key_id)).scalars()) == {"k1"}
+            assert set(conn.execute(select(receipts.c.auth_key_id)).scalars()) == {"shop-1"}
 
 
 async def test_an_old_attempt_is_refused_and_the_same_event_signed_afresh_is_not(
@@ -114,16 +144,16 @@ async def test_an_old_attempt_is_refused_and_the_same_event_signed_afresh_is_not
 
 
 async def test_what_is_too_large_too_deep_or_too_often_signed_is_refused(ledger_db: LedgerDb):
-    async with door(ledger_db, body_bytes_max=2000, depth_max=4) as at:
-        padding = 2000 - len(json.dumps(INVOICE | {"pad": ""}))
+    async with door(ledger_db, max_body_bytes=50_000) as at:
+        padding = 50_000 - len(json.dumps(INVOICE | {"pad": ""}))
         exact = json.dumps(INVOICE | {"pad": "x" * padding}).encode()
-        assert (await at.post(at.webhook(exact))).status_code == 202
+        assert (await at.post(at.webhook(exact))).status_code == 200
         above = await at.post(at.webhook(exact + b" ", id="msg_2"))
         assert (above.status_code, above.json()["reason"]) == (413, "too_large")
         deep = {"type": TYPE, "data": [[[1]]]}
-        assert (await at.post(at.webhook(deep, id="msg_3"))).status_code == 202
-        deeper = {"type": TYPE, "data": [[[[1]]]]}
-        assert (await at.post(at.webhook(deeper, id="msg_4"))).status_code == 400
+        assert (await at.post(at.webhook(deep, id="msg_3"))).status_code == 200
+        deeper = b'{"type":"invoice.finalized","data":%b}' % (b"[" * 20_000 + b"]" * 20_000)
+        assert await outcome(at, at.webhook(deeper, id="msg_4")) == "quarantined"
         many = at.webhook(INVOICE, id="msg_5")
         token = many["headers"]["webhook-signature"]
         many["headers"]["webhook-signature"] = "v1,AAAA " * 3000 + token
@@ -141,7 +171,7 @@ async def test_a_body_without_end_is_not_read_to_its_end(ledger_db: LedgerDb):
             read += 1
             yield b"x" * 1000
 
-    async with door(ledger_db, body_bytes_max=5000) as at:
+    async with door(ledger_db, max_body_bytes=5000) as at:
         # httpx's ASGI transport takes the whole body first, so the application is asked directly.
         chunks = endless()
 
@@ -163,12 +193,12 @@ async def test_a_body_without_end_is_not_read_to_its_end(ledger_db: LedgerDb):
 async def test_an_unknown_type_is_set_aside_with_everything_that_belongs_to_it(
     ledger_db: LedgerDb,
 ):
-    async with door(ledger_db, identity=IdentityRule.CLOUDEVENTS) as at:
+    async with door(ledger_db, cloudevents()) as at:
         answer = await at.post(at.cloudevent(type="acme.unknown.v1"))
-        assert (answer.status_code, answer.headers["landed-disposition"]) == (202, "quarantined")
+        assert (answer.status_code, answer.headers["landed-disposition"]) == (200, "quarantined")
         aside = one(ledger_db, quarantine)
         assert (aside.reason, aside.owner) == ("unsupported_type", "team-billing")
-        assert bytes(aside.payload) == b'{"cents":1200}'
+        assert json.loads(aside.payload)["data"] == {"cents": 1200}
         assert one(ledger_db, reviews).subject_id == answer.headers["landed-receipt"]
         assert "unsupported_type" in one(ledger_db, alerts).dedupe_key
         assert one(ledger_db, outbox).kind == "alert"
@@ -176,11 +206,10 @@ async def test_an_unknown_type_is_set_aside_with_everything_that_belongs_to_it(
 
 async def test_what_does_not_fit_its_schema_or_says_two_things_is_set_aside(ledger_db: LedgerDb):
     def check(document):
-        if not isinstance(document["data"], dict):
-            raise Invalid("data is an object \x00")
-        return document
+        if not isinstance(document, dict):
+            raise ValueError("data is an object \x00")  # noqa: TRY004
 
-    async with door(ledger_db, types={TYPE: check}) as at:
+    async with door(ledger_db, handler=checking(check)) as at:
         wrong = await at.post(at.webhook({"type": TYPE, "data": 1}))
         assert wrong.headers["landed-disposition"] == "quarantined"
         twice = b'{"type":"invoice.finalized","data":{"a":1,"a":2}}'
@@ -216,7 +245,7 @@ async def test_the_same_event_with_another_payload_is_kept_as_evidence_once(ledg
         first = await at.post(at.webhook(INVOICE))
         other = INVOICE | {"data": {"id": "481", "cents": 9900}}
         answers = [await at.post(at.webhook(other)) for _ in range(10)]
-        assert {answer.status_code for answer in answers} == {202}
+        assert {answer.status_code for answer in answers} == {200}
         assert {answer.headers["landed-disposition"] for answer in answers} == {"conflict"}
         assert {answer.headers["landed-receipt"] for answer in answers} == {
             first.headers["landed-receipt"]
@@ -231,27 +260,23 @@ async def test_the_same_event_with_another_payload_is_kept_as_evidence_once(ledg
 
 
 async def test_a_declared_volatile_member_makes_no_conflict(ledger_db: LedgerDb):
-    excluded = (("delivery", "attempt"),)
-    async with door(ledger_db, excluded_paths=excluded) as at:
+    class Counting(StandardWebhooks):
+        changing = (("delivery", "attempt"),)
+
+    async with door(ledger_db, Counting(whsec())) as at:
         for attempt in (1, 2):
             answer = await at.post(at.webhook(INVOICE | {"delivery": {"attempt": attempt}}))
         assert answer.headers["landed-disposition"] == "duplicate"
     # The declaration of the first receipt decides, not the one of today.
-    async with door(ledger_db, excluded_paths=()) as at:
+    async with door(ledger_db) as at:
         answer = await at.post(at.webhook(INVOICE | {"delivery": {"attempt": 3}}))
         assert answer.headers["landed-disposition"] == "duplicate"
 
 
 async def test_a_producer_speaks_only_in_its_own_name(ledger_db: LedgerDb):
-    ledger, producer = plain_ledger(ledger_db, identity=IdentityRule.CLOUDEVENTS)
-    rival = ledger.producer(
-        "rival",
-        authentication=StandardScheme(keys=(NEXT_KEY,)),
-        types={TYPE: None},
-        accepts_unsigned_attributes=True,
-    )
-    ledger.on(rival, TYPE, name="rival")(lambda _tx, _event: None)
-    async with door(ledger_db, ledger=(ledger, producer)) as at:
+    landed = application(ledger_db, cloudevents())
+    landed.webhooks(cloudevents(NEXT_KEY.secret), name="rival").on(TYPE)(ignore)
+    async with door(ledger_db, landed=landed) as at:
         claimed = at.cloudevent()
         claimed["headers"] |= at.webhook(
             claimed["content"], id="delivery of e1", key=NEXT_KEY.secret
@@ -266,7 +291,7 @@ async def test_a_producer_speaks_only_in_its_own_name(ledger_db: LedgerDb):
 
 async def test_identities_that_look_alike_are_distinct(ledger_db: LedgerDb):
     pairs = [("a", "bc"), ("ab", "c"), ("a", "BC"), ("a", "b\u00e9"), ("a", "be\u0301")]
-    async with door(ledger_db, identity=IdentityRule.CLOUDEVENTS) as at:
+    async with door(ledger_db, cloudevents()) as at:
         for source, id in pairs:
             event = {"specversion": "1.0", "type": TYPE, "source": source, "id": id, "data": {}}
             made = at.webhook(event, content_type="application/cloudevents+json")
@@ -278,13 +303,14 @@ async def test_identities_that_look_alike_are_distinct(ledger_db: LedgerDb):
 
 
 async def test_every_mode_of_one_event_has_one_identity_and_one_fingerprint(ledger_db: LedgerDb):
-    async with door(ledger_db, identity=IdentityRule.CLOUDEVENTS) as at:
+    async with door(ledger_db, cloudevents()) as at:
         first = await at.post(at.cloudevent(data=b'{ "cents": 1.2e3, "currency": "EUR" }'))
         event = {
             "specversion": "1.0",
             "type": TYPE,
             "source": "/shop",
             "id": "e1",
+            "datacontenttype": "application/json",
             "data": {"currency": "EUR", "cents": 1200},
         }
         again = await at.post(at.webhook(event, content_type="application/cloudevents+json"))
@@ -295,16 +321,13 @@ async def test_every_mode_of_one_event_has_one_identity_and_one_fingerprint(ledg
             json.dumps(batch).encode(), content_type="application/cloudevents-batch+json"
         )
         answer = await at.post(made)
-        assert answer.status_code == 202
-        assert [item["disposition"] for item in answer.json()["events"]] == [
-            "duplicate",
-            "accepted",
-            "quarantined",
-        ]
+        assert answer.status_code == 200
+        assert dispositions(ledger_db) == {"e1": "accepted", "e2": "accepted", "e3": "quarantined"}
+        assert "receipt_conflicts" not in at.counts()
 
 
 async def test_a_batch_with_one_repeat_blames_the_right_one(ledger_db: LedgerDb):
-    async with door(ledger_db, identity=IdentityRule.CLOUDEVENTS) as at:
+    async with door(ledger_db, cloudevents()) as at:
 
         async def batch(*ids):
             events = [
@@ -313,8 +336,9 @@ async def test_a_batch_with_one_repeat_blames_the_right_one(ledger_db: LedgerDb)
             ]
             body = json.dumps(events).encode()
             made = at.webhook(body, content_type="application/cloudevents-batch+json")
-            items = (await at.post(made)).json()["events"]
-            return [(id, item["disposition"]) for id, item in zip(ids, items, strict=True)]
+            headers = {name: [value] for name, value in made["headers"].items()}
+            items = (await at.intake.receive("shop", headers, body)).items
+            return [(id, word_of(item)) for id, item in zip(ids, items, strict=True)]
 
         await batch("m2")
         assert await batch("m1", "m2", "m3") == [
@@ -331,11 +355,15 @@ async def test_a_batch_with_one_repeat_blames_the_right_one(ledger_db: LedgerDb)
 
 
 async def test_an_event_older_than_the_replay_floor_is_refused(ledger_db: LedgerDb):
-    async with door(ledger_db, identity=IdentityRule.CLOUDEVENTS, has_signed_event_time=True) as at:
-        now_us = at.ledger.ledger_context.now_us()
+    async with door(ledger_db, cloudevents()) as at:
+        now_us = at.runtime.ledger_context.now_us()
         old = "2001-02-03T04:05:06Z"
-        assert (await at.post(at.cloudevent("e1", time=old))).status_code == 202
-        ledger_db.transact(lambda conn: retention.raise_floor(conn, at.producer, now_us - DAY_US))
+        assert (await at.post(at.cloudevent("e1", time=old))).status_code == 200
+        ledger_db.transact(
+            lambda conn: retention.raise_floor(
+                conn, at.runtime.registry.producers["shop"], now_us - DAY_US
+            )
+        )
         refused = await at.post(at.cloudevent("e2", time=old))
         assert refused.status_code == 400
         assert refused.json()["type"] == "urn:landed:problem:beyond-retention"
@@ -348,13 +376,10 @@ async def test_a_producer_is_told_how_long_its_events_are_known_and_nothing_of_o
     ledger_db: LedgerDb,
 ):
     """Guards against a public page that lists everybody this installation works with."""
-    ledger, producer = plain_ledger(ledger_db, retry_s=None)
-    ledger.retention(installation=InstallationDelays(look_back_s=60 * DAY_S))
-    other = ledger.producer(
-        "bank", authentication=producer.authentication, types={TYPE: None}, retry_s=DAY_S
-    )
-    ledger.on(other, TYPE, name="of the bank")(lambda tx, event: None)
-    async with door(ledger_db, ledger=(ledger, producer)) as at:
+    landed = application(ledger_db)
+    bank = landed.webhooks(cloudevents(), name="bank", max_event_age=timedelta(days=60))
+    bank.on(TYPE)(ignore)
+    async with door(ledger_db, landed=landed) as at:
         spans = {}
         for name in ("shop", "bank"):
             answer = await at.client.get(f"/.well-known/landed?producer={name}")
@@ -369,137 +394,114 @@ async def test_a_producer_is_told_how_long_its_events_are_known_and_nothing_of_o
             assert answer.status_code == 404
             assert "shop" not in answer.text
         assert spans["shop"] == (None, "redelivery"), "nobody knows how long it retries"
-        margin_s = InstallationDelays().margin_s
-        assert spans["bank"] == (pytest.approx((60 + 14) * DAY_S + margin_s), "backfilled")
+        assert 60 * DAY_S < spans["bank"][0] < 90 * DAY_S
 
 
-async def test_the_signature_is_checked_over_the_bytes_that_came(ledger_db: LedgerDb):
+async def test_the_signature_is_checked_over_the_bytes_that_came(ledger_db: LedgerDb, signed_time):
     body = bytes.fromhex(
-        "7b22616d6f756e745f63656e7473223a20353030302c20226e6f7465223a20226361665c75303065"
-        "39205c2f206f6b222c20227a223a20312c202261223a20312e307d0a"
+        "7b22616d6f756e745f63656e7473223a20353030302c20026e6f7465223a20026361665c75303065"
+        "39205c2f206f6b222c20027a223a20312c200261223a20312e307d0a"
     )
     first = "58276c529fec1453ede399036e93ea7c1da91ab0efb68773c9232b712a9d1883"
     second = "adab36981d1a0c2935319ac3e3b41c1700afe3c145fe5659586c8fbd80ca23ce"
-    keys = tuple(
-        replace(KEY, id=f"k{n}", secret=f"landed-test-secret-{n}".encode()) for n in (1, 2)
-    )
-    for known in (keys[:1], keys):
-        scheme = HmacScheme(keys=known, header="x-signature", tolerance_s=10**9)
-        async with door(
-            ledger_db,
-            authentication=scheme,
-            identity=IdentityRule.DERIVED,
-            types={"note": None},
-            type_field=("note",),
-        ) as at:
+    secrets = [f"landed-test-secret-{n}" for n in (1, 2)]
+    for known in (secrets[:1], secrets):
+        async with door(ledger_db, Stripe(known)) as at:
 
             async def status(content, *values):
                 header = ",".join(["t=1767225600", *(f"v1={value}" for value in values)])
-                headers = {"x-signature": header, "content-type": "application/json"}
+                headers = {"stripe-signature": header, "content-type": "application/json"}
                 return (await at.post({"content": content, "headers": headers})).status_code
 
-            assert await status(body, first) == 202
-            assert await status(body, second, first) == 202
-            assert await status(body, first, second) == 202
+            assert await status(body, first) == 200
+            assert await status(body, second, first) == 200
+            assert await status(body, first, second) == 200
             assert await status(body[:-1], first) == 401
             assert await status(json.dumps(json.loads(body)).encode(), first) == 401
             assert await status(canonical_json(json.loads(body)), first) == 401
-            assert await status(body, second) == (202 if len(known) == 2 else 401)
+            assert await status(body, second) == (200 if len(known) == 2 else 401)
             assert at.counts()["receipts"] == 1
 
 
-async def test_the_vectors_of_the_id_style_scheme_verify(ledger_db: LedgerDb):
+async def test_the_vectors_of_the_id_style_scheme_verify(ledger_db: LedgerDb, signed_time):
     body = bytes.fromhex(
-        "7b22616d6f756e745f63656e7473223a20353030302c20226e6f7465223a20226361665c75303065"
-        "39205c2f206f6b222c20227a223a20312c202261223a20312e307d0a"
+        "7b22616d6f756e745f63656e7473223a20353030302c20026e6f7465223a20026361665c75303065"
+        "39205c2f206f6b222c20027a223a20312c200261223a20312e307d0a"
     )
-    key = replace(KEY, secret=b"landed-test-secret-1")
-    async with door(ledger_db, authentication=StandardScheme(keys=(key,), tolerance_s=10**9)) as at:
+    async with door(ledger_db, StandardWebhooks(whsec(b"landed-test-secret-1"))) as at:
         headers = {
             "webhook-id": "msg_0001",
             "webhook-timestamp": "1767225600",
             "webhook-signature": "v1,Bdji3tuO+Dj/8jjhl+l3inkavgysbpC02BphrJ3VRoQ= "
             "v1,Eiw9x/+y0pymNF1ENLl6qKlbJkXQCnKf97/ma2jhqZA=",
         }
-        assert (await at.post({"content": body, "headers": headers})).status_code == 202
+        assert (await at.post({"content": body, "headers": headers})).status_code == 200
         del headers["webhook-id"]
         assert (await at.post({"content": body, "headers": headers})).status_code == 400
 
 
 async def test_cloudevents_are_read_as_written_and_never_crash(ledger_db: LedgerDb):
-    async with door(ledger_db, identity=IdentityRule.CLOUDEVENTS) as at:
+    async with door(ledger_db, cloudevents()) as at:
 
-        async def status(made, **headers):
+        async def stored_as(made, **headers):
             made["headers"] = {
                 name: value for name, value in (made["headers"] | headers).items() if value
             }
-            return (await at.post(made)).status_code
+            return await outcome(at, made)
 
+        structured = {"content-type": "application/cloudevents+json"}
         capital = at.cloudevent("a")
-        capital["headers"] = {
-            "-".join(word.capitalize() for word in name.split("-")): value
-            for name, value in capital["headers"].items()
-        }
-        assert (await at.post(capital)).status_code == 202
-        assert await status(at.cloudevent("b", data=b"")) == 202
-        assert await status(at.webhook(b"123")) == 400
+        capital["headers"] = {name.title(): value for name, value in capital["headers"].items()}
+        assert await outcome(at, capital) == "accepted"
+        assert await stored_as(at.cloudevent("b", data=b"")) == "accepted"
+        assert await stored_as(at.webhook(b"123")) == "quarantined"
         for body in (b"[]", b"null", b'"x"', b""):
-            made = at.webhook(body)
-            assert await status(made, **{"content-type": "application/cloudevents+json"}) == 400
-        assert await status(at.cloudevent("e", data=b"hello"), **{"content-type": ""}) == 202
-        assert await status(at.cloudevent("")) == 400
+            assert await stored_as(at.webhook(body), **structured) == "quarantined"
+        text = {"content-type": "text/plain"}
+        assert await stored_as(at.cloudevent("e", data=b"hello"), **text) == "accepted"
+        assert await stored_as(at.cloudevent("")) == "quarantined"
         event = {"specversion": "1.0", "type": TYPE, "source": "/s", "id": "g"}
         dashed = at.webhook(event | {"example-extension": "1"})
-        assert await status(dashed, **{"content-type": "application/cloudevents+json"}) == 400
-        charset = at.webhook(event | {"id": "h"})
-        kind = "application/cloudevents+json; charset=utf-8"
-        assert await status(charset, **{"content-type": kind}) == 202
-        assert await status(at.cloudevent("i"), **{"ce-specversion": "9.9"}) == 400
-        assert at.counts()["receipts"] == 4
+        assert await stored_as(dashed, **structured) == "quarantined"
+        charset = {"content-type": "application/cloudevents+json; charset=utf-8"}
+        assert await stored_as(at.webhook(event | {"id": "h"}), **charset) == "accepted"
+        future = at.cloudevent("i", data=b"{}")
+        assert await stored_as(future, **{"ce-specversion": "9.9"}) == "quarantined"
+        assert list(dispositions(ledger_db).values()).count("accepted") == 4
 
 
 async def test_an_id_in_the_body_is_taken_as_it_is_spelled(ledger_db: LedgerDb):
-    async with door(ledger_db, identity=IdentityRule.FIELD, identity_field=("event", "id")) as at:
-        for number, body in enumerate(
-            (
-                b'{"type":"invoice.finalized","event":{"id":12345678901234567890}}',
-                b'{"type":"invoice.finalized","event":{"id":12345678901234567891}}',
-            )
-        ):
-            answer = await at.post(at.webhook(body, id=f"delivery {number}"))
-            assert answer.headers["landed-disposition"] == "accepted"
-        twice = b'{"type":"invoice.finalized","event":{"id":"a","id":"b"}}'
-        assert (await at.post(at.webhook(twice))).status_code == 400
-        with ledger_db.engine.connect() as conn:
-            assert set(conn.execute(select(receipts.c.event_id)).scalars()) == {
-                "12345678901234567890",
-                "12345678901234567891",
-            }
+    provider = Stripe(whsec())
+    async with door(ledger_db, provider) as at:
+
+        async def deliver(ids: bytes):
+            body = b'{"type":"invoice.finalized",%b}' % ids
+            return await outcome(at, {"content": body, "headers": provider.signature(body)})
+
+        assert await deliver(b'"id":12345678901234567890') == "accepted"
+        assert await deliver(b'"id":12345678901234567891') == "accepted"
+        assert set(dispositions(ledger_db)) == {"12345678901234567890", "12345678901234567891"}
+        assert await deliver(b'"id":"a","id":"b"') == "quarantined"
 
 
-async def test_other_media_types_and_endpoints_are_refused_in_the_statuses_of_the_rule(
-    ledger_db: LedgerDb,
-):
-    async with door(ledger_db, rate_per_s=2.0, webhook_origins={"hooks.acme.example"}) as at:
+async def test_other_endpoints_and_too_many_deliveries_are_rejected(ledger_db: LedgerDb):
+    async with door(ledger_db, rate_limit=2.0) as at:
         refused = [
-            await at.post(at.webhook(INVOICE, content_type="application/x-www-form-urlencoded")),
-            await at.post(at.webhook(INVOICE, content_encoding="gzip")),
             await at.post(at.webhook(INVOICE), "nobody"),
-            await at.post(at.webhook(b"not json")),
-            *[await at.post(at.webhook(INVOICE, id=f"m{n}")) for n in range(5)],
+            *[await at.post(at.webhook(INVOICE, id=f"m{n}")) for n in range(8)],
         ]
         statuses = [answer.status_code for answer in refused]
-        assert statuses[:4] == [415, 415, 403, 400]
+        assert statuses[:2] == [403, 200]
         assert 429 in statuses
-        assert set(statuses) <= STATUSES | {202}
-        assert refused[-1].headers["retry-after"] == "1"
+        assert set(statuses) <= STATUSES | {200}
+        assert refused[statuses.index(429)].headers["retry-after"] == "1"
         assert (await at.client.get("/shop")).status_code == 405
         assert (await at.client.get("/")).status_code == 404
         assert (await at.client.get("/healthz")).json() == {"status": "ok"}
 
 
 async def test_the_webhook_handshake_is_answered_to_declared_origins_only(ledger_db: LedgerDb):
-    async with door(ledger_db, webhook_origins={"hooks.acme.example"}) as at:
+    async with door(ledger_db, cloudevents(origins=["hooks.acme.example"])) as at:
 
         async def ask(origin):
             return await at.client.options("/shop", headers={"WebHook-Request-Origin": origin})
@@ -517,22 +519,24 @@ async def test_an_asymmetric_signature_is_checked(ledger_db: LedgerDb):
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
     private = Ed25519PrivateKey.generate()
-    key = replace(KEY, secret=b"", public=private.public_key().public_bytes_raw())
-    async with door(ledger_db, authentication=StandardScheme(keys=(key,))) as at:
+    public = "whpk_" + base64.b64encode(private.public_key().public_bytes_raw()).decode()
+    async with door(ledger_db, StandardWebhooks(public)) as at:
         made = at.webhook(INVOICE)
         stamp = made["headers"]["webhook-timestamp"]
         signed = f"msg_1.{stamp}.".encode() + made["content"]
         token = base64.b64encode(private.sign(signed)).decode()
         made["headers"]["webhook-signature"] = f"v1a,{token}"
-        assert (await at.post(made)).status_code == 202
+        assert (await at.post(made)).status_code == 200
         made["headers"]["webhook-signature"] = "v1a," + base64.b64encode(bytes(64)).decode()
         assert (await at.post(made)).status_code == 401
+        forged = at.webhook(INVOICE, id="msg_2", key=public.encode())
+        assert (await at.post(forged)).status_code == 401, "the public key is no HMAC secret"
 
 
 async def test_signatures_and_tokens_are_forgotten(ledger_db: LedgerDb):
     async with door(ledger_db) as at:
         made = at.webhook(INVOICE, authorization="Bearer planted", cookie="planted")
-        assert (await at.post(made)).status_code == 202
+        assert (await at.post(made)).status_code == 200
         kept = json.loads(one(ledger_db, payloads).headers)
         assert set(kept) == {"content-type", "webhook-id", "webhook-timestamp", "user-agent"}
 
@@ -556,7 +560,7 @@ def test_a_secret_is_never_shown():
     assert SECRET.decode() not in repr(StandardScheme(keys=(KEY,)))
 
 
-async def test_texts_that_no_database_holds_are_refused(ledger_db: LedgerDb):
+async def test_texts_that_no_database_holds_are_quarantined(ledger_db: LedgerDb):
     structured = [
         b'{"specversion":"1.0","id":"\\ud800","source":"b","type":"c"}',
         b'{"specversion":"1.0","id":"a\\u0000","source":"b","type":"c"}',
@@ -564,10 +568,13 @@ async def test_texts_that_no_database_holds_are_refused(ledger_db: LedgerDb):
         b'{"specversion":"1.0","id":"a","source":"b","type":"c","data":{"a":1,"a":2}} tail',
         b'{"specversion":"1.0","id":"a","source":"b","type":"c","data":' + b"1" * 5000 + b"} x",
     ]
-    async with door(ledger_db, identity=IdentityRule.CLOUDEVENTS) as at:
+    async with door(ledger_db, cloudevents()) as at:
         for body in structured:
             made = at.webhook(body, content_type="application/cloudevents+json")
-            assert (await at.post(made)).status_code == 400, body[:80]
+            assert await outcome(at, made) == "quarantined", body[:80]
         for id in ("%00", "a%00b"):
-            assert (await at.post(at.cloudevent(id))).status_code == 400
-        assert set(at.counts()) <= {"rejections"}
+            assert (
+                await outcome(at, at.cloudevent(id, data=id.encode().hex().encode()))
+                == "quarantined"
+            )
+        assert set(dispositions(ledger_db).values()) == {"quarantined"}

@@ -3,22 +3,20 @@
 from __future__ import annotations
 
 import asyncio
-import random
 import signal
 
 import pytest
 from sqlalchemy import func, select
+from sqlalchemy.orm import Session
 
-from landed.effects.database.ledger_database import LedgerDatabase
+from landed import ReceivedEvent
 from landed.effects.database.tables import alerts, outbox, quarantine, receipts, reviews, schedule
-from landed.webhooks import Ledger
-from landed.webhooks.handling.handlers import HandlerAgent
 from landed.webhooks.operations import invariants
 from tests.both_databases.conftest import LedgerDb
-from tests.both_databases.delivering import TYPE, plain_ledger
+from tests.both_databases.delivering import application, cloudevents
 from tests.both_databases.receiver import Receivers, receivers
 
-pytestmark = pytest.mark.real_loop
+pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
 
 UNKNOWN = {"id": "e1", "type": "acme.unknown.v1"}
 
@@ -46,7 +44,7 @@ def test_fifty_deliveries_of_one_event_at_four_processes_are_one_event(
     results = lives.live(ledger_db.url, events, processes=4, at_once=True)
     answers = [answer for result in results for answer in result["answers"]]
     assert len(answers) == 52
-    assert {answer["status"] for answer in answers} == {202}
+    assert {answer["status"] for answer in answers} == {200}
     assert len({answer["receipt"] for answer in answers}) == 1
     assert sorted(a["disposition"] for a in answers).count("accepted") == 1
     assert rows(ledger_db, receipts) == 1
@@ -117,7 +115,7 @@ def test_killed_within_a_group_all_of_it_is_kept_or_nothing(ledger_db: LedgerDb,
         kept = rows(ledger_db, receipts)
         assert died["signal"] == 0 or kept in (0, 1, 5), "a first group of one, then one of four"
     (lived,) = lives.live(ledger_db.url, events, at_once=True)
-    assert {answer["status"] for answer in lived["answers"]} == {202}
+    assert {answer["status"] for answer in lived["answers"]} == {200}
     assert rows(ledger_db, receipts) == rows(ledger_db, outbox) == 5
     assert is_whole(ledger_db)
 
@@ -134,29 +132,19 @@ def test_after_every_process_was_killed_a_repeat_changes_no_row(
 
 
 def handled(db: LedgerDb) -> list[str]:
-    """The events that a handler sees now."""
+    """Run a worker, and return the ids of the events that its handler saw."""
     seen: list[str] = []
-    base, _ = plain_ledger(db)
-    base.registry.handlers.clear()
-    handler_name = f"on {TYPE}"
-    ledger: Ledger = base
-    ledger.on(ledger.registry.producers["shop"], TYPE, name=handler_name)(
-        lambda _tx, event: seen.append(event.id)
-    )
-    ledger.prepare()
-    agent = HandlerAgent(
-        LedgerDatabase(ledger.engine, ledger.ledger_context),
-        ledger.registry,
-        owner="w1",
-        chance=random.Random(1),
-    )
+
+    def record(event: ReceivedEvent, db: Session) -> None:
+        seen.append(event.id)
 
     async def run() -> None:
-        while await agent.run_once():
-            pass
+        landed = application(db, cloudevents(), handler=record)
+        await landed.start()
+        try:
+            await landed.worker(queues=["handle"]).run_until_idle()
+        finally:
+            await landed.close()
 
-    try:
-        asyncio.run(run())
-    finally:
-        ledger.close()
+    asyncio.run(run())
     return seen

@@ -11,11 +11,10 @@ import pytest
 from sqlalchemy import event, func, select, text
 
 from landed.effects.database.tables import ingest_clock, receipts, rejections
-from landed.webhooks import Invalid
 from landed.webhooks.receiving import ReceiverLimits
 from landed.webhooks.receiving.group_commit import GroupLimits
 from tests.both_databases.conftest import LedgerDb
-from tests.both_databases.delivering import TYPE, Door, door
+from tests.both_databases.delivering import TYPE, Door, checking, door
 
 pytestmark = pytest.mark.real_loop
 
@@ -52,7 +51,7 @@ async def ready(at: Door) -> None:
 @contextmanager
 def lost_commit(at: Door, *, takes_place: bool):
     """The connection dies during COMMIT, before it took place or after."""
-    dialect = at.ledger.engine.dialect
+    dialect = at.runtime.engine.dialect
     commit = dialect.do_commit
 
     def cut(connection) -> None:
@@ -71,20 +70,20 @@ def lost_commit(at: Door, *, takes_place: bool):
 async def test_no_answer_leaves_before_its_commit(ledger_db: LedgerDb):
     async with door(ledger_db) as at:
         await ready(at)
-        gate = Gate(at.ledger.engine)
+        gate = Gate(at.runtime.engine)
         posting = asyncio.create_task(at.post(at.webhook(INVOICE)))
         await gate.reached()
         # The loop goes on meanwhile: another request is answered.
         assert (await at.post(at.webhook(INVOICE, key=b"another's"))).status_code == 401
         assert not posting.done()
         gate.open()
-        assert (await posting).status_code == 202
+        assert (await posting).status_code == 200
 
 
 async def test_those_who_wait_together_share_one_commit(ledger_db: LedgerDb):
     async with door(ledger_db) as at:
         await ready(at)
-        gate = Gate(at.ledger.engine)
+        gate = Gate(at.runtime.engine)
         posting = [asyncio.create_task(at.post(at.webhook(INVOICE, id="m0")))]
         await gate.reached()
         posting += [
@@ -118,7 +117,7 @@ async def test_one_that_cannot_be_kept_does_not_cost_its_group(ledger_db: Ledger
             )
     async with door(ledger_db) as at:
         await ready(at)
-        gate = Gate(at.ledger.engine)
+        gate = Gate(at.runtime.engine)
         first = asyncio.create_task(at.post(at.webhook(INVOICE, id="first")))
         await gate.reached()
         posting = [asyncio.create_task(at.post(at.webhook(INVOICE, id=f"m{n}"))) for n in range(20)]
@@ -126,8 +125,8 @@ async def test_one_that_cannot_be_kept_does_not_cost_its_group(ledger_db: Ledger
             await asyncio.sleep(0)
         gate.open()
         answers = [answer.status_code for answer in await asyncio.gather(*posting)]
-        assert answers == [503 if n == 7 else 202 for n in range(20)]
-        assert (await first).status_code == 202
+        assert answers == [503 if n == 7 else 200 for n in range(20)]
+        assert (await first).status_code == 200
         assert at.counts()["receipts"] == 20
 
 
@@ -141,17 +140,17 @@ async def test_a_lost_commit_answer_is_no_acknowledgement(ledger_db: LedgerDb, t
         assert answer.headers["retry-after"] == "1"
         again = await at.post(at.webhook(INVOICE))
         expected = "duplicate" if takes_place else "accepted"
-        assert (again.status_code, again.headers["landed-disposition"]) == (202, expected)
+        assert (again.status_code, again.headers["landed-disposition"]) == (200, expected)
         assert at.counts()["receipts"] == 1
 
 
 async def test_without_its_database_the_boundary_asks_to_come_again(ledger_db: LedgerDb):
     async with door(ledger_db) as at:
         await ready(at)
-        engine = at.ledger.engine
+        engine = at.runtime.engine
         is_down = True
 
-        @event.listens_for(engine, "do_connect")
+        @event.listens_for(engine, "connect")
         def _refuse(*_):
             if is_down:
                 raise engine.dialect.dbapi.OperationalError("connection refused")
@@ -175,7 +174,7 @@ async def test_more_than_may_wait_is_asked_to_come_again(ledger_db: LedgerDb):
     bounds = ReceiverLimits(sizes=GroupLimits(waiting=2))
     async with door(ledger_db, bounds=bounds) as at:
         await ready(at)
-        gate = Gate(at.ledger.engine)
+        gate = Gate(at.runtime.engine)
         posting = [asyncio.create_task(at.post(at.webhook(INVOICE, id="m0")))]
         await gate.reached()
         for n in (1, 2):
@@ -184,27 +183,26 @@ async def test_more_than_may_wait_is_asked_to_come_again(ledger_db: LedgerDb):
                 await asyncio.sleep(0)
         assert (await at.post(at.webhook(INVOICE, id="m3"))).status_code == 503
         gate.open()
-        assert {answer.status_code for answer in await asyncio.gather(*posting)} == {202}
+        assert {answer.status_code for answer in await asyncio.gather(*posting)} == {200}
 
 
 async def test_a_slow_check_holds_up_no_other_request(ledger_db: LedgerDb):
     entered, left = threading.Event(), threading.Event()
 
     def slow(document):
-        if document["data"] == "slow":
+        if document == "slow":
             entered.set()
             assert left.wait(60)
-        return document
 
-    async with door(ledger_db, types={TYPE: slow}) as at:
+    async with door(ledger_db, handler=checking(slow)) as at:
         await ready(at)
         posting = asyncio.create_task(at.post(at.webhook({"type": TYPE, "data": "slow"}, id="m1")))
         await asyncio.to_thread(entered.wait, 30)
         quick = await at.post(at.webhook({"type": TYPE, "data": "quick"}, id="m2"))
-        assert quick.status_code == 202
+        assert quick.status_code == 200
         assert not posting.done()
         left.set()
-        assert (await posting).status_code == 202
+        assert (await posting).status_code == 200
 
 
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
@@ -215,17 +213,17 @@ async def test_nothing_of_a_receipt_runs_on_the_event_loop(ledger_db: LedgerDb):
     def check(document):
         if threading.get_ident() == loop_thread:
             on_loop.append("check")
-        raise Invalid("always")
+        raise ValueError("always")
 
-    async with door(ledger_db, types={TYPE: check}) as at:
+    async with door(ledger_db, handler=checking(check)) as at:
 
-        @event.listens_for(at.ledger.engine, "before_cursor_execute")
+        @event.listens_for(at.runtime.engine, "before_cursor_execute")
         def _statement(_conn, _cursor, statement, *_):
             if threading.get_ident() == loop_thread:
                 on_loop.append(statement)
 
         at.intake.start()
-        assert (await at.post(at.webhook(INVOICE))).status_code == 202
+        assert (await at.post(at.webhook(INVOICE))).status_code == 200
         assert (await at.post(at.webhook(INVOICE, key=b"x" * 20))).status_code == 401
         await at.intake.write_refusals()
         await at.client.get("/healthz")

@@ -12,11 +12,9 @@ from hypothesis import strategies as st
 from sqlalchemy import func, select
 
 from landed.effects.database.tables import receipts
-from landed.webhooks import StandardScheme
-from landed.webhooks.deliveries.events import IdentityRule
 from landed.webhooks.receiving.problems import STATUSES
 from tests.both_databases.conftest import LedgerDb
-from tests.both_databases.delivering import KEY, TYPE, door, plain_ledger
+from tests.both_databases.delivering import TYPE, cloudevents, door
 
 pytestmark = pytest.mark.real_loop
 
@@ -98,18 +96,12 @@ bodies = (
 )
 
 
-@pytest.mark.parametrize("identity", [IdentityRule.CLOUDEVENTS, IdentityRule.FIELD, "webhook-id"])
-def test_anything_at_all_gets_an_answer_of_the_rule(ledger_db: LedgerDb, identity):
+@pytest.mark.parametrize("provider", [cloudevents(), None], ids=["CloudEvents", "Standard"])
+def test_anything_at_all_gets_an_answer_of_the_rule(ledger_db: LedgerDb, provider):
     """Unsigned noise makes no receipt; signed noise makes one, or is refused, and never a 500."""
 
     async def run(drawn: Any) -> None:
-        ledger = plain_ledger(
-            ledger_db,
-            identity=IdentityRule(identity),
-            identity_field=("id",),
-            authentication=StandardScheme(keys=(KEY,)),
-        )
-        async with door(ledger_db, ledger=ledger) as at:
+        async with door(ledger_db, provider) as at:
 
             async def ask(raw, content) -> int:
                 scope = {
@@ -138,7 +130,7 @@ def test_anything_at_all_gets_an_answer_of_the_rule(ledger_db: LedgerDb, identit
                 kept = [(n, v) for n, v in raw if n.lower() not in signed or n == "content-type"]
                 own = [(n, v) for n, v in signed.items() if n != "content-type"]
                 status = await ask([*kept, *own], content)
-                assert status in STATUSES - {503} | {202}
+                assert status in STATUSES - {503} | {200}
 
     @settings(
         max_examples=5,

@@ -25,10 +25,10 @@ DAY_US = 24 * 3_600_000_000
 
 async def handle(at) -> int:
     """Let the handlers run; returns how many events they saw."""
-    ledger = at.ledger
+    runtime = at.runtime
     agent = HandlerAgent(
-        LedgerDatabase(ledger.engine, ledger.ledger_context),
-        ledger.registry,
+        LedgerDatabase(runtime.engine, runtime.ledger_context),
+        runtime.registry,
         owner="w1",
         chance=random.Random(1),
     )
@@ -105,19 +105,19 @@ async def test_what_waits_for_a_person_is_remembered_until_it_was_decided(ledger
         erase(ledger_db, policy)
         erase(ledger_db, policy)
         assert levels(ledger_db) == {0: 1, 2: 1}, "the parked one is not touched at any age"
-    async with door(ledger_db, types={TYPE: None, "later": None}) as at:
-        producer = at.ledger.registry.producers["shop"]
+    async with door(ledger_db, types=[TYPE, "later"]) as at:
+        producer = at.runtime.registry.producers["shop"]
         receipt_id = parked.headers["landed-receipt"]
 
         def release(conn):
             return actions.release_quarantine(
-                at.ledger.ledger_context.on(conn),
+                at.runtime.ledger_context.on(conn),
                 Action(
-                    action_id=at.ledger.ledger_context.new_id(), actor="ann", reason="declared now"
+                    action_id=at.runtime.ledger_context.new_id(), actor="ann", reason="declared now"
                 ),
                 UUID(receipt_id),
                 producer=producer,
-                routes=at.ledger.registry.routes("shop"),
+                routes=at.runtime.registry.routes("shop"),
             )
 
         ledger_db.transact(release)

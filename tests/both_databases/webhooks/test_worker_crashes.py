@@ -7,19 +7,18 @@ from dataclasses import replace
 
 import pytest
 from sqlalchemy import select, update
+from sqlalchemy.orm import Session
 
 from landed.effects.database.tables import effects as effect_rows
 from landed.effects.database.tables import outbox, reviews
 from landed.effects.database.tables import schedule as schedule_rows
 from landed.effects.queue import schedule
-from landed.effects.records import effects, settle
-from landed.effects.rules.answers import Success
 from landed.effects.rules.contract import Lookup
 from landed.effects.rules.states import EffectState, Finality
 from landed.webhooks.operations import invariants
 from tests.both_databases import worker_lives, workers
 from tests.both_databases.crash_child import DEATH, handled, killed_at
-from tests.both_databases.declarations import QUICK, shop
+from tests.both_databases.declarations import QUICK, Charge, shop
 from tests.both_databases.fake_recipient import fake_recipients
 
 pytestmark = pytest.mark.real_loop
@@ -145,11 +144,13 @@ def _broken(db):
 def test_work_that_ends_its_process_is_set_aside_and_the_rest_is_done_meanwhile(ledger_db, deadly):
     """Guards against a claim that never comes back and counts as nothing: it was tried for ever."""
     names = [f"e{n}" for n in range(14)] + ["s1", "s2"]
-    with shop(ledger_db, declare=lambda made: made.collect.settled(handle)) as made:
+    with shop(ledger_db, declare=lambda made: made.collect.done(handle)) as made:
         for name in names[:14]:
             made.receive(name)
         for name in names[14:]:
-            ledger_db.transact(lambda conn, name=name: _settled(conn, made, name))
+            with made.sessions.begin() as db:
+                made.collect.later(db, name, Charge("i1", 1200))
+            made.confirm(name, b"{}")
         exits: list[int | None] = []
         rest_done_after = None
         while _is_anything_left(ledger_db):
@@ -193,15 +194,8 @@ async def test_an_effect_that_ends_its_process_each_time_stays_unknown_and_is_le
             assert acme.reviews() == [("doubt", "warning")]
 
 
-def handle(_tx, _done):
+def handle(done, db: Session):
     """Stands for the handler of the other process, under the same name."""
-
-
-def _settled(conn, made, key):
-    asked = effects.request(made.ledger_context.on(conn), worker_lives.intent(key))
-    delays = settle.Delays(settled_handlers=("acme.collect.handle",))
-    answer = Success(b"ok", None, "200")
-    worker_lives.attempted(made.ledger_context.on(conn), asked.effect_id, answer, delays=delays)
 
 
 def _is_anything_left(db):

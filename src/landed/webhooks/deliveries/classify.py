@@ -89,6 +89,12 @@ def classify(event: DeliveredEvent, producer: Producer) -> Disposition:
 
 def _validate(event: DeliveredEvent, validate: Callable[[DeliveredEvent], None]) -> Disposition:
     try:
+        parse_json(event.data)
+    except NotExactError as e:
+        # Parsers disagree on which duplicate member counts. Other formats are left to the provider.
+        if e.reason == "repeated_member":
+            return QuarantinedEvent(QuarantineReason.AMBIGUOUS_JSON, str(e)[:500])
+    try:
         validate(event)
     except UnsupportedVersionError:
         version = str(event.schema_version)[:200]

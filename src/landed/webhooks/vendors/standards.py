@@ -28,7 +28,7 @@ class StandardWebhooks(Provider):
     """A sender that follows standardwebhooks.com, such as Svix. The secret has the form ``whsec_…``.
 
     Args:
-        secret: See ``Provider``.
+        secret: See ``Provider``. For asymmetric signatures, the public key in the form ``whpk_…``.
         type_field: The top-level field that holds the event type. By default, the first of ``type``,
             ``event_type`` and ``eventType`` that the body has.
         about: See ``Provider``.
@@ -59,7 +59,13 @@ class StandardWebhooks(Provider):
         return super().verify(_standard(headers), body, now_us, is_stale_approved=is_stale_approved)
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
-        return signatures.StandardScheme(keys=keys)
+        # A public key must never serve as an HMAC secret, since anyone could sign with it.
+        return signatures.StandardScheme(
+            keys=tuple(
+                SigningKey(id=key.id, public=key.secret) if key.secret.startswith(b"whpk_") else key
+                for key in keys
+            )
+        )
 
     def _split(self, body: bytes) -> tuple[bytes, ...]:
         return (body,)

@@ -1,0 +1,263 @@
+"""What an application checks and stores when it starts, and what holds from then on."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, TypedDict
+
+import httpx
+import msgspec
+import psycopg
+import pydantic
+import pytest
+from sqlalchemy import create_engine, select
+from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.pool import NullPool
+
+from landed import Api, Landed, ReceivedEvent
+from landed.effects.database.tables import contracts, effects
+from landed.effects.errors import PayloadMismatchError
+from landed.effects.publishing import LogSink
+from landed.effects.queue import agent
+from landed.effects.rules.contract import Contract, Seal
+from landed.shared.errors import ConfigurationError
+from landed.shared.fingerprint import canonical_json
+from landed.webhooks.declaring.event_type import check_of
+from landed.webhooks.deliveries.producers import Invalid
+from tests.both_databases.conftest import LEDGER, LedgerDb
+from tests.both_databases.declarations import ACME, Charge, shop
+from tests.both_databases.delivering import TYPE, cloudevents, ignore, prepare
+from tests.both_databases.programs import Program
+
+pytestmark = pytest.mark.usefixtures("digest_key")
+
+CHARGE = Charge("i1", 1200)
+ON_SQLITE = pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
+
+
+def create_app(url: str, name: str = LEDGER) -> Landed:
+    landed = Landed(name, sessionmaker(create_engine(url, poolclass=NullPool)))
+    landed.webhooks(cloudevents(), name="shop")
+    return landed
+
+
+async def digest_key_of(landed: Landed) -> bytes:
+    await landed.start()
+    await landed.close()
+    return landed.runtime.ledger_context.digest_key
+
+
+async def collect(api, key: str):
+    await api.post("/charges")
+
+
+@ON_SQLITE
+@pytest.mark.parametrize(
+    ("contract", "needs"),
+    [(ACME, "look-?up"), (replace(ACME, lookup=None, fence=None, seal=Seal()), "seal|tombstone")],
+)
+async def test_a_capability_in_a_contract_requires_its_function(
+    ledger_db: LedgerDb, contract: Contract, needs: str
+):
+    landed = create_app(ledger_db.url)
+    landed.effect(Api("acme", "https://acme.example", contract=contract))(collect)
+    with pytest.raises(ConfigurationError, match=needs):
+        await landed.start()
+
+
+@ON_SQLITE
+async def test_a_name_is_registered_once(ledger_db: LedgerDb):
+    landed = create_app(ledger_db.url)
+    create_app(ledger_db.url)  # another application may use the same names
+    for register in (
+        lambda: landed.webhooks(cloudevents(), name="bank"),
+        lambda: landed.effect(collect),
+        lambda: landed.outbox("bus", LogSink()),
+    ):
+        register()
+        with pytest.raises(ConfigurationError, match=r"another name|Rename"):
+            register()
+    source = landed.webhooks(cloudevents(), name="other")
+    for _ in range(2):
+        source.on(TYPE)(ignore)
+    with pytest.raises(ConfigurationError, match="twice"):
+        await landed.start()
+
+
+@ON_SQLITE
+async def test_nothing_is_registered_after_the_start(ledger_db: LedgerDb):
+    with shop(ledger_db) as made:
+        await made.landed.start()  # a second start does nothing
+        for late in (
+            lambda: made.landed.webhooks(cloudevents(), name="other"),
+            lambda: made.source.on(TYPE)(ignore),
+            lambda: made.landed.effect(name="other")(collect),
+            lambda: made.landed.outbox("other", LogSink()),
+            lambda: made.landed.on_incident(print),
+            lambda: made.collect.done(ignore),
+        ):
+            with pytest.raises(ConfigurationError, match="after the"):
+                late()
+
+
+async def test_another_name_stops_the_start(ledger_db: LedgerDb):
+    with pytest.raises(ConfigurationError, match=r"belongs to \w+ 'tests'"):
+        await create_app(ledger_db.url, "another").start()
+
+
+async def test_contracts_are_remembered_and_old_ones_found_again(ledger_db: LedgerDb):
+    known = []
+    for contract in (replace(ACME, lookup=None), None):
+        landed = create_app(ledger_db.url)
+        api = Api("acme", "https://acme.example", contract=contract)
+        landed.effect(api)(collect)
+        known.append(api.contract)
+        await landed.start()
+        await landed.close()
+    assert landed.runtime.registry.contracts == {one.digest(): one for one in known}
+    with ledger_db.engine.connect() as conn:
+        assert len(conn.execute(select(contracts)).all()) == 2
+
+
+async def test_a_database_stores_its_digest_key_and_rejects_another(
+    tmp_path: Path, monkeypatch, empty_postgres: str
+):
+    for url in (f"sqlite:///{tmp_path}/app.db", empty_postgres):
+        monkeypatch.delenv("LANDED_DIGEST_KEY", raising=False)
+        assert await digest_key_of(create_app(url)) == await digest_key_of(create_app(url))
+        monkeypatch.setenv("LANDED_DIGEST_KEY", "another key than before")
+        with pytest.raises(ConfigurationError, match="digest key"):
+            await create_app(url).start()
+
+
+async def test_a_digest_key_comes_from_the_environment_or_a_file(tmp_path: Path, monkeypatch):
+    url = f"sqlite:///{tmp_path}/app.db"
+    monkeypatch.delenv("LANDED_DIGEST_KEY", raising=False)
+    monkeypatch.setenv("LANDED_DIGEST_KEY_FILE", str(tmp_path / "key"))
+    (tmp_path / "key").write_text("sixteen bytes or more\n")
+    assert await digest_key_of(create_app(url)) == b"sixteen bytes or more"
+    monkeypatch.setenv("LANDED_DIGEST_KEY", "short")
+    with pytest.raises(ConfigurationError, match="at least 16"):
+        await create_app(url).start()
+
+
+class ChargeDict(TypedDict):
+    invoice: str
+    cents: int
+
+
+class ChargeStruct(msgspec.Struct):
+    invoice: str
+    cents: int
+
+
+class ChargeModel(pydantic.BaseModel):
+    invoice: str
+    cents: int
+
+
+MODELS = pytest.mark.parametrize("model", [Charge, ChargeDict, ChargeStruct, ChargeModel])
+
+
+@ON_SQLITE
+@MODELS
+def test_every_kind_of_model_is_stored_as_the_same_bytes(ledger_db: LedgerDb, model: Any):
+    async def send(api, key, charge): ...
+
+    send.__annotations__ = {"key": str, "charge": model}
+    landed = create_app(ledger_db.url)
+    effect = landed.effect(send)
+    prepare(landed)
+    with Session(ledger_db.engine) as db:
+        effect.later(db, "one", model(invoice="i1", cents=1200))
+        stored = db.scalars(select(effects.c.payload)).one()
+    landed.runtime.close()
+    assert stored == b'{"charge":{"cents":1200,"invoice":"i1"},"key":"one"}'
+
+
+@MODELS
+def test_every_kind_of_model_validates_an_event(model: Any):
+    check = check_of(model)
+    good = check({"invoice": "i1", "cents": 1200})
+    assert canonical_json(
+        good.model_dump() if isinstance(good, ChargeModel) else msgspec.to_builtins(good)
+    ) == canonical_json({"invoice": "i1", "cents": 1200})
+    with pytest.raises(Invalid):
+        check({"invoice": "i1"})
+
+
+def test_an_invalid_key_or_argument_is_rejected_before_any_write(ledger_db: LedgerDb):
+    with shop(ledger_db) as made, made.sessions.begin() as db:
+        made.collect.later(db, "known", CHARGE)
+        with pytest.raises(PayloadMismatchError):
+            made.collect.later(db, "known", Charge("i1", 1300))
+        for cents in (float("nan"), object()):
+            with pytest.raises(TypeError):
+                made.collect.later(db, "one", Charge("i1", cents))
+        for key in ("", "k" * 5000):
+            with pytest.raises((ConfigurationError, TypeError), match="key"):
+                made.collect.later(db, key, CHARGE)
+        assert db.scalars(select(effects.c.effect_key)).all() == ["known"]
+
+
+async def test_a_charge_and_a_refund_under_one_key_both_happen_once_each(ledger_db: LedgerDb):
+    app = Program(ledger_db)
+
+    async def post(api, key: str):
+        await api.post("/", json={"key": api.key})
+
+    both = [app.landed.effect(app.api, name=name)(post) for name in ("charge", "refund")]
+    async with app:
+        for _ in range(2):
+            with app.sessions.begin() as db:
+                for effect in both:
+                    effect.later(db, "order/1")
+            await app.work()
+        assert len(app.asked) == len({request.content for request in app.asked}) == 2
+        assert [(await effect.get("order/1")).state for effect in both] == ["confirmed"] * 2
+        assert await both[0].get("order/2") is None
+
+
+def test_a_connection_in_use_at_the_close_is_closed_when_it_is_returned(ledger_db: LedgerDb):
+    with shop(ledger_db) as made:
+        used = made.runtime.engine.connect()
+        driver: Any = used.connection.driver_connection
+    driver.execute("SELECT 1")
+    used.close()
+    with pytest.raises((psycopg.OperationalError, sqlite3.ProgrammingError), match="closed"):
+        driver.execute("SELECT 1")
+
+
+@pytest.mark.real_loop
+@pytest.mark.parametrize("by", ["webhook", "session"])
+async def test_a_commit_wakes_the_worker_of_its_process(
+    ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch, by: str
+):
+    """The worker is idle and polls once an hour, so only the commit can wake it."""
+    monkeypatch.setattr(agent, "IDLE_MIN_S", 3600.0)
+    app, sent = Program(ledger_db), asyncio.Event()
+    effect = app.landed.effect(app.api)(collect)
+    app.answers = lambda _request: sent.set() or httpx.Response(200)
+
+    @app.stripe.on(TYPE)
+    def bill(event: ReceivedEvent, db: Session):
+        effect.later(db, "i1")
+
+    async with app, asyncio.timeout(60):
+        worker = app.landed.worker(queues=["handle", "effect"])
+        worker._worker_run.idle_max_s = 3600.0
+        working = asyncio.ensure_future(worker.run())
+        while len(worker._worker_run.now._waiters) < len(worker.agents):
+            await asyncio.sleep(0.01)
+        if by == "webhook":
+            await app.deliver(TYPE, {})
+        else:
+            with app.sessions.begin() as db:
+                effect.later(db, "i1")
+        await sent.wait()
+        worker.stop()
+        await working
+        assert (await effect.get("i1")).state == "confirmed"
