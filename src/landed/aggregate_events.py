@@ -44,7 +44,6 @@ from landed.webhooks.declaring.event_type import check_of
 from landed.webhooks.deliveries.classify import AcceptedEvent
 from landed.webhooks.deliveries.events import DeliveredEvent, IdentityRule, Verified
 from landed.webhooks.deliveries.producers import EventType, Invalid, Producer, SchemaCheck
-from landed.webhooks.deliveries.signatures import StandardScheme
 from landed.webhooks.records import cursors
 from landed.webhooks.records.receipts import NewReceipt, keep, new_receipt
 
@@ -186,11 +185,8 @@ class AggregateHandlers:
         registry.add_producer(
             Producer(
                 namespace=SOURCE,
-                authentication=StandardScheme(keys=()),  # no HTTP request can be authentic
                 types={name: EventType(name=name, validate=self._validate) for name in types},
                 order_by=lambda event: event.subject,
-                identity=IdentityRule.FIELD,
-                identity_field=("-",),
             )
         )
         for one in self._handlers:

@@ -1,4 +1,4 @@
-"""``Landed``: the object that a program makes. It holds what the parts need, and no rules of theirs."""
+"""``Landed``, the application object: registration, startup and shutdown."""
 
 from __future__ import annotations
 
@@ -787,7 +787,8 @@ class Landed:
         sessions = self._key_store.sessions
         if sessions is None:
             raise ConfigurationError(
-                f'events and effects need your sessionmaker: Landed("{self.name}", sessionmaker(engine))'
+                "Webhooks, jobs, effects and outboxes need your sessionmaker. Write "
+                f'Landed("{self.name}", sessionmaker(engine)).'
             )
         runtime = self._key_store.runtime = Runtime(
             self.name, sessions, auto_migrate=self._auto_migrate, worker_engine=self._worker_engine

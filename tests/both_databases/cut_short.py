@@ -16,10 +16,7 @@ from landed.effects.database import migrations
 from landed.effects.database.session import LedgerContext, open_engine, transact
 from landed.effects.declaring.registry import Handler, Registry
 from landed.testing import crash_at
-from landed.webhooks import StandardScheme
-from landed.webhooks.declaring.event_type import event_types
-from landed.webhooks.deliveries.events import IdentityRule
-from landed.webhooks.deliveries.producers import Producer
+from landed.webhooks.deliveries.producers import EventType, Producer
 from landed.webhooks.operations import actions
 from landed.webhooks.records import retention
 from landed.webhooks.replays.backfill import RunContext, go
@@ -27,7 +24,7 @@ from landed.webhooks.replays.sources import DeliveryFile
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.crash_child import _import_path, _processes
 from tests.both_databases.declarations import bills, shop
-from tests.both_databases.delivering import KEY, TYPE
+from tests.both_databases.delivering import TYPE
 
 Act = Callable[..., object]
 AFTER = "after the commit"
@@ -77,9 +74,7 @@ def _main(act: Act, url: str, arguments: tuple[object, ...], at: int | str) -> N
 
 SHOP = Producer(
     namespace="shop",
-    authentication=StandardScheme(keys=(KEY,)),
-    types=event_types({TYPE: None}),
-    identity=IdentityRule.WEBHOOK_ID,
+    types={TYPE: EventType(name=TYPE)},
 )
 
 

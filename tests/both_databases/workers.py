@@ -183,7 +183,7 @@ async def acme(
     ledger_context = (
         db.ledger_context
         if clock is None
-        else LedgerContext(db.ledger_context.ledger, db.ledger_context.digest_key, clock)
+        else LedgerContext(db.ledger_context.name, db.ledger_context.digest_key, clock)
     )
     registry = Registry()
     ordering = None if policy is None else Ordering(domain="invoice", policy=policy)

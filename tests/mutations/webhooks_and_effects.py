@@ -160,7 +160,7 @@ def unsupported_is_ignored(swap: Swap) -> None:
 @_rule(
     rule="Whatever is set aside opens a review, in the same transaction",
     patch="no review is opened",
-    caught_by="the_ledgers_invariants_hold",
+    caught_by="the_stored_records_are_consistent",
 )
 def nobody_is_told(swap: Swap) -> None:
     swap(reviews, "open_review", lambda db, review: None)
@@ -172,7 +172,7 @@ def nobody_is_told(swap: Swap) -> None:
 @_rule(
     rule="What a handler wrote and the mark that it is done commit together",
     patch="the done-mark is left out of the handler's transaction",
-    caught_by="the_ledgers_invariants_hold",
+    caught_by="the_stored_records_are_consistent",
 )
 def done_mark_left_out(swap: Swap) -> None:
     swap(outbox, "mark_done", lambda db, ids, **rest: set(ids))
@@ -380,7 +380,7 @@ def handed_on_without_proof(swap: Swap) -> None:
 @_rule(
     rule="The schedule can be lost: everything due is found again",
     patch="making it anew forgets the effects",
-    caught_by="the_ledgers_invariants_hold",
+    caught_by="the_stored_records_are_consistent",
 )
 def rebuild_forgets_effects(swap: Swap) -> None:
     swap(rebuild, "effect_work", lambda conn: [])

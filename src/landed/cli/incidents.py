@@ -81,7 +81,7 @@ def list_(
         found = _find(db, devices, None)
         document: Json = {"total": len(found), "matters": found, "next": None, "retrying": []}
     else:
-        name = db.ledger_context.ledger
+        name = db.ledger_context.name
         document = db.read(lambda conn: _todo(db, conn, devices).document(name, "", after))
     total = document["total"]
     lines = [f"{total or 'No'} open incident{'s' * (total != 1)}"]

@@ -261,7 +261,9 @@ def _name_of(engine: Engine) -> str:
     ping(engine)
     try:
         transact(engine, migrations.check_version, is_durable=False)
-        name = transact(engine, lambda conn: metadata.read(conn, metadata.LEDGER), is_durable=False)
+        name = transact(
+            engine, lambda conn: metadata.read(conn, metadata.APP_NAME), is_durable=False
+        )
     except StorageError as e:
         raise ConfigurationError(
             f"This database does not have the tables of this version of Landed: {e}"

@@ -20,7 +20,7 @@ from starlette.responses import JSONResponse, PlainTextResponse, Response, Strea
 from landed.console.events import Events
 from landed.console.live import Live
 from landed.devices import DeviceQueues
-from landed.effects.database.session import read, transact
+from landed.effects.database.session import transact
 from landed.effects.errors import ActionRejectedError
 from landed.shared.payload_keys import held
 from landed.shared.static_files import PAGE_HEADERS, shared_files, static_file
@@ -207,13 +207,7 @@ class Console:
         await asyncio.to_thread(transact, runtime.engine, note)
 
     async def _read(self, work: Callable[[Todo], R]) -> R:
-        await asyncio.to_thread(self._runtime.prepare)
-        runtime = self._runtime
-
-        def run(conn: Connection) -> R:
-            return work(Todo(runtime.ledger_context.on(conn), self._devices))
-
-        return await asyncio.to_thread(read, runtime.engine, run)
+        return await self._runtime.query(lambda db: work(Todo(db, self._devices)))
 
     async def _who(self, request: Request) -> str | None:
         if self._runtime.is_dev and is_local(request):

@@ -29,7 +29,8 @@ from landed.effects.declaring.functions import Arguments, Taken, delay, taken
 from landed.effects.declaring.limits import LimitOptions
 from landed.effects.declaring.registry import Handler, Registry
 from landed.effects.effect import Enqueued
-from landed.effects.queue import outbox
+from landed.effects.errors import PayloadMismatchError, ScheduleMismatchError
+from landed.effects.queue import outbox, reviews
 from landed.effects.runtime import Runtime
 from landed.effects.transactions.soon import within
 from landed.effects.transactions.tx import Tx
@@ -47,6 +48,8 @@ _STATES: Final[dict[str, JobState]] = {
     "cancelled": "cancelled",
     "parked": "parked",
 }
+_MICROSECOND: Final = timedelta(microseconds=1)
+_SAME_TIME_US: Final = 60_000_000
 _TICK: Final = (Parameter("tick", Parameter.POSITIONAL_OR_KEYWORD, annotation=datetime),)
 """The stored argument of a cron job, in UTC, whether or not its function takes it."""
 
@@ -146,7 +149,7 @@ class Job(Generic[P]):
 
         def enqueue(session: Session) -> Enqueued:
             tx = self._runtime.join(session)
-            found, created = tx.do_once(self.name, key, canonical_json(document), after=after)
+            found, created = _enqueue(tx, self.name, key, canonical_json(document), after=after)
             return Enqueued(key=key, created=created, state=_STATES[found.state])
 
         return within(db, enqueue)
@@ -163,7 +166,7 @@ class Job(Generic[P]):
         """
         stored_key = self._stored_key(key)
         return within(
-            db, lambda session: self._runtime.join(session).cancel_job(self.name, stored_key)
+            db, lambda session: _cancel(self._runtime.join(session), self.name, stored_key)
         )
 
     @overload
@@ -184,7 +187,7 @@ class Job(Generic[P]):
         stored_key, wait = self._stored_key(key), delay({"after": after}) or timedelta(0)
 
         def move(session: Session) -> bool:
-            return self._runtime.join(session).reschedule_job(self.name, stored_key, after=wait)
+            return _reschedule(self._runtime.join(session), self.name, stored_key, after=wait)
 
         return within(db, move)
 
@@ -231,7 +234,7 @@ def enqueue_tick(tx: Tx, job: str, tick: datetime) -> None:
     key, document = Arguments(job, _TICK).kept([tick], {})
     # Another worker may have enqueued the tick, or an operator by hand and with a delay.
     if outbox.find(tx.conn, destination=f"handler:{job}", message_id=key) is None:
-        tx.do_once(job, key, canonical_json(document), after=None)
+        _enqueue(tx, job, key, canonical_json(document), after=None)
 
 
 def _tick_in_utc(job: str, given: list[object]) -> tuple[datetime]:
@@ -240,3 +243,87 @@ def _tick_in_utc(job: str, given: list[object]) -> tuple[datetime]:
             return (tick.astimezone(UTC),)
         case _:
             raise TypeError(f"{job}.later takes the session and one datetime with a time zone.")
+
+
+def _enqueue(
+    tx: Tx, job: str, key: str, arguments: bytes, *, after: timedelta | None
+) -> tuple[outbox.OutboxRow, bool]:
+    """Find or create the job with this name and key. Return its row, and whether it is new.
+
+    Raises:
+        PayloadMismatchError: The key was enqueued with other arguments.
+        ScheduleMismatchError: The key was enqueued for another time, or is that of the running job.
+    """
+    _reject_running_job(tx, job, key)
+    digest = tx.db.context.content_digest(arguments)
+    after_us = 0 if after is None else after // _MICROSECOND
+    message = outbox.OutboxMessage(
+        kind="job",
+        destination=f"handler:{job}",
+        message_id=key,
+        cause_kind=tx.cause.kind,
+        cause_id=None,
+        type=job,
+        body=arguments,
+        queue="handle",
+        headers=json.dumps({"digest": digest.hex(), "after_us": after_us}),
+    )
+    found, is_new = tx.run(lambda: outbox.add_once(tx.db, message, after_us=after_us or None))
+    first = json.loads(found.headers)
+    if first["digest"] != digest.hex():
+        recorded = bytes.fromhex(first["digest"])
+        raise PayloadMismatchError(job, key, recorded=recorded, requested=digest)
+    if first["after_us"] != after_us and found.state in ("queued", "cancelled"):
+        _reject_another_time(tx, found, first["after_us"], after_us)
+    return found, is_new
+
+
+def _reject_another_time(tx: Tx, found: outbox.OutboxRow, first_us: int, after_us: int) -> None:
+    """Accept a duplicate that computed its delay from a fixed time, as in ``after=visit - now``."""
+    now_us = tx.db.now_us()
+    requested_us = now_us + max(0, after_us)
+    for due_us in (found.created_at + first_us, found.not_before or found.created_at):
+        if abs(max(due_us, now_us) - requested_us) <= _SAME_TIME_US:
+            return
+    fix = (
+        "It was cancelled since, so use a new key."
+        if found.state == "cancelled"
+        else f"To move it, call {found.type}.reschedule(db, key, after=…)."
+    )
+    raise ScheduleMismatchError(
+        f"Job {found.type} {found.message_id!r} was already enqueued for another time. {fix}"
+    )
+
+
+def _reject_running_job(tx: Tx, job: str, key: str) -> None:
+    if (tx.cause.kind, tx.cause.id) == ("job", f"{job}/{key}"):
+        raise ScheduleMismatchError(
+            f"Job {job} {key!r} runs once and cannot schedule itself again. Enqueue the next run "
+            "with a new key, or use cron=."
+        )
+
+
+def _reschedule(tx: Tx, job: str, key: str, *, after: timedelta) -> bool:
+    """Move a pending job to ``after`` from now. Return whether there was one."""
+    _reject_running_job(tx, job, key)
+    return tx.run(
+        lambda: outbox.reschedule(
+            tx.db,
+            destination=f"handler:{job}",
+            message_id=key,
+            after_us=after // _MICROSECOND,
+        )
+    )
+
+
+def _cancel(tx: Tx, job: str, key: str) -> bool:
+    """Cancel a job. Return whether it will never run."""
+    found = outbox.find(tx.conn, destination=f"handler:{job}", message_id=key)
+    if found is None or found.state == "done":
+        return False
+    if found.state != "cancelled":
+        ids = [found.outbox_id]
+        if not outbox.give_up(tx.conn, ids, why="cancelled by the program"):
+            return False
+        reviews.close_subjects(tx.db, ids)
+    return True

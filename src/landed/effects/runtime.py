@@ -331,7 +331,7 @@ class Runtime:
 
     def _begin(self, db: LedgerConnection, cause: str, session: Session | None = None) -> Tx:
         caused_by = Cause(kind=cause, id=str(db.context.new_id()))
-        return Tx(db, self.registry, cause=caused_by, session=session)
+        return Tx(db, cause=caused_by, session=session)
 
 
 def _log_event(name: str, fields: Mapping[str, Any]) -> None:

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import inspect
+import json
 import os
 import re
 from collections.abc import Awaitable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Literal, overload
+from typing import Any, Final, Literal, overload
 from uuid import UUID
 
 from sqlalchemy.ext.asyncio import AsyncSession
@@ -21,11 +22,15 @@ from landed.effects.publishing.http_sink import HttpSink
 from landed.effects.publishing.log_sink import LogSink
 from landed.effects.publishing.publisher import PublishingSettings
 from landed.effects.publishing.sink import AsyncSink, OutgoingMessage, SendResult, Sink
+from landed.effects.queue import outbox
 from landed.effects.runtime import Runtime
 from landed.effects.transactions.soon import within
+from landed.effects.transactions.tx import Tx
 from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import NotExactError, canonical_json
 from landed.shared.signing_key import SigningKey
+
+_DOMAIN: Final = "events"
 
 
 class Topic:
@@ -93,16 +98,38 @@ class Topic:
         if not isinstance(key, str | int | UUID | None):
             raise TypeError(f"{self.name}.publish: key must be a string, an integer or a UUID.")
         try:
-            document = to_json(data)  # a copy: the caller may change data before the commit
-            canonical_json(document)
+            body = canonical_json(to_json(data))  # the caller may change data before the commit
         except NotExactError as e:
             raise TypeError(f"{self.name}.publish: data cannot be stored as JSON ({e}).") from None
         order_key = None if key is None else str(key)
 
         def store(session: Session) -> UUID:
-            return self._runtime.join(session).publish(type, document, to=self.name, key=order_key)
+            tx = self._runtime.join(session)
+            return tx.run(lambda: self._store(tx, type, body, order_key))
 
         return within(db, store)
+
+    def _store(self, tx: Tx, type: str, body: bytes, key: str | None) -> UUID:
+        message_id, order_seq = tx.db.new_id(), None
+        if key is not None:
+            order_seq = outbox.next_seq(tx.conn, domain=f"{self.name}:{_DOMAIN}", key=key)
+        message = outbox.OutboxMessage(
+            kind="event",
+            destination=self.name,
+            message_id=str(message_id),
+            cause_kind=tx.cause.kind,
+            cause_id=None if tx.event is None else tx.event.receipt_id,
+            type=type,
+            body=body,
+            queue=f"publish:{self.name}",
+            headers=json.dumps({"source": f"{self._runtime.name}/{_DOMAIN}"}),
+            order_domain=None if key is None else _DOMAIN,
+            order_key=key,
+            order_seq=order_seq,
+            origin=tx.cause.origin,
+        )
+        outbox.add(tx.db, [message])
+        return message_id
 
     def load(self, environ: Mapping[str, str]) -> None:
         """Read the URL and the signing secrets at startup.
@@ -140,13 +167,12 @@ class Topic:
 
     def declare(self, registry: Registry) -> None:
         """Add the outbox to the registry."""
-        destination = Destination(
+        registry.destinations[self.name] = Destination(
             name=self.name,
             sink=_CurrentSink(self),
             blocks_on_failure=self._on_failure == "block",
             limits=self._limits,
         )
-        registry.add_destination(destination)
 
     def _check_sink(self, sink: object) -> None:
         if inspect.isclass(sink) or not callable(getattr(sink, "send", None)):

@@ -207,7 +207,7 @@ class Harness:
         ]
 
     def _create_tables(self, conn: Connection) -> LedgerContext:
-        migrations.migrate_within(conn, migrations.LEDGER)
+        migrations.migrate_within(conn, migrations.CORE)
         # Python's SQLite driver begins a transaction at the first write. An earlier savepoint would commit.
         conn.execute(delete(schedule).where(false()))
         key = metadata.read(conn, DIGEST_KEY)

@@ -1,6 +1,6 @@
-"""Events from other systems: checked, stored once, acknowledged, and handled in one transaction.
+"""The webhook inbox: events are verified, stored once, acknowledged, and handled in one transaction.
 
-Start with ``Ledger`` in ledger.py: declare, join, start.
+Start with ``Source`` in source.py.
 """
 
 from landed.shared.extras import missing_extra_error
@@ -32,16 +32,12 @@ from landed.effects.rules.contract import (
     StoredErrors,
 )
 from landed.effects.rules.ordering import Order, OrderPolicy
-from landed.effects.rules.retention_periods import InstallationDelays, RetentionLimits
 from landed.effects.rules.states import EffectState, Finality
 from landed.effects.sending.api import Api
 from landed.effects.sending.client import ApiClient, BlockedWriteError, SyncApiClient
-from landed.effects.transactions.tx import Tx
 from landed.shared.signing_key import SigningKey
-from landed.webhooks.deliveries.events import IdentityRule
-from landed.webhooks.deliveries.producers import EventType, Invalid, PayloadPolicy, Producer
+from landed.webhooks.deliveries.producers import Invalid
 from landed.webhooks.deliveries.signatures import HmacScheme, StandardScheme
-from landed.webhooks.ledger import Ledger
 from landed.webhooks.source import Source, WebhookResponse
 from landed.webhooks.vendors import (
     CloudEvents,
@@ -76,7 +72,6 @@ __all__ = [
     "EffectState",
     "EffectType",
     "Enqueued",
-    "EventType",
     "EvidenceEvent",
     "Expiry",
     "Fence",
@@ -84,27 +79,21 @@ __all__ = [
     "Found",
     "GitHub",
     "HmacScheme",
-    "IdentityRule",
     "InProgress",
-    "InstallationDelays",
     "Invalid",
     "Job",
     "Key",
-    "Ledger",
     "Lookup",
     "NotFound",
     "Order",
     "OrderPolicy",
     "Ordering",
     "PayloadEquality",
-    "PayloadPolicy",
     "Paystack",
-    "Producer",
     "Provider",
     "ProviderEvent",
     "ReceivedEvent",
     "Result",
-    "RetentionLimits",
     "SameKey",
     "Seal",
     "SealAsk",
@@ -124,7 +113,6 @@ __all__ = [
     "Tombstoned",
     "TransportRef",
     "Twilio",
-    "Tx",
     "Webhook",
     "WebhookResponse",
     "Zendesk",

@@ -32,7 +32,6 @@ from landed.shared.errors import ConfigurationError
 from landed.webhooks.declaring.event_type import check_of
 from landed.webhooks.deliveries.events import (
     DeliveredEvent,
-    IdentityRule,
     split_query,
 )
 from landed.webhooks.deliveries.producers import (
@@ -275,11 +274,10 @@ class Source:
             types={type: EventType(name=type, validate=self._validate) for type in types},
             ignore=self._ignore | (set(vendor.ignored) - set(types)),
             owner=self._owner,
-            identity=IdentityRule.FIELD,
             excluded_paths=vendor.changing,
             order_by=None if self._order_by is None else self._order_key,
             stored_headers=frozenset(vendor.stored_headers),
-            reparse=partial(read_vendor_events, vendor),
+            parse=partial(read_vendor_events, vendor),
             body_bytes_max=self._max_body_bytes,
             rate_per_s=self._rate_limit,
             webhook_origins=vendor.origins,
@@ -491,8 +489,8 @@ class Intake:
         """Create the ASGI application, unless it exists. The runtime must be prepared."""
         runtime = self.runtime
         with self._lock:
-            self._app = self._app or WebhookApp(
-                Receiver(
+            if self._app is None:
+                receiver = Receiver(
                     runtime.engine,
                     runtime.ledger_context,
                     runtime.registry,
@@ -500,7 +498,7 @@ class Intake:
                     is_grouping=is_grouping,
                     notify=runtime.notify,
                 )
-            )
+                self._app = WebhookApp(receiver)
             return self._app
 
     async def close(self) -> None:

@@ -11,7 +11,6 @@ import socket
 from collections.abc import Iterable, Sequence
 
 from landed.effects.database.ledger_database import LedgerDatabase
-from landed.effects.declaring.registry import Registry
 from landed.effects.publishing import publishers
 from landed.effects.queue.agent import GRACE_S, Agent, WorkerRun, run
 from landed.effects.queue.wakeup import Wakeup
@@ -70,7 +69,6 @@ def agents_of(
     Raises:
         ConfigurationError: a queue that does not exist, or limits that forget too early.
     """
-    assert isinstance(worker_context.registry, Registry)
     check_retention(worker_context.registry)
     agents: list[Agent] = [
         HandlerAgent(

@@ -95,13 +95,13 @@ def test_processes_that_start_together_all_become_ready_without_a_line_of_error(
         assert (process.returncode, out, err) == (0, "", "")
     engine = open_engine(empty_url)
     with engine.connect() as conn:
-        assert migrations.version(conn) == migrations.LEDGER.newest
+        assert migrations.version(conn) == migrations.CORE.newest
     engine.dispose()
 
 
 def test_a_database_of_a_newer_version_is_refused(ledger_db):
     ledger_db.transact(
-        lambda conn: conn.execute(insert(migrations.applied).values(tables="ledger", version=99))
+        lambda conn: conn.execute(insert(migrations.applied).values(tables="core", version=99))
     )
     with pytest.raises(IncompatibleStorageError, match="newer release"):
         meta.prepare(ledger_db.engine, ledger_db.ledger_context)
@@ -172,7 +172,7 @@ def test_a_missing_right_is_named_with_its_table_and_what_to_grant(ledger_db):
 
 
 def test_another_ledger_name_refuses_to_start(ledger_db):
-    with pytest.raises(ConfigurationError, match="belongs to ledger 'tests'"):
+    with pytest.raises(ConfigurationError, match="belongs to the application 'tests'"):
         meta.prepare(
             ledger_db.engine, LedgerContext("renamed", ledger_db.ledger_context.digest_key)
         )

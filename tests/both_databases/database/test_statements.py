@@ -491,7 +491,7 @@ def test_timed_queries_never_walk_through_a_million_terminal_rows(ledger_db):
 
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("level", ["OFF", "NORMAL"])
-def test_a_sqlite_engine_that_loses_commits_is_refused_unless_asked_for_by_name(ledger_db, level):
+def test_a_sqlite_engine_that_loses_commits_is_rejected(ledger_db, level):
     engine = create_engine(ledger_db.url)
 
     @event.listens_for(engine, "connect")
@@ -500,12 +500,11 @@ def test_a_sqlite_engine_that_loses_commits_is_refused_unless_asked_for_by_name(
 
     with pytest.raises(ConfigurationError, match="may lose acknowledged commits"):
         metadata.prepare(engine, ledger_db.ledger_context)
-    metadata.prepare(engine, ledger_db.ledger_context, is_relaxed=True)
     engine.dispose()
 
 
 @pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
-def test_a_postgres_without_fsync_is_refused_unless_asked_for_by_name(ledger_db):
+def test_a_postgres_without_fsync_is_rejected(ledger_db):
     with ledger_db.engine.connect() as conn:
         conn.execution_options(isolation_level="AUTOCOMMIT")
         conn.exec_driver_sql("ALTER SYSTEM SET fsync = off")
@@ -514,7 +513,6 @@ def test_a_postgres_without_fsync_is_refused_unless_asked_for_by_name(ledger_db)
             _until(conn, "fsync", "off")
             with pytest.raises(ConfigurationError, match="fsync=off"):
                 metadata.prepare(ledger_db.open(), ledger_db.ledger_context)
-            metadata.prepare(ledger_db.open(), ledger_db.ledger_context, is_relaxed=True)
         finally:
             conn.exec_driver_sql("ALTER SYSTEM RESET fsync")
             conn.exec_driver_sql("SELECT pg_reload_conf()")

@@ -405,14 +405,12 @@ async def test_a_recipient_that_hangs_keeps_no_other_queue_waiting(ledger_db, du
     async with workers.acme(ledger_db, contract=contract, send=workers.forever) as acme:
         acme.ask_many(f"k{n}" for n in range(due))
         registry = acme.worker_context.registry
-        registry.is_frozen = False
         quick = registry.add_recipient("quick", contract).effect("collect", dict)
 
         @quick.send
         async def _(call):
             return call.answer("200")
 
-        registry.is_frozen = True
         life = WorkerRun(grace_s=0.0, idle_max_s=0.05)
         queues = [
             a for a in agents_of(acme.worker_context, queues=["effect"]) if isinstance(a, Executor)

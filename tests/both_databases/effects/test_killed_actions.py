@@ -170,7 +170,7 @@ def test_killed_at_any_statement_a_migration_is_whole_or_absent(empty: str):
         assert names == [], "a step and its number commit together"
     assert statement > 30, "there were statements to be killed at"
     with engine.connect() as conn:
-        assert migrations.version(conn) == migrations.LEDGER.newest
+        assert migrations.version(conn) == migrations.CORE.newest
     ledger_context = cut_short.LedgerContext(LEDGER, DIGEST_KEY)
     prepare(engine, ledger_context)
     with engine.connect() as conn:

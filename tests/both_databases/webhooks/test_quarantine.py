@@ -18,7 +18,6 @@ from landed.effects.queue import outbox
 from landed.effects.records import effects
 from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
 from landed.webhooks.deliveries.producers import EventType, Producer
-from landed.webhooks.deliveries.signatures import HmacScheme
 from landed.webhooks.operations import actions, looking
 from landed.webhooks.records import receipts, retention
 from landed.webhooks.records.receipts import SeenBefore
@@ -26,12 +25,10 @@ from tests.both_databases import worker_lives
 
 SHOP = Producer(
     namespace="shop",
-    authentication=HmacScheme(keys=(), header="x-signature"),
     types={"invoice.finalized": EventType(name="invoice.finalized")},
 )
 STRICTER = Producer(
     namespace="shop",
-    authentication=SHOP.authentication,
     types={"other": EventType(name="other")},
 )
 
@@ -95,7 +92,6 @@ def test_an_event_that_is_ignored_today_is_released_and_settled(ledger_db):
     receipt_id = set_aside(ledger_db)
     ignoring = Producer(
         namespace="shop",
-        authentication=SHOP.authentication,
         types={},
         ignore=frozenset({"invoice.finalized"}),
     )
@@ -107,7 +103,6 @@ def test_an_event_that_is_ignored_today_is_released_and_settled(ledger_db):
 def test_an_event_below_the_replay_floor_is_not_released(ledger_db):
     signed = Producer(
         namespace="shop",
-        authentication=SHOP.authentication,
         types=SHOP.types,
         has_signed_event_time=True,
     )

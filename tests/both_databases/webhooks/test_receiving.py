@@ -399,8 +399,8 @@ async def test_a_producer_is_told_how_long_its_events_are_known_and_nothing_of_o
 
 async def test_the_signature_is_checked_over_the_bytes_that_came(ledger_db: LedgerDb, signed_time):
     body = bytes.fromhex(
-        "7b22616d6f756e745f63656e7473223a20353030302c20026e6f7465223a20026361665c75303065"
-        "39205c2f206f6b222c20027a223a20312c200261223a20312e307d0a"
+        "7b22616d6f756e745f63656e7473223a20353030302c20226e6f7465223a20226361665c75303065"
+        "39205c2f206f6b222c20227a223a20312c202261223a20312e307d0a"
     )
     first = "58276c529fec1453ede399036e93ea7c1da91ab0efb68773c9232b712a9d1883"
     second = "adab36981d1a0c2935319ac3e3b41c1700afe3c145fe5659586c8fbd80ca23ce"
@@ -425,8 +425,8 @@ async def test_the_signature_is_checked_over_the_bytes_that_came(ledger_db: Ledg
 
 async def test_the_vectors_of_the_id_style_scheme_verify(ledger_db: LedgerDb, signed_time):
     body = bytes.fromhex(
-        "7b22616d6f756e745f63656e7473223a20353030302c20026e6f7465223a20026361665c75303065"
-        "39205c2f206f6b222c20027a223a20312c200261223a20312e307d0a"
+        "7b22616d6f756e745f63656e7473223a20353030302c20226e6f7465223a20226361665c75303065"
+        "39205c2f206f6b222c20227a223a20312c202261223a20312e307d0a"
     )
     async with door(ledger_db, StandardWebhooks(whsec(b"landed-test-secret-1"))) as at:
         headers = {

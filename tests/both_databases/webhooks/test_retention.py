@@ -24,7 +24,6 @@ from landed.effects.rules.answers import Ambiguous, Present, Success
 from landed.effects.rules.states import EffectState, Method
 from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
 from landed.webhooks.deliveries.producers import Producer
-from landed.webhooks.deliveries.signatures import HmacScheme
 from landed.webhooks.operations import actions, invariants
 from landed.webhooks.operations.housekeeping import Housekeeper
 from landed.webhooks.records import receipts, rejections, retention
@@ -297,7 +296,7 @@ def test_an_erasure_to_the_last_tier_while_the_event_keeps_coming(ledger_db):
     assert set(seen) == {SeenBefore(receipt_id, "accepted")}
 
 
-SHOP = Producer(namespace="shop", authentication=HmacScheme(keys=(), header="x"), types={})
+SHOP = Producer(namespace="shop", types={})
 
 
 def test_digests_of_a_producer_without_a_signed_event_time_stay(ledger_db):

@@ -104,7 +104,7 @@ async def test_nothing_is_registered_after_the_start(ledger_db: LedgerDb):
 
 
 async def test_another_name_stops_the_start(ledger_db: LedgerDb):
-    with pytest.raises(ConfigurationError, match=r"belongs to \w+ 'tests'"):
+    with pytest.raises(ConfigurationError, match=r"belongs to the application 'tests'"):
         await create_app(ledger_db.url, "another").start()
 
 

@@ -50,7 +50,7 @@ def pressed(db: LedgerDb, entry: dict[str, Any], do: str, **more: Any) -> dict[s
     given = {"why": "it is in their list", "who": "ann", "key": f"{entry['id']} {do}"} | more
     given["no_approver"] = any(way.get("needs_approver") for way in entry["ways"])
     press = Press(do=do, seen_us=entry["version"], **given)
-    registry = declared(db).ledger.registry
+    registry = declared(db).runtime.registry
     return db.transact(lambda conn: decide(db.on(conn), registry, entry["id"], press))
 
 

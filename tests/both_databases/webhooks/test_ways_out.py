@@ -303,7 +303,7 @@ def press(conn: Connection, db: LedgerDb, program: Any, entry: dict[str, Any], d
     wish = Press(
         approver=approver, do=do, why="in their list", who="ann", key=do, seen_us=entry["version"]
     )
-    now = decide(db.on(conn), program.ledger.registry, entry["id"], wish)
+    now = decide(db.on(conn), program.runtime.registry, entry["id"], wish)
     if not now.get("ended"):
         assert now["progress"] == {"done": 0, "of": 1, "failed": 0}
         soon_us = db.on(conn).now_us() + 60_000_000  # before an unknown outcome's periodic check

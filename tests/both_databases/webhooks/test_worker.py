@@ -39,7 +39,6 @@ from landed.effects.sending.rate_limit import RateLimiter
 from landed.shared.errors import ConfigurationError, StorageError
 from landed.shared.instrumentation import ignore_event
 from landed.webhooks.deliveries.producers import Producer
-from landed.webhooks.deliveries.signatures import StandardScheme
 from landed.webhooks.operations import invariants, rebuild
 from landed.webhooks.operations.housekeeping import Housekeeper
 from landed.webhooks.records.retention import RetentionPolicy
@@ -476,9 +475,7 @@ def forgetful(
     limits: RetentionLimits, contract=worker_lives.REPLAYS, **producer: float
 ) -> Registry:
     made = Registry(limits=limits)
-    made.add_producer(
-        Producer(namespace="shop", authentication=StandardScheme(keys=()), types={}, **producer)
-    )
+    made.add_producer(Producer(namespace="shop", types={}, **producer))
     made.add_recipient("acme", contract)
     return made
 
@@ -519,7 +516,7 @@ def test_a_worker_does_not_start_under_limits_that_forget_too_early(ledger_db, r
         registry=registry,
         worker="w",
     )
-    with pytest.raises(ConfigurationError, match="would forget too early") as raised:
+    with pytest.raises(ConfigurationError, match="would erase records too early") as raised:
         agents_of(worker_context)
     assert all(number in str(raised.value) for number in numbers), raised.value
 
@@ -669,7 +666,7 @@ def _state(db, effect_id) -> EffectState:
 def test_landed_work_says_in_one_line_that_it_would_forget_too_early(ledger_db, tmp_path):
     app = APP + (
         "\nfrom landed.effects.rules.retention_periods import RetentionLimits\n"
-        "landed.runtime.retention(limits=RetentionLimits(payloads_s=86400.0))\n"
+        "landed.runtime.registry.limits = RetentionLimits(payloads_s=86400.0)\n"
     )
     worker = landed("worker", "shop_app:landed", folder=tmp_path, url=ledger_db.url, app=app)
     out, err = worker.communicate(timeout=120)

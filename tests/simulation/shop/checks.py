@@ -40,7 +40,7 @@ def find_violations(
         doctor = check(context.on(conn))
     return [
         *found,
-        *(("the_ledgers_invariants_hold", f"{one.rule}: {one.detail}") for one in doctor),
+        *(("the_stored_records_are_consistent", f"{one.rule}: {one.detail}") for one in doctor),
     ]
 
 

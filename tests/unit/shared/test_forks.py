@@ -71,7 +71,7 @@ def test_a_ledger_s_connections_stay_the_parent_s(tmp_path: Path) -> None:
     assert in_child(lambda: transact(engine, lambda conn: conn.execute(text("SELECT 1")))) == "done"
     transact(engine, lambda conn: conn.execute(text("CREATE TABLE t (x)")))
     told = in_child(lambda: transact(engine, lambda conn: conn.execute(text("SELECT 1"))))
-    assert "this ledger belongs to the parent process" in told
+    assert "this Landed application belongs to the parent process" in told
     transact(engine, lambda conn: conn.execute(text("INSERT INTO t VALUES (1)")))
     engine.dispose()
 

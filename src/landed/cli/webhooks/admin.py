@@ -198,6 +198,6 @@ def _there(engine: Engine) -> list[TableSet]:
 
     return [
         tables
-        for tables in (migrations.LEDGER, TABLES)
+        for tables in (migrations.CORE, TABLES)
         if read(engine, partial(migrations.version, tables=tables))
     ]

@@ -111,7 +111,7 @@ def _database(db: OpenedDatabase, open_s: float) -> Answer:
     needed = keys_needed(db.engine) if held().newest is not None else Counter()
     total = db.read(lambda conn: Todo(db.ledger_context.on(conn)).total())
     found = {
-        "application": db.ledger_context.ledger,
+        "application": db.ledger_context.name,
         "schema": schema,
         "broken": [item._asdict() for item in broken],
         "settings": settings,
@@ -121,7 +121,7 @@ def _database(db: OpenedDatabase, open_s: float) -> Answer:
         "keys": dict(needed),
         "todo": total,
     }
-    lines = [f"application {db.ledger_context.ledger}, schema {schema}"]
+    lines = [f"application {db.ledger_context.name}, schema {schema}"]
     lines += [f"broken {item.rule}: {item.detail}: {item.subject}" for item in broken]
     lines += [f"setting: {text}" for text in settings]
     lines += [f"work waits for handler {name}, which is not declared" for name in stranded]

@@ -64,7 +64,7 @@ def _erase(
     """
     from landed.shared.errors import ConfigurationError
 
-    name = program or (None if db is None else db.ledger_context.ledger)
+    name = program or (None if db is None else db.ledger_context.name)
     if name is None or (db is None and log is None):
         raise ConfigurationError(
             "say where to look: --database URL, --app MODULE:APP, or --log URL with --program NAME"

@@ -43,7 +43,7 @@ def migrate(
             log = target_of(database, app)[0] if loaded is None else _log_of(loaded)
             if log is not None and log.startswith("postgres"):
                 _make_log(log)
-    newest = migrations.LEDGER.newest
+    newest = migrations.CORE.newest
     steps = list(range(before + 1, newest + 1))
     if as_json:
         typer.echo(

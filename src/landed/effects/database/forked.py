@@ -39,4 +39,4 @@ class _Connected(OwnedByProcess):
             self._engine.pool = NullPool(self._refuse)
 
     def _refuse(self) -> Any:
-        self.raise_if_inherited("this ledger")
+        self.raise_if_inherited("this Landed application")

@@ -1,4 +1,4 @@
-"""One process's transactions on one ledger, off the event loop, and in turn where there is one writer."""
+"""A worker's transactions, which run off the event loop and are serialized on SQLite."""
 
 from __future__ import annotations
 

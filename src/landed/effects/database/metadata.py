@@ -19,35 +19,23 @@ from landed.effects.database.tables import meta
 from landed.effects.database.tables.sending import DIGEST_KEY, INSTALLATION
 from landed.shared.errors import ConfigurationError
 
-LEDGER: Final = "ledger"
+APP_NAME: Final = "app_name"
 DIGEST_KEY_CHECK: Final = "digest_key_check"
 
 
-def prepare(
-    engine: Engine,
-    ledger_context: LedgerContext,
-    *,
-    auto_migrate: bool = True,
-    is_relaxed: bool = False,
-) -> None:
-    """Make a database ready for a ledger, or refuse to start on it.
+def prepare(engine: Engine, ledger_context: LedgerContext, *, auto_migrate: bool = True) -> None:
+    """Check that the database is durable and belongs to this application. Safe to call concurrently.
 
-    Any number of replicas may do so at once. The first start of a ledger writes down its name and a
-    check value of its digest key; later starts must bring the same ones.
-
-    Args:
-        engine: of the records.
-        auto_migrate: apply what is missing; else only check (``landed migrate`` is run apart).
-        is_relaxed: accept a database that may lose acknowledged commits.
+    The first start stores the application's name and a check value of its digest key.
 
     Raises:
-        ConfigurationError: another ledger's name, another digest key, or weak durability.
-        StorageForeignError: tables of another version.
-        StorageError: the database failed.
+        ConfigurationError: The name or the digest key differs, or the database may lose commits.
+        IncompatibleStorageError: The tables have another version.
+        StorageError: The database failed.
     """
     if auto_migrate:
         migrate(engine)
-    transact(engine, lambda conn: _check(ledger_context.on(conn), is_relaxed=is_relaxed))
+    transact(engine, lambda conn: _check(ledger_context.on(conn)))
 
 
 def read(conn: Connection, name: str) -> str | None:
@@ -56,7 +44,7 @@ def read(conn: Connection, name: str) -> str | None:
 
 
 def installation(db: LedgerConnection) -> str:
-    """What this database tells recipients from all others by; read once for each ledger."""
+    """Return the id by which recipients distinguish this database from others. It is read once."""
     if not db.context.remembered:
         db.context.remembered.append(_drawn(db.conn, INSTALLATION))
     return db.context.remembered[0]
@@ -116,14 +104,14 @@ def remember_once(conn: Connection, name: str, value: str) -> str:
     return stands
 
 
-def _check(db: LedgerConnection, *, is_relaxed: bool) -> None:
-    check_durability(db.conn, is_relaxed=is_relaxed)
+def _check(db: LedgerConnection) -> None:
+    check_durability(db.conn)
     check_version(db.conn)
-    ledger = remember_once(db.conn, LEDGER, db.context.ledger)
-    if ledger != db.context.ledger:
+    name = remember_once(db.conn, APP_NAME, db.context.name)
+    if name != db.context.name:
         raise ConfigurationError(
-            f"this database belongs to ledger {ledger!r}, not {db.context.ledger!r}: "
-            "bring back the name, or give this program a database of its own"
+            f"This database belongs to the application {name!r}, not {db.context.name!r}. "
+            "Restore the name, or give this application its own database."
         )
     check = _digest_key_check(db)
     if not hmac.compare_digest(remember_once(db.conn, DIGEST_KEY_CHECK, check), check):

@@ -55,10 +55,10 @@ class TableSet(NamedTuple):
         return 1 + len(self.steps)
 
 
-LEDGER: Final = TableSet("ledger", metadata)
+CORE: Final = TableSet("core", metadata)
 
 
-def migrate(engine: Engine, tables: TableSet = LEDGER) -> int:
+def migrate(engine: Engine, tables: TableSet = CORE) -> int:
     """Make the tables or bring them up to date, in one transaction; safe from many replicas at once.
 
     Returns the version that was found: 0 if there were none.
@@ -92,7 +92,7 @@ def migrate_within(conn: Connection, tables: TableSet) -> int:
     return found
 
 
-def version(conn: Connection, tables: TableSet = LEDGER) -> int:
+def version(conn: Connection, tables: TableSet = CORE) -> int:
     """Which version of these tables the database has; 0 if it has none."""
     if not inspect(conn).has_table(applied.name, schema_on(conn)):
         return 0
@@ -100,7 +100,7 @@ def version(conn: Connection, tables: TableSet = LEDGER) -> int:
     return conn.execute(newest).scalar() or 0
 
 
-def check_version(conn: Connection, tables: TableSet = LEDGER) -> None:
+def check_version(conn: Connection, tables: TableSet = CORE) -> None:
     """Refuse to work on tables of another version.
 
     Raises:

@@ -95,13 +95,13 @@ _RIGHTS: Final = (
 
 @dataclass(frozen=True, slots=True)
 class LedgerContext:
-    """What every record of one ledger needs: its name, its digest key, and a clock.
+    """The application's name, digest key and clock, which all of its records depend on.
 
-    The ledger's name is part of every derived key, and the digest key of every identity; both are
-    checked at start against what the database remembers.
+    The name is part of every derived key, and the digest key of every identity. Both are checked against
+    the database at startup.
     """
 
-    ledger: str
+    name: str
     digest_key: bytes = field(repr=False)
     clock: Clock = field(default_factory=SystemClock)
     remembered: list[str] = field(default_factory=list, init=False, repr=False, compare=False)
@@ -112,7 +112,7 @@ class LedgerContext:
         object.__setattr__(self, "_time", NonDecreasingClock(self.clock))
 
     def on(self, conn: Connection) -> LedgerConnection:
-        """This ledger's records, within the transaction of a connection."""
+        """Bind this context to a connection that is in a transaction."""
         return LedgerConnection(conn, self)
 
     def now_us(self) -> int:
@@ -153,7 +153,7 @@ class LedgerContext:
 
 @dataclass(frozen=True, slots=True)
 class LedgerConnection:
-    """A connection within a transaction, and the ledger whose records are read and written there."""
+    """A connection in a transaction, with the context of the application that owns the records."""
 
     conn: Connection
     context: LedgerContext
@@ -336,11 +336,11 @@ def overwrite_erased(engine: Engine) -> bool:
         connection.close()
 
 
-def check_durability(conn: Connection, *, is_relaxed: bool = False) -> None:
+def check_durability(conn: Connection) -> None:
     """Refuse a database that would lose an acknowledged commit.
 
     Raises:
-        ConfigurationError: naming the setting, unless ``is_relaxed`` was asked for by name.
+        ConfigurationError: naming the setting.
     """
     weak: list[str] = []
     if is_postgres(conn.dialect):
@@ -352,10 +352,10 @@ def check_durability(conn: Connection, *, is_relaxed: bool = False) -> None:
         level = conn.exec_driver_sql("PRAGMA synchronous").scalar_one()
         if int(level) < 2:
             weak.append(f"synchronous={level}")
-    if weak and not is_relaxed:
+    if weak:
         raise ConfigurationError(
-            f"this database may lose acknowledged commits ({', '.join(weak)}); change that, or ask "
-            "for the relaxed mode by name"
+            f"This database may lose acknowledged commits ({', '.join(weak)}). Restore the "
+            "default of each setting."
         )
 
 

@@ -1,4 +1,4 @@
-"""What time it was when the ledger last wrote something, for a process that starts.
+"""The time of the newest record, from which a new process continues.
 
 A host whose clock was put back would else date new records before old ones: a key that its recipient
 has long forgotten would seem fresh enough to send again, a worker that was killed would seem to hold

@@ -6,7 +6,7 @@ The features above this module add their entries. Their types are imported only 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from landed.effects.declaring.cron import CronSchedule
@@ -21,7 +21,7 @@ from landed.shared.errors import ConfigurationError
 
 if TYPE_CHECKING:
     from landed.webhooks.deliveries.events import DeliveredEvent as Delivered
-    from landed.webhooks.deliveries.producers import Producer, When
+    from landed.webhooks.deliveries.producers import Producer
 
 P = TypeVar("P")
 _NO_LIMITS: Final = Limits()
@@ -29,10 +29,11 @@ _NO_LIMITS: Final = Limits()
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Handler:
-    """A user's function of (tx, event). ``name`` is stable text, never an import path."""
+    """An event handler, job or ``done`` function. Its work is stored under ``name``."""
 
     name: str
     function: Callable[..., object]
+    """The result of ``in_transaction``."""
     namespace: str | None = None
     event_type: str | None = None
     schema_version: str | None = None
@@ -42,7 +43,7 @@ class Handler:
     mismatch: Callable[[bytes], str | None] | None = None
     """For a job: returns why this release cannot call it with stored arguments, or ``None``."""
     aliases: tuple[str, ...] = ()
-    """Names it had before: work that was stored under them is still its own."""
+    """Former names. Work that is stored under them is handled too."""
 
     @property
     def destinations(self) -> list[str]:
@@ -57,14 +58,13 @@ class Handler:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Destination:
-    """Where publications go; the sink says what proves its hand-off."""
+    """The registry entry of an outbox."""
 
     name: str
     sink: object
-    """A ``landed.effects.publishing`` sink; declared here as an object, since this package is below that one."""
+    """An ``AsyncSink``, which is defined in a higher layer."""
     blocks_on_failure: bool = True
-    """A parked head blocks its group; False records the skip and goes on."""
-    body_bytes_max: int | None = None
+    """Whether an undeliverable message blocks later ones with its key. Otherwise it is skipped."""
     limits: Limits = field(default_factory=Limits)
 
 
@@ -133,15 +133,15 @@ class Registry:
     producers: dict[str, Producer] = field(default_factory=dict)
     handlers: dict[str, Handler] = field(default_factory=dict)
     jobs: dict[str, Handler] = field(default_factory=dict)
-    """What the program asks itself to do later, by name."""
+    """By job name."""
     schedules: dict[str, CronSchedule] = field(default_factory=dict)
     """The schedules of cron jobs, by job name."""
     agent_factories: list[Callable[[Any], Any]] = field(default_factory=list)
     """Each builds a further worker loop from a ``WorkerContext``."""
     installation: InstallationDelays = field(default_factory=InstallationDelays)
-    """What the installation knows of late arrivals."""
+    """The longest delays of this installation, from which retention periods are computed."""
     limits: RetentionLimits = field(default_factory=RetentionLimits)
-    """How early it wants things forgotten; a worker refuses what is too early."""
+    """Explicit retention periods. A worker does not start if one is too short."""
     subscriptions: list[Subscription] = field(default_factory=list)
     """The handlers, in the form in which other releases learn of them."""
     abouts: dict[str, str] = field(default_factory=dict)
@@ -151,45 +151,30 @@ class Registry:
     """By (recipient, name)."""
     destinations: dict[str, Destination] = field(default_factory=dict)
     alert_sinks: list[object] = field(default_factory=list)
-    """Where alerts go, ``landed.effects.publishing`` sinks; none: the log."""
+    """The sinks that receive alerts. Without any, alerts are logged."""
     warnings: list[str] = field(default_factory=list)
     contracts: dict[bytes, Contract] = field(default_factory=dict)
-    """By digest, also the older ones that open effects are bound to; filled at the start."""
-    is_frozen: bool = False
+    """By digest, including earlier contracts that open effects are bound to. Filled at startup."""
 
     def add_producer(self, producer: Producer) -> None:
-        self._check_open()
+        """Add a source."""
         if producer.namespace in self.producers:
-            raise ConfigurationError(f"producer {producer.namespace} is declared twice")
+            raise ConfigurationError(
+                f"Source {producer.namespace} is declared twice. Rename one of them."
+            )
         self.producers[producer.namespace] = producer
 
     def add_handler(self, handler: Handler) -> None:
-        self._check_open()
+        """Add an event handler."""
         for name in (handler.name, *handler.aliases):
             if self.handler_named(name) is not None:
                 raise ConfigurationError(
-                    f"handler {name} is declared twice; give one of them another name="
+                    f"Handler {name} is declared twice. Give one of them another name=."
                 )
         self.handlers[handler.name] = handler
 
-    def add_condition(self, namespace: str, event_type: str, when: When, why: str) -> None:
-        """Set the business condition of an event type; one type has one ."""
-        self._check_open()
-        producer = self.producers[namespace]
-        declared = producer.types[event_type]
-        if declared.when is not None:
-            raise ConfigurationError(
-                f"{namespace}: {event_type} has a business condition already; a type has one"
-            )
-        types = {**producer.types, event_type: replace(declared, when=when, when_reason=why)}
-        self.producers[namespace] = replace(producer, types=types)
-
-    def set_retention(self, installation: InstallationDelays, limits: RetentionLimits) -> None:
-        self._check_open()
-        self.installation, self.limits = installation, limits
-
     def handlers_of(self, namespace: str, event_type: str) -> tuple[Handler, ...]:
-        """The handlers of one producer's event type, in the order of their declaration."""
+        """Return the handlers of one source's event type, in order of registration."""
         return tuple(
             handler
             for handler in self.handlers.values()
@@ -197,7 +182,7 @@ class Registry:
         )
 
     def handler_named(self, name: str) -> Handler | None:
-        """The handler that has a name, or had it before (rule H23)."""
+        """Return the handler with this name or alias (rule H23)."""
         found = self.handlers.get(name)
         if found is not None:
             return found
@@ -222,7 +207,7 @@ class Registry:
         return [*self.handlers.values(), *self.jobs.values(), *self.settled_handlers().values()]
 
     def settled_handlers(self) -> Mapping[str, Handler]:
-        """The settlement handlers of all effect types, by name."""
+        """Return the ``done`` functions of all effects, by name."""
         return {
             name: Handler(name=name, function=function)
             for effect_type in self.effect_types.values()
@@ -230,14 +215,12 @@ class Registry:
         }
 
     def add_recipient(self, name: str, contract: Contract) -> Recipient:
-        self._check_open()
         if name in self.recipients:
             raise ConfigurationError(f"recipient {name} is declared twice")
         recipient = self.recipients[name] = Recipient(name, contract, self)
         return recipient
 
     def add_effect_type(self, effect_type: EffectType[Any], warnings: tuple[str, ...]) -> None:
-        self._check_open()
         name = (effect_type.recipient, effect_type.name)
         if name in self.effect_types:
             raise ConfigurationError(f"effect {'.'.join(name)} is declared twice")
@@ -248,28 +231,8 @@ class Registry:
         """Return the effect types of one recipient."""
         return [kind for kind in self.effect_types.values() if kind.recipient == recipient]
 
-    def add_destination(self, destination: Destination) -> None:
-        self._check_open()
-        _check_sink(destination.name, destination.sink)
-        if destination.name in self.destinations:
-            raise ConfigurationError(f"destination {destination.name} is declared twice")
-        self.destinations[destination.name] = destination
-
-    def add_alert_sink(self, sink: object) -> None:
-        self._check_open()
-        _check_sink("alerts", sink)
-        self.alert_sinks.append(sink)
-
     def freeze(self) -> None:
-        """Validate the entries, and reject later ones."""
-        self.is_frozen = True
-        for producer in self.producers.values():
-            for event_type in producer.types:
-                if not self.handlers_of(producer.namespace, event_type):
-                    raise ConfigurationError(
-                        f"{producer.namespace} may send {event_type}, but nothing handles it; add a "
-                        "handler, or list it in ignore="
-                    )
+        """Validate the entries, and index the contracts by digest."""
         for recipient in self.recipients.values():
             for event in recipient.contract.evidence_events:
                 if (recipient.name, event.proves) not in self.effect_types:
@@ -280,12 +243,3 @@ class Registry:
         for effect_type in self.effect_types.values():
             effect_type.freeze()
             self.contracts[effect_type.contract.digest()] = effect_type.contract
-
-    def _check_open(self) -> None:
-        if self.is_frozen:
-            raise ConfigurationError("declare everything before the ledger starts")
-
-
-def _check_sink(name: str, sink: object) -> None:
-    if not callable(getattr(sink, "send", None)):
-        raise ConfigurationError(f"{name}: {sink!r} is no sink; landed.effects.publishing has some")

@@ -1,4 +1,4 @@
-"""Alerts into the process's own log: the sink of a ledger that declared none."""
+"""A sink that writes to the process's log. It receives alerts if no incident hook is registered."""
 
 from __future__ import annotations
 

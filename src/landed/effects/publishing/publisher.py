@@ -171,7 +171,7 @@ class Publisher:
         return OutgoingMessage(
             message_id=row.message_id,
             type=row.type,
-            source=headers.get("source", f"{self._database.context.ledger}/{row.kind}s"),
+            source=headers.get("source", f"{self._database.context.name}/{row.kind}s"),
             data=bytes(row.body or b"null"),
             created_us=row.created_at,
             order_key=row.order_key,
@@ -281,7 +281,7 @@ def publishers(
     note: EventCallback = ignore_event,
     settings: PublishingSettings | None = None,
 ) -> list[Publisher]:
-    """The publishers of a ledger: one for each destination, so that none waits for another's; alerts."""
+    """Return one publisher for each outbox, so that none delays another, and one for alerts."""
     made = [
         Publisher(
             database,

@@ -19,7 +19,7 @@ def silent() -> None:
 
 
 class Wakeup:
-    """One ledger's in one process. Its workers may run on other event loops than the notifying code."""
+    """Wakes an application's workers in this process, which may run on other event loops."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()

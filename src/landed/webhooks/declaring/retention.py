@@ -1,6 +1,6 @@
 """How long what is declared must be remembered, and what follows.
 
-Limits that would forget too early are refused; what is old enough is erased after its retention period, or at the limit.
+Limits that would erase records too early are refused; what is old enough is erased after its retention period, or at the limit.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from landed.webhooks.records.retention import RetentionPolicy
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RetentionPeriods:
-    """Every retention period of a ledger."""
+    """Return all of the application's retention periods."""
 
     receipts: Mapping[str, RetentionPeriod] = field(default_factory=dict)
     """By namespace."""
@@ -92,7 +92,7 @@ def check_retention(registry: Registry) -> None:
     refused = list(unsafe(registry, registry.installation, registry.limits))
     if refused:
         raise ConfigurationError(
-            f"this ledger would forget too early: {'; '.join(refused)}. Change the limits or the "
+            f"Landed would erase records too early: {'; '.join(refused)}. Change the limits or the "
             "declarations; 'landed retention explain' shows every path"
         )
 

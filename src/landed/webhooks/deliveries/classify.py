@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable
 from enum import StrEnum
 from fnmatch import fnmatchcase
 from typing import Final, NamedTuple
@@ -19,7 +18,6 @@ from landed.shared.fingerprint import (
 )
 from landed.webhooks.deliveries.events import DeliveredEvent
 from landed.webhooks.deliveries.producers import (
-    EventType,
     Invalid,
     Paths,
     Producer,
@@ -35,8 +33,6 @@ class QuarantineReason(StrEnum):
     UNSUPPORTED_SCHEMA_VERSION = "unsupported_schema_version"
     SCHEMA_INVALID = "schema_invalid"
     AMBIGUOUS_JSON = "ambiguous_json"
-    NUMBER_OUT_OF_DOMAIN = "number_out_of_domain"
-    PAYLOAD_ENCODING = "payload_encoding"
     HANDLER_POISON = "handler_poison"
     EFFECT_PAYLOAD_CONFLICT = "effect_payload_conflict"
     ORDER_CONFLICT = "order_conflict"
@@ -64,14 +60,6 @@ Disposition = AcceptedEvent | IgnoredEvent | QuarantinedEvent
 
 TYPE_IGNORED: Final = IgnoredEvent("its type is ignored")
 
-_REASONS = {
-    "repeated_member": QuarantineReason.AMBIGUOUS_JSON,
-    "number_out_of_domain": QuarantineReason.NUMBER_OUT_OF_DOMAIN,
-    "encoding": QuarantineReason.PAYLOAD_ENCODING,
-    "syntax": QuarantineReason.SCHEMA_INVALID,
-    "too_deep": QuarantineReason.SCHEMA_INVALID,
-}
-
 
 def classify(event: DeliveredEvent, producer: Producer) -> Disposition:
     """Say what becomes of an authentic event, live or stored (rules H17, H28)."""
@@ -82,12 +70,6 @@ def classify(event: DeliveredEvent, producer: Producer) -> Disposition:
         if any(event.type == one or fnmatchcase(event.type, one) for one in producer.ignore):
             return TYPE_IGNORED
         return QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, event.type[:200])
-    if declared.validate is not None:
-        return _validate(event, declared.validate)
-    return _check_declared(event, declared, producer)
-
-
-def _validate(event: DeliveredEvent, validate: Callable[[DeliveredEvent], None]) -> Disposition:
     try:
         parse_json(event.data)
     except NotExactError as e:
@@ -95,7 +77,8 @@ def _validate(event: DeliveredEvent, validate: Callable[[DeliveredEvent], None])
         if e.reason == "repeated_member":
             return QuarantinedEvent(QuarantineReason.AMBIGUOUS_JSON, str(e)[:500])
     try:
-        validate(event)
+        if declared.validate is not None:
+            declared.validate(event)
     except UnsupportedVersionError:
         version = str(event.schema_version)[:200]
         return QuarantinedEvent(QuarantineReason.UNSUPPORTED_SCHEMA_VERSION, version)
@@ -104,57 +87,9 @@ def _validate(event: DeliveredEvent, validate: Callable[[DeliveredEvent], None])
     return AcceptedEvent(event.data)
 
 
-def _check_declared(event: DeliveredEvent, declared: EventType, producer: Producer) -> Disposition:
-    if event.schema_version not in declared.versions:
-        return QuarantinedEvent(
-            QuarantineReason.UNSUPPORTED_SCHEMA_VERSION, str(event.schema_version)[:200]
-        )
-    read = read_data(event.data, event.schema_version, declared, producer)
-    if isinstance(read, QuarantinedEvent):
-        return read
-    if declared.when is not None:
-        try:
-            holds = declared.when(read.data)
-        except Exception as e:  # noqa: BLE001  # a user's own function; its failure is a verdict
-            return QuarantinedEvent(
-                QuarantineReason.POLICY_HOLD, f"its business condition failed: {type(e).__name__}"
-            )
-        if not holds:
-            return IgnoredEvent(declared.when_reason)
-    return read
-
-
-def is_beyond_floor(
-    event: DeliveredEvent, producer: Producer, *, floor_us: int | None = None
-) -> bool:
-    """Say whether an event is too old to tell apart from a repeat (rule H40).
-
-    Args:
-        event: with its own time, if its producer states one.
-        producer: with the floor that is declared.
-        floor_us: the floor the records know, microseconds since 1970; the higher of both holds.
-    """
-    floors = [floor for floor in (producer.replay_floor_us, floor_us) if floor is not None]
-    return bool(floors) and event.occurred_us is not None and event.occurred_us < max(floors)
-
-
-def read_data(
-    data: bytes, schema_version: str | None, declared: EventType, producer: Producer
-) -> AcceptedEvent | QuarantinedEvent:
-    """Turn a payload into the handlers' data, by its schema version's check, or say why not."""
-    if declared.is_opaque:
-        return AcceptedEvent(data)
-    try:
-        document = parse_json(data, depth_max=producer.depth_max)
-    except NotExactError as e:
-        return QuarantinedEvent(_REASONS[e.reason], str(e)[:500])
-    check = declared.versions[schema_version]
-    if check is None:
-        return AcceptedEvent(document)
-    try:
-        return AcceptedEvent(check(document))
-    except Exception as e:  # noqa: BLE001  # a user's own schema; whatever it raises is a no
-        return QuarantinedEvent(QuarantineReason.SCHEMA_INVALID, f"{type(e).__name__}: {e}"[:500])
+def is_beyond_floor(event: DeliveredEvent, floor_us: int | None) -> bool:
+    """Return whether an event's own time is before ``floor_us``, so that a duplicate may go undetected (rule H40)."""
+    return floor_us is not None and event.occurred_us is not None and event.occurred_us < floor_us
 
 
 def fingerprint_event(event: DeliveredEvent, excluded_paths: Paths = ()) -> Fingerprint:

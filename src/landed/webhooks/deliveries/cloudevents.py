@@ -38,11 +38,6 @@ _KNOWN: Final = frozenset(
 _DATA: Final = frozenset({"data", "data_base64"})
 
 
-def is_cloudevent(headers: Mapping[str, Sequence[str]]) -> bool:
-    """Say whether a delivery claims to be a CloudEvent, by its headers (lower-case names)."""
-    return "ce-specversion" in headers or media_type(headers) in (STRUCTURED, BATCH)
-
-
 def is_binary(headers: Mapping[str, Sequence[str]]) -> bool:
     """Say whether a CloudEvent's attributes are headers, which a signature of the body leaves out."""
     return "ce-specversion" in headers and media_type(headers) not in (STRUCTURED, BATCH)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import base64
 import binascii
+import functools
 import hashlib
 import hmac
 from collections.abc import Callable, Mapping, Sequence
@@ -305,3 +306,24 @@ def _hex(text: str) -> bytes | None:
         return bytes.fromhex(text) if len(text) in (64, 128) else None
     except ValueError:
         return None
+
+
+@functools.cache
+def find_ed25519_check() -> Ed25519Check | None:
+    """Return a function that verifies Ed25519 signatures, or ``None`` without ``cryptography``."""
+    try:
+        from cryptography.exceptions import InvalidSignature  # noqa: PLC0415  # an extra
+        from cryptography.hazmat.primitives.asymmetric.ed25519 import (  # noqa: PLC0415
+            Ed25519PublicKey,
+        )
+    except ImportError:
+        return None
+
+    def check(public: bytes, signature: bytes, message: bytes) -> bool:
+        try:
+            Ed25519PublicKey.from_public_bytes(public).verify(signature, message)
+        except (InvalidSignature, ValueError):
+            return False
+        return True
+
+    return check

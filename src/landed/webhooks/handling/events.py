@@ -16,9 +16,8 @@ from landed.effects.declaring.registry import Handler, Registry
 from landed.effects.records.effect_view import EffectView
 from landed.shared.errors import ConfigurationError
 from landed.shared.payload_keys import readable
-from landed.webhooks.deliveries.classify import QuarantinedEvent, read_data
 from landed.webhooks.deliveries.events import split_query
-from landed.webhooks.deliveries.producers import Invalid, Producer
+from landed.webhooks.deliveries.producers import Invalid
 from landed.webhooks.records.receipts import stored_headers
 
 
@@ -64,14 +63,13 @@ _STORED: Final = Prepared(
 def event_of(row: StoredEvent, registry: Registry, handler: Handler) -> ReceivedEvent[Any]:
     """The event of a receipt, its data read by the check of today.
 
-    ``data`` is None if its producer's payloads are not kept.
+    ``data`` is None if its payload was erased.
 
     Raises:
         PayloadUnreadableError: the key of its payload is missing.
         ConfigurationError: its producer or type is no longer declared, or its payload does not fit.
     """
-    producer = registry.producers.get(row.namespace)
-    if producer is None:
+    if row.namespace not in registry.producers:
         raise ConfigurationError(f"producer {row.namespace} is no longer declared")
     headers, query = split_query(stored_headers(row.headers))
     event: ReceivedEvent[Any] = ReceivedEvent(
@@ -81,7 +79,7 @@ def event_of(row: StoredEvent, registry: Registry, handler: Handler) -> Received
         type=row.type,
         schema_version=row.schema_version,
         subject=row.subject,
-        data=None if row.body is None else _data(row, producer),
+        data=None if row.body is None else bytes(row.body),
         receipt_id=row.receipt_id,
         received_us=row.received_at,
         occurred_us=row.occurred_at,
@@ -111,17 +109,3 @@ def settlement_of(effect: EffectView) -> Settlement:
         version=effect.version,
         payload=readable(effect.payload),
     )
-
-
-def _data(row: StoredEvent, producer: Producer) -> object:
-    declared = producer.types.get(row.type)
-    if declared is not None and declared.validate is not None:
-        return bytes(row.body)
-    if declared is None or row.schema_version not in declared.versions:
-        raise ConfigurationError(
-            f"{row.namespace} no longer declares {row.type} (schema {row.schema_version})"
-        )
-    read = read_data(bytes(row.body), row.schema_version, declared, producer)
-    if isinstance(read, QuarantinedEvent):
-        raise ConfigurationError(f"the payload no longer fits: {read.reason.value}: {read.detail}")
-    return read.data

@@ -54,7 +54,7 @@ class HandlerAgent(QueueAgent[Job]):
         self._registry = registry
         self._owner = owner
         self._leases = Leases(database, lease_s=self._settings.takeover_s)
-        self._runner = HandlerRunner(database, registry, note=note)
+        self._runner = HandlerRunner(database, note=note)
         self._failed = FailedJobs(database, settings=self._settings, chance=chance, note=note)
         self._paused_scan: tuple[schedule.Destinations, float] | None = None
 

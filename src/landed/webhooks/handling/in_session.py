@@ -18,7 +18,6 @@ from sqlalchemy.util import await_only
 
 from landed.effects.database.session import LedgerContext, as_retry, failure_of
 from landed.effects.database.tables import schedule
-from landed.effects.declaring.registry import Registry
 from landed.effects.errors import RetryTransactionError
 from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
@@ -45,7 +44,6 @@ class HandlerError(Exception):
 async def run_in_session(
     job: Job,
     ledger_context: LedgerContext,
-    registry: Registry,
     *,
     timeout_s: float,
     note: EventCallback,
@@ -62,7 +60,7 @@ async def run_in_session(
         db = ledger_context.on(under.conn)
         transaction = HandlerTransaction(db, job)
         is_new = transaction.begin(timeout_s)
-        lend(sync, Tx(db, registry, cause=job.cause, event=job.event, session=sync))
+        lend(sync, Tx(db, cause=job.cause, event=job.event, session=sync))
         return under, transaction, is_new
 
     try:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import functools
-import inspect
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -15,7 +14,6 @@ from sqlalchemy.exc import SQLAlchemyError
 
 from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import is_postgres
-from landed.effects.declaring.registry import Registry
 from landed.effects.errors import RetryTransactionError
 from landed.effects.transactions.kept_open import KeptOpen
 from landed.effects.transactions.tx import Tx
@@ -33,11 +31,8 @@ _GRACE_S: Final = 1.0
 class HandlerRunner:
     """Runs a handler and marks its work as done in the same transaction."""
 
-    def __init__(
-        self, database: LedgerDatabase, registry: Registry, *, note: EventCallback
-    ) -> None:
+    def __init__(self, database: LedgerDatabase, *, note: EventCallback) -> None:
         self._database = database
-        self._registry = registry
         self._note = note
 
     async def run(self, job: Job, *, timeout_s: float) -> bool:
@@ -55,7 +50,6 @@ class HandlerRunner:
                 has_run = await run_in_session(
                     job,
                     self._database.context,
-                    self._registry,
                     timeout_s=timeout_s,
                     note=self._note,
                 )
@@ -93,7 +87,7 @@ class HandlerRunner:
             is_new = transaction.begin(timeout_s)
             if is_new:
                 with KeptOpen(conn):
-                    _call(job, Tx(db, self._registry, cause=job.cause, event=job.event))
+                    _call(job, Tx(db, cause=job.cause, event=job.event))
             transaction.finish()
         if is_new:
             self._note("crash_point", {"point": "crash-7"})
@@ -143,21 +137,12 @@ def _call(job: Job, tx: Tx) -> None:
     """Call the application's function, and wrap its exceptions in ``HandlerError``."""
     try:
         with job.traced() as tell:
-            returned = job.handler.function(tx, job.argument)
-            tx.flush()
+            job.handler.function(tx, job.argument)
             tell(outcome="returned")
     except (RetryTransactionError, SQLAlchemyError):
         raise  # transact() decides which of these to retry
     except BaseException as e:  # even SystemExit must not end the worker
         raise HandlerError(e) from e
-    if returned is not None:
-        if inspect.iscoroutine(returned):
-            returned.close()
-        kind = TypeError(
-            f"handler {job.handler.name} returned {type(returned).__name__}; a handler is a plain "
-            "function and returns nothing"
-        )
-        raise HandlerError(kind)
 
 
 def _discard_outcome(work: asyncio.Future[Any]) -> None:

@@ -97,7 +97,7 @@ class Scheduler:
         until = ticks[-1] if len(ticks) == _BATCH else now
         # The cursor's row lock comes first, so that workers cannot deadlock on the ticks.
         metadata.write(db.conn, _CURSOR + name, until.isoformat())
-        tx = Tx(db, self._registry, cause=Cause(kind="cron", id=name))
+        tx = Tx(db, cause=Cause(kind="cron", id=name))
         for tick in ticks:
             enqueue_tick(tx, name, tick)
         next_check = min([until + _CURSOR_EVERY, *islice(schedule.ticks_after(until), 1)])

@@ -12,7 +12,6 @@ from uuid import UUID
 
 from landed.effects.database import receiving_time, stored_time
 from landed.effects.database.session import LedgerConnection
-from landed.effects.declaring.registry import Registry
 from landed.effects.queue import reviews
 from landed.effects.records import deadlines, settle
 from landed.effects.records.effect_view import EffectView, view, views
@@ -37,7 +36,6 @@ class Housekeeper:
     ) -> None:
         self._worker_context = worker_context
         self._flows = tuple(rate_limiters)
-        assert isinstance(worker_context.registry, Registry)
         self._policy = policy_of(worker_context.registry)
         self._has_sources = bool(worker_context.registry.producers)
         handlers = worker_context.registry.all_handlers()

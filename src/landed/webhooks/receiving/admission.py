@@ -20,13 +20,7 @@ from landed.webhooks.deliveries.classify import (
 )
 from landed.webhooks.deliveries.events import QUERY, DeliveredEvent, RejectedDelivery, Verified
 from landed.webhooks.deliveries.producers import Paths, Producer
-from landed.webhooks.deliveries.signatures import (
-    Ed25519Check,
-    HmacScheme,
-    StandardScheme,
-    verify,
-)
-from landed.webhooks.receiving.parsing import Headers, read_events
+from landed.webhooks.receiving.parsing import Headers
 from landed.webhooks.records.receipts import NewReceipt, new_receipt
 
 KEPT_HEADERS: Final = frozenset({"content-type", "webhook-id", "webhook-timestamp", "user-agent"})
@@ -71,9 +65,8 @@ class DeliveryVerifier:
 
     registry: Registry
     now_us: Callable[[], int]
-    """By the host's clock as it is: signed times are made by other hosts, and the ledger's own time may be
+    """By the host's clock as it is: signed times are made by other hosts, and Landed's own time may be
     ahead, since it never goes back."""
-    check_ed25519: Ed25519Check | None = None
     forms: Mapping[str, Paths] = field(default_factory=dict)
     """Paths left out of a fingerprint, by the form's name: of earlier declarations too."""
 
@@ -96,9 +89,8 @@ class DeliveryVerifier:
                 RejectedDelivery(status=413, reason="too_large", detail=_limit(producer)),
                 producer.namespace,
             )
-        events = read_events(producer, delivery.headers, delivery.body)
-        if isinstance(events, RejectedDelivery):
-            return RefusedDelivery(events, producer.namespace)
+        assert producer.parse is not None, "set for every source that authenticates"
+        events = producer.parse(delivery.headers, delivery.body)
         arrivals = tuple(self.arrive(event, producer, verified, delivery) for event in events)
         if len(arrivals) == 1 and isinstance(arrivals[0], RejectedDelivery):
             return RefusedDelivery(arrivals[0], producer.namespace)
@@ -111,15 +103,13 @@ class DeliveryVerifier:
 
         Used as it is where the transport itself is the proof, as for a log that is followed.
         """
-        if is_beyond_floor(event, producer, floor_us=producer.age_floor_us(self.now_us())):
+        if is_beyond_floor(event, producer.age_floor_us(self.now_us())):
             return beyond_retention(producer.namespace)
         event = replace(event, headers=kept_headers(delivery.headers, producer))
         routes = self.registry.routes(producer.namespace)
         arrival = new_receipt(event, producer, verified, routes, self.forms)
         disposition = arrival.disposition
         if isinstance(disposition, QuarantinedEvent):
-            if disposition.detail.startswith("too_deep:"):
-                return RejectedDelivery(status=400, reason="bad_syntax", detail=disposition.detail)
             is_unhandled = disposition.reason is QuarantineReason.UNSUPPORTED_TYPE
             if is_unhandled and self._is_evidence(event, producer):
                 disposition = TYPE_IGNORED  # reconciliation reads it, so it needs no handler
@@ -160,21 +150,15 @@ class DeliveryVerifier:
 
     def _verify(self, delivery: Delivery, namespace: str) -> Verified | RejectedDelivery:
         authentication = self.registry.producers[namespace].authentication
-        if not isinstance(authentication, StandardScheme | HmacScheme):
-            return authentication.verify(
-                delivery.headers,
-                delivery.body,
-                self.now_us(),
-                is_stale_approved=delivery.is_stale_approved,
+        if authentication is None:
+            return RejectedDelivery(
+                status=403, reason="no_endpoint", detail="This source accepts no HTTP requests."
             )
-        return verify(
-            authentication,
-            namespace=namespace,
-            headers=delivery.headers,
-            body=delivery.body,
-            now_us=self.now_us(),
+        return authentication.verify(
+            delivery.headers,
+            delivery.body,
+            self.now_us(),
             is_stale_approved=delivery.is_stale_approved,
-            check_ed25519=self.check_ed25519,
         )
 
     def _is_evidence(self, event: DeliveredEvent, producer: Producer) -> bool:

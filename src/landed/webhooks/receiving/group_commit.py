@@ -217,7 +217,7 @@ def keep_all(
         if isinstance(arrival, RejectedDelivery):
             return arrival
         floor_us = floors.get(admitted.producer.namespace)
-        if is_beyond_floor(arrival.event, admitted.producer, floor_us=floor_us):
+        if is_beyond_floor(arrival.event, floor_us):
             return beyond_retention(admitted.producer.namespace)
         return arrival
 

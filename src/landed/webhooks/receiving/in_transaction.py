@@ -24,7 +24,6 @@ from landed.webhooks.receiving.admission import (
     DeliveryVerifier,
     RefusedDelivery,
 )
-from landed.webhooks.receiving.ed25519 import find_check
 from landed.webhooks.receiving.group_commit import GROUP_WAIT_MS, held, keep_all
 from landed.webhooks.receiving.parsing import Headers
 from landed.webhooks.records.receipts import ReceiptResult
@@ -53,9 +52,7 @@ def receive_within(
     The commit is made as durable as an acknowledgement needs it, which is the one setting that is
     touched in a user's transaction.
     """
-    verifier = DeliveryVerifier(
-        registry=registry, now_us=db.context.wall_us, check_ed25519=find_check()
-    )
+    verifier = DeliveryVerifier(registry=registry, now_us=db.context.wall_us)
     admitted = verifier.admit(Delivery(headers=headers, body=body), (namespace,))
     if isinstance(admitted, RefusedDelivery):
         return admitted.rejected

@@ -30,7 +30,6 @@ from landed.webhooks.receiving.admission import (
     DeliveryVerifier,
     RefusedDelivery,
 )
-from landed.webhooks.receiving.ed25519 import find_check
 from landed.webhooks.receiving.group_commit import (
     ALONE_WAIT_MS,
     GroupLimits,
@@ -66,7 +65,7 @@ class ReceiverLimits:
 
 
 class Receiver:
-    """Takes the deliveries of one ledger.
+    """Verifies and stores the deliveries of one application.
 
     Args:
         engine: of the records.
@@ -286,7 +285,6 @@ class Receiver:
         return DeliveryVerifier(
             registry=self.registry,
             now_us=self._ledger_context.wall_us,
-            check_ed25519=find_check(),
             forms=forms,
         )
 

@@ -32,7 +32,7 @@ def describe(
         return None
 
     def work(conn: Connection) -> int | None:
-        floors = (producer.replay_floor_us, replay_floor(conn, name), producer.age_floor_us(now_us))
+        floors = (replay_floor(conn, name), producer.age_floor_us(now_us))
         return max((floor for floor in floors if floor is not None), default=None)
 
     floor = transact(engine, work, is_durable=False)

@@ -138,12 +138,12 @@ def release(
         raise _not_open(db.conn, receipt_id, "release")
     events = [stored_event(row, bytes(row["payload"]))]
     was_unparseable = row["reason"] == QuarantineReason.UNPARSEABLE
-    if was_unparseable and producer.reparse is not None:
+    if was_unparseable and producer.parse is not None:
         headers, body = events[0].headers, events[0].data
-        parsed = producer.reparse({name: [value] for name, value in headers.items()}, body)
+        parsed = producer.parse({name: [value] for name, value in headers.items()}, body)
         events = [replace(event, headers=headers) for event in parsed]
     floor_us = replay_floor(db.conn, producer.namespace)
-    if any(is_beyond_floor(event, producer, floor_us=floor_us) for event in events):
+    if any(is_beyond_floor(event, floor_us) for event in events):
         raise TooOldError(
             f"the event is older than the replay floor of {producer.namespace}: a repeat could not "
             "be told from a first"

@@ -37,7 +37,7 @@ from landed.webhooks.deliveries.classify import (
     form_name,
 )
 from landed.webhooks.deliveries.events import DeliveredEvent, Verified
-from landed.webhooks.deliveries.producers import Invalid, Paths, PayloadPolicy, Producer
+from landed.webhooks.deliveries.producers import Invalid, Paths, Producer
 
 RECEIPT = "receipt"
 HANDLE_QUEUE = "handle"
@@ -65,7 +65,6 @@ class NewReceipt:
     handlers: tuple[str, ...]
     """Names of the handlers of its type; one outbox row each."""
     owner: str
-    keeps_payload: bool = True
     transport: str = "http"
     transport_ref: str | None = None
     origin: str = "live"
@@ -125,7 +124,6 @@ def new_receipt(
         fingerprint_under=fingerprint_under,
         handlers=routes(event) if isinstance(disposition, AcceptedEvent) else (),
         owner=producer.owner,
-        keeps_payload=producer.payload is PayloadPolicy.KEEP,
         order_key=order_key,
         order_error=order_error,
     )
@@ -341,9 +339,8 @@ def _keep_payloads(db: LedgerConnection, fresh: _Stored) -> None:
     for receipt_id, a in fresh:
         # A quarantined event's body is in the quarantine table until it is resolved.
         is_quarantined = isinstance(a.disposition, QuarantinedEvent)
-        if is_quarantined or a.keeps_payload:
-            body = None if is_quarantined else a.event.data
-            rows.append({"receipt_id": receipt_id, "body": body, "headers": _headers(a)})
+        body = None if is_quarantined else a.event.data
+        rows.append({"receipt_id": receipt_id, "body": body, "headers": _headers(a)})
     _KEEP_PAYLOAD.run(db, rows)
 
 
@@ -499,14 +496,13 @@ def enqueue_released(db: LedgerConnection, receipt_id: UUID, arrival: NewReceipt
 
 
 def restore_payload(conn: Connection, receipt_id: UUID, arrival: NewReceipt) -> None:
-    """Store the body and headers of an existing receipt, unless its source stores no payloads."""
-    if arrival.keeps_payload:
-        values = {"body": arrival.event.data, "headers": _headers(arrival), "erased_at": None}
-        conn.execute(
-            insert_into(conn, payloads)
-            .values(receipt_id=receipt_id, **values)
-            .on_conflict_do_update(index_elements=["receipt_id"], set_=values)
-        )
+    """Store the body and headers of an existing receipt."""
+    values = {"body": arrival.event.data, "headers": _headers(arrival), "erased_at": None}
+    conn.execute(
+        insert_into(conn, payloads)
+        .values(receipt_id=receipt_id, **values)
+        .on_conflict_do_update(index_elements=["receipt_id"], set_=values)
+    )
 
 
 def accept_ignored(conn: Connection, receipt_id: UUID) -> bool:
@@ -590,7 +586,7 @@ def _repeat(db: LedgerConnection, arrival: NewReceipt, known: _Known) -> Receipt
             receipt_id=known.receipt_id,
             fingerprint_form=differing.form,
             fingerprint=db.context.content_digest(differing.digest),
-            body=arrival.event.data if arrival.keeps_payload else None,
+            body=arrival.event.data,
             schema_version=arrival.event.schema_version,
             auth_key_id=arrival.verified.key_id,
             received_at=db.now,

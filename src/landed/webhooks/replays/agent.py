@@ -9,7 +9,6 @@ from uuid import UUID
 from sqlalchemy import Engine, RowMapping
 
 from landed.effects.database.session import read
-from landed.effects.declaring.registry import Registry
 from landed.effects.sending.context import WorkerContext
 from landed.webhooks.receiving.admission import DeliveryVerifier
 from landed.webhooks.records import runs
@@ -28,7 +27,6 @@ class ReplayAgent:
     is_timed = True
 
     def __init__(self, worker_context: WorkerContext) -> None:
-        assert isinstance(worker_context.registry, Registry)
         self._database = worker_context.database
         self._run_context = RunContext(
             engine=worker_context.engine,

@@ -26,7 +26,6 @@ from landed.effects.rules.states import EffectState
 from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.webhooks.deliveries.events import RejectedDelivery
 from landed.webhooks.receiving.admission import AdmittedDelivery, DeliveryVerifier, RefusedDelivery
-from landed.webhooks.receiving.ed25519 import find_check
 from landed.webhooks.receiving.fingerprint_forms import remember
 from landed.webhooks.receiving.group_commit import keep_all
 from landed.webhooks.records import quarantine, runs
@@ -60,7 +59,7 @@ DOUBTS_LOOKED_AT: Final = 20
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunContext:
-    """What runs of one ledger need."""
+    """The state that an application's backfills and replays share."""
 
     engine: Engine
     ledger_context: LedgerContext
@@ -78,7 +77,6 @@ class RunContext:
         return DeliveryVerifier(
             registry=self.registry,
             now_us=self.ledger_context.now_us,
-            check_ed25519=find_check(),
             forms=remember(self.engine, self.registry),
         )
 

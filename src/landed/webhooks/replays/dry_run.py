@@ -160,7 +160,7 @@ class _DryRun:
             savepoint = db.conn.begin_nested()
             try:
                 event = event_of(row, registry, handler)
-                call(handler.function, Tx(db, registry, cause=cause, event=event), event)
+                call(handler.function, Tx(db, cause=cause, event=event), event)
                 savepoint.commit()
             except Exception as e:  # noqa: BLE001  # a handler's exception is part of the result
                 savepoint.rollback()
@@ -172,7 +172,6 @@ class _DryRun:
 def _call_sync(function: Any, tx: Tx, event: Any) -> None:
     with KeptOpen(tx.conn):
         function(tx, event)
-        tx.flush()
 
 
 def _effects_caused_only_by(conn: Connection, receipt_id: str) -> set[str]:

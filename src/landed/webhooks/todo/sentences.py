@@ -325,10 +325,8 @@ SET_ASIDE: Final[Mapping[str, str]] = {
     "unparseable": "The signature is valid, but the body could not be parsed as an event. The body is stored.",
     "unsupported_type": "No handler is registered for this type. Add one, or list the type in ignore=.",
     "unsupported_schema_version": "It comes in a version that your program does not know yet.",
+    "ambiguous_json": "A JSON member occurs twice, so parsers may disagree on its value.",
     "schema_invalid": "Its content does not fit your model. Correct the model, then handle it.",
-    "ambiguous_json": "A name stands in it twice, so that two readers may read two things.",
-    "number_out_of_domain": "A number in it cannot be kept exactly.",
-    "payload_encoding": "Its text is not UTF-8.",
     "policy_hold": "A rule of yours holds it until a person has looked.",
 }
 """Why an event was set aside, by the reason on record."""

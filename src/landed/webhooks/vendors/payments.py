@@ -7,7 +7,6 @@ from typing import Any
 from landed.effects.sending.api import Api
 from landed.effects.sending.stripe_api import StripeApi
 from landed.shared.signing_key import SigningKey
-from landed.webhooks.deliveries.producers import CHANGING_MEMBERS
 from landed.webhooks.deliveries.signatures import Authentication, HmacScheme
 from landed.webhooks.vendors.vendor import Headers, Provider, ProviderEvent
 
@@ -20,7 +19,7 @@ class Stripe(Provider):
     version_member = "api_version"
     time_member = "created"
     abouts = ("{client_reference_id}", "{metadata.order_id}")
-    changing = CHANGING_MEMBERS["stripe-signature"]
+    changing = (("pending_webhooks",),)
 
     @staticmethod
     def api(

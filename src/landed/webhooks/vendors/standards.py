@@ -7,6 +7,7 @@ import json
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
+from landed.shared.errors import ConfigurationError
 from landed.shared.signing_key import SigningKey
 from landed.webhooks.deliveries import cloudevents, signatures
 from landed.webhooks.deliveries.events import RejectedDelivery, Verified
@@ -59,13 +60,18 @@ class StandardWebhooks(Provider):
         return super().verify(_standard(headers), body, now_us, is_stale_approved=is_stale_approved)
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
-        # A public key must never serve as an HMAC secret, since anyone could sign with it.
-        return signatures.StandardScheme(
-            keys=tuple(
-                SigningKey(id=key.id, public=key.secret) if key.secret.startswith(b"whpk_") else key
-                for key in keys
-            )
+        # Anyone could forge an HMAC whose secret is a public key.
+        keys = tuple(
+            SigningKey(id=key.id, public=key.secret) if key.secret.startswith(b"whpk_") else key
+            for key in keys
         )
+        if any(key.public for key in keys):
+            self._check_ed25519 = signatures.find_ed25519_check()
+            if self._check_ed25519 is None:
+                raise ConfigurationError(
+                    f"{self.name}: a whpk_ key needs the package cryptography. Install it."
+                )
+        return signatures.StandardScheme(keys=keys)
 
     def _split(self, body: bytes) -> tuple[bytes, ...]:
         return (body,)

@@ -88,6 +88,7 @@ class Provider:
     """Where the body has what the event is about."""
     abouts: ClassVar[tuple[str, ...]] = ()
     """``about``, where the program says nothing."""
+    _check_ed25519: signatures.Ed25519Check | None = None
     changing: ClassVar[Paths] = ()
     """What differs between two deliveries of one event."""
     signs_url: ClassVar[bool] = False
@@ -183,6 +184,7 @@ class Provider:
             body=self._signed(body),
             now_us=now_us,
             is_stale_approved=is_stale_approved,
+            check_ed25519=self._check_ed25519,
         )
 
     def read(self, headers: Headers, body: bytes) -> tuple[ProviderEvent, ...]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from dataclasses import replace
 
 import pytest
 from hypothesis import given
@@ -19,28 +18,24 @@ from landed.webhooks.deliveries.classify import (
     is_beyond_floor,
 )
 from landed.webhooks.deliveries.events import DeliveredEvent, IdentityRule
-from landed.webhooks.deliveries.producers import EventType, Invalid, Producer
-from landed.webhooks.deliveries.signatures import HmacScheme
+from landed.webhooks.deliveries.producers import (
+    EventType,
+    Invalid,
+    Producer,
+    UnsupportedVersionError,
+)
 
 
-def needs_cents(document):
-    if "cents" not in document:
+def validate(event):
+    if event.schema_version is not None:
+        raise UnsupportedVersionError
+    if b"cents" not in event.data:
         raise Invalid("cents is missing")
-    return document["cents"]
 
 
 SHOP = Producer(
     namespace="shop",
-    authentication=HmacScheme(keys=(), header="x"),
-    types={
-        "paid": EventType(
-            name="paid",
-            versions={None: needs_cents, "2": None},
-            when=lambda data: data != 0,
-            when_reason="nothing to pay",
-        ),
-        "blob": EventType(name="blob", is_opaque=True),
-    },
+    types={"paid": EventType(name="paid", validate=validate)},
     ignore=frozenset({"viewed"}),
 )
 
@@ -52,13 +47,11 @@ def event(data=b'{"cents":5}', type="paid", **more):
 
 
 def test_what_is_declared_is_accepted_with_its_data():
-    assert classify(event(), SHOP) == AcceptedEvent(5)
-    assert classify(event(b"\xff\x00", "blob"), SHOP) == AcceptedEvent(b"\xff\x00")
+    assert classify(event(), SHOP) == AcceptedEvent(b'{"cents":5}')
 
 
 def test_what_is_ignored_says_why():
     assert classify(event(type="viewed"), SHOP) == IgnoredEvent("its type is ignored")
-    assert classify(event(b'{"cents":0}'), SHOP) == IgnoredEvent("nothing to pay")
 
 
 @pytest.mark.parametrize(
@@ -67,24 +60,13 @@ def test_what_is_ignored_says_why():
         (event(type="acme.unknown.v1"), QuarantineReason.UNSUPPORTED_TYPE),
         (event(schema_version="9"), QuarantineReason.UNSUPPORTED_SCHEMA_VERSION),
         (event(b"{}"), QuarantineReason.SCHEMA_INVALID),
-        (event(b"{"), QuarantineReason.SCHEMA_INVALID),
-        (event(b"[" * 99 + b"]" * 99), QuarantineReason.SCHEMA_INVALID),
-        (event(b'{"cents":1,"cents":2}'), QuarantineReason.AMBIGUOUS_JSON),
-        (event(b'{"cents":9007199254740993.0}'), QuarantineReason.NUMBER_OUT_OF_DOMAIN),
-        (event(b'"\xff"'), QuarantineReason.PAYLOAD_ENCODING),
-        (event(b"5"), QuarantineReason.SCHEMA_INVALID),
+        (event(parse_error="no JSON"), QuarantineReason.UNPARSEABLE),
     ],
 )
 def test_each_way_of_not_being_processable_has_its_reason(given_event, reason):
     disposition = classify(given_event, SHOP)
     assert isinstance(disposition, QuarantinedEvent)
     assert disposition.reason is reason
-
-
-def test_a_business_condition_that_fails_sets_the_event_aside():
-    broken = replace(SHOP.types["paid"], when=lambda data: 1 / 0)
-    shop = replace(SHOP, types={"paid": broken})
-    assert classify(event(), shop).reason is QuarantineReason.POLICY_HOLD
 
 
 @given(st.binary(max_size=60), st.sampled_from(["paid", "blob", "viewed", "other"]))
@@ -131,16 +113,8 @@ def test_spelling_never_changes_a_fingerprint(document):
 
 
 @pytest.mark.parametrize(
-    ("declared", "known", "occurred", "is_beyond"),
-    [
-        (None, None, 1, False),
-        (10, None, 9, True),
-        (10, None, 10, False),
-        (5, 10, 7, True),
-        (10, 5, 7, True),
-        (10, 10, None, False),
-    ],
+    ("floor", "occurred", "is_beyond"),
+    [(None, 1, False), (10, 9, True), (10, 10, False), (10, None, False)],
 )
-def test_the_higher_floor_holds(declared, known, occurred, is_beyond):
-    shop = replace(SHOP, replay_floor_us=declared)
-    assert is_beyond_floor(event(occurred_us=occurred), shop, floor_us=known) is is_beyond
+def test_only_an_event_older_than_the_floor_is_beyond_it(floor, occurred, is_beyond):
+    assert is_beyond_floor(event(occurred_us=occurred), floor) is is_beyond

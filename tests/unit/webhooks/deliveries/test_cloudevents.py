@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from landed.webhooks.deliveries.classify import fingerprint_event
-from landed.webhooks.deliveries.cloudevents import BATCH, STRUCTURED, is_cloudevent, read
+from landed.webhooks.deliveries.cloudevents import BATCH, STRUCTURED, read
 from landed.webhooks.deliveries.events import DeliveredEvent, RejectedDelivery
 
 ATTRIBUTES = {"id": "e1", "source": "/shop", "type": "invoice.finalized", "specversion": "1.0"}
@@ -75,7 +75,6 @@ def test_broken_attributes_are_bad_syntax_in_every_mode(changes):
 
 def test_a_body_without_any_sign_of_a_cloudevent_is_bad_syntax():
     headers = {"content-type": ["application/json"]}
-    assert not is_cloudevent(headers)
     assert refused(read(headers, b"123"))
 
 

@@ -1,4 +1,4 @@
-"""Only what a signature covers says which event arrived, and what it means."""
+"""Only what a signature covers determines which event arrived."""
 
 from __future__ import annotations
 
@@ -8,19 +8,16 @@ import hmac
 import json
 
 import pytest
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from sqlalchemy.orm import sessionmaker
 
-from landed.effects.declaring.registry import Registry
-from landed.shared.errors import ConfigurationError
-from landed.shared.signing_key import SigningKey
-from landed.webhooks.deliveries.events import IdentityRule, RejectedDelivery
-from landed.webhooks.deliveries.producers import EventType, Producer
-from landed.webhooks.deliveries.signatures import HmacScheme, StandardScheme
+from landed import Landed
+from landed.providers import CloudEvents, StandardWebhooks, Stripe
 from landed.webhooks.receiving.admission import Delivery, DeliveryVerifier, RefusedDelivery
 
-KEY = SigningKey(id="k", secret=b"a secret of the shop")
+KEY = b"a secret of the shop"
+SECRET = "whsec_" + base64.b64encode(KEY).decode()
 NOW_S = 1_767_225_600
-STANDARD = StandardScheme(keys=(KEY,))
-VENDOR = HmacScheme(keys=(KEY,), header="x-signature")
 EVENT = {"specversion": "1.0", "id": "e1", "source": "/shop", "type": "paid", "data": {"cents": 5}}
 PLAIN = "application/json"
 STRUCTURED = "application/cloudevents+json"
@@ -34,168 +31,91 @@ FORGED = {
 OTHERS = ("", "1.0", "e2", "refunded", "gzip", PLAIN, STRUCTURED, BATCH, "text/plain", "1767225601")
 
 
-def admitted(producer, headers, body):
-    """The events that a delivery brings, or None if it is refused."""
-    registry = Registry(producers={producer.namespace: producer})
-    verifier = DeliveryVerifier(registry=registry, now_us=lambda: NOW_S * 1_000_000)
-    lines = {name: [value] for name, value in headers.items()}
-    found = verifier.admit(Delivery(headers=lines, body=body), [producer.namespace])
-    if isinstance(found, RefusedDelivery):
-        return None
-    assert not any(isinstance(arrival, RejectedDelivery) for arrival in found.arrivals)
-    return [
-        (a.event.source, a.event.id, a.event.type, a.event.data, a.disposition, a.fingerprint)
-        for a in found.arrivals
-    ]
+def admitter(provider):
+    """Return a function that lists a delivery's events. ``None`` means rejected or unparseable."""
+    landed = Landed("shop", sessionmaker())
+    source = landed.webhooks(provider)
+
+    @source.on("paid", "refunded")
+    def handle(event): ...
+
+    verifier = DeliveryVerifier(registry=landed.runtime.registry, now_us=lambda: NOW_S * 1_000_000)
+
+    def admit(headers, body):
+        lines = {name: [value] for name, value in headers.items()}
+        found = verifier.admit(Delivery(headers=lines, body=body), [source.name])
+        if isinstance(found, RefusedDelivery) or any(a.event.parse_error for a in found.arrivals):
+            return None
+        return [(a.event.source, a.event.id, a.event.type, a.fingerprint) for a in found.arrivals]
+
+    return admit
 
 
-def signed(scheme, body, content_type):
-    """The headers of a valid delivery."""
-    if scheme is VENDOR:
-        value = hmac.digest(KEY.secret, f"{NOW_S}.".encode() + body, hashlib.sha256).hex()
-        return {"content-type": content_type, "x-signature": f"t={NOW_S},v1={value}"}
-    value = hmac.digest(KEY.secret, f"m1.{NOW_S}.".encode() + body, hashlib.sha256)
+def standard_headers(version, sign, body, content_type=PLAIN):
+    token = base64.b64encode(sign(f"m1.{NOW_S}.".encode() + body)).decode()
     return {
         "content-type": content_type,
         "webhook-id": "m1",
         "webhook-timestamp": str(NOW_S),
-        "webhook-signature": "v1," + base64.b64encode(value).decode(),
+        "webhook-signature": f"{version},{token}",
     }
 
 
-def shop(scheme, identity, **more):
-    types = {name: EventType(name=name) for name in ("paid", "refunded")}
-    return Producer(
-        namespace="shop",
-        authentication=scheme,
-        types=types,
-        identity=identity,
-        identity_field=("id",),
-        **more,
-    )
+def signed(kind, body, content_type=PLAIN):
+    if kind is Stripe:
+        value = hmac.digest(SECRET.encode(), f"{NOW_S}.".encode() + body, hashlib.sha256).hex()
+        return {"content-type": content_type, "stripe-signature": f"t={NOW_S},v1={value}"}
+    return standard_headers("v1", lambda text: hmac.digest(KEY, text, "sha256"), body, content_type)
 
 
 @pytest.mark.parametrize(
-    ("scheme", "identity", "content_type"),
-    [
-        (STANDARD, IdentityRule.WEBHOOK_ID, PLAIN),
-        (STANDARD, IdentityRule.FIELD, PLAIN),
-        (STANDARD, IdentityRule.DERIVED, PLAIN),
-        (STANDARD, IdentityRule.CLOUDEVENTS, STRUCTURED),
-        (STANDARD, IdentityRule.CLOUDEVENTS, BATCH),
-        (VENDOR, IdentityRule.FIELD, PLAIN),
-        (VENDOR, IdentityRule.DERIVED, PLAIN),
-        (VENDOR, IdentityRule.CLOUDEVENTS, STRUCTURED),
-        (VENDOR, IdentityRule.CLOUDEVENTS, BATCH),
-    ],
+    ("kind", "content_type"),
+    [(StandardWebhooks, PLAIN), (Stripe, PLAIN), (CloudEvents, STRUCTURED), (CloudEvents, BATCH)],
 )
-def test_no_header_turns_a_signed_delivery_into_another_event(scheme, identity, content_type):
-    """Guards against one captured webhook that is sent again as many events, or as another one."""
-    producer = shop(scheme, identity)
+def test_no_header_turns_a_signed_delivery_into_another_event(kind, content_type):
+    """A captured webhook must not be accepted again as many events, or as another one."""
+    admit = admitter(kind(SECRET))
     body = json.dumps([EVENT] if content_type == BATCH else EVENT).encode()
-    headers = signed(scheme, body, content_type)
-    right = admitted(producer, headers, body)
+    headers = signed(kind, body, content_type)
+    right = admit(headers, body)
     assert right is not None
     changes = [
         {name: value} for name in (*headers, *FORGED, "content-encoding") for value in OTHERS
     ]
-    for change in (*changes, FORGED, *(FORGED | {"content-type": kind} for kind in OTHERS)):
-        assert admitted(producer, headers | change, body) in (right, None), change
+    for change in (*changes, FORGED, *(FORGED | {"content-type": other} for other in OTHERS)):
+        assert admit(headers | change, body) in (right, None), change
     for name in headers:
         without = {other: value for other, value in headers.items() if other != name}
-        assert admitted(producer, without, body) in (right, None), name
-        assert admitted(producer, without | FORGED, body) in (right, None), name
+        assert admit(without, body) in (right, None), name
+        assert admit(without | FORGED, body) in (right, None), name
 
 
-@pytest.mark.parametrize("scheme", [STANDARD, VENDOR])
-def test_attributes_in_headers_are_taken_only_where_their_producer_accepts_it(scheme):
-    """Guards against CloudEvents in binary mode, whose identity and type nobody signed."""
-    headers = signed(scheme, b"{}", PLAIN) | FORGED
-    assert admitted(shop(scheme, IdentityRule.CLOUDEVENTS), headers, b"{}") is None
-    accepting = shop(scheme, IdentityRule.CLOUDEVENTS, accepts_unsigned_attributes=True)
-    ((source, id, type, *_),) = admitted(accepting, headers, b"{}")
+def test_unsigned_attributes_are_accepted_only_with_the_binary_option():
+    headers = signed(CloudEvents, b"{}") | FORGED
+    assert admitter(CloudEvents(SECRET))(headers, b"{}") is None
+    ((source, id, type, _),) = admitter(CloudEvents(SECRET, binary=True))(headers, b"{}")
     assert (source, id, type) == ("/elsewhere", "e2", "refunded")
 
 
-def test_an_id_that_its_scheme_does_not_sign_is_refused_where_it_is_declared():
-    """Guards against an identity that can be chosen by capturing a delivery."""
-    with pytest.raises(ConfigurationError, match=r"shop: .*identity_field=.*accepts_unsigned"):
-        shop(VENDOR, IdentityRule.WEBHOOK_ID)
-    accepting = shop(VENDOR, IdentityRule.WEBHOOK_ID, accepts_unsigned_attributes=True)
-    headers = signed(VENDOR, b'{"type":"paid"}', PLAIN) | {"webhook-id": "chosen"}
-    assert admitted(accepting, headers, b'{"type":"paid"}')[0][1] == "chosen"
+def test_a_member_that_stripe_changes_between_deliveries_is_no_conflict():
+    admit = admitter(Stripe(SECRET))
+
+    def receive(**changes):
+        body = json.dumps(EVENT | {"pending_webhooks": 3} | changes).encode()
+        return admit(signed(Stripe, body), body)
+
+    assert receive() == receive(pending_webhooks=1)
+    assert receive() != receive(data={"cents": 6})
 
 
-@pytest.mark.parametrize("body", [{"delivery": {"attempt": 1}}, {"tries": [{"attempt": 1}]}])
-def test_a_counter_that_is_left_out_does_not_make_a_try_another_event(body):
-    """Guards against a derived identity that changes with what the declaration leaves out."""
-    excluded = (("delivery", "attempt"), ("tries", "attempt"))
-    producer = shop(VENDOR, IdentityRule.DERIVED, excluded_paths=excluded)
-
-    def received(cents, attempt):
-        text = json.dumps({"type": "paid", "cents": cents, **body})
-        raw = text.replace('"attempt": 1', f'"attempt": {attempt}').encode()
-        ((_, id, _, _, _, fingerprint),) = admitted(producer, signed(VENDOR, raw, PLAIN), raw)
-        return id, fingerprint
-
-    assert len({received(5, attempt) for attempt in (1, 2, 3)}) == 1
-    assert received(6, 1)[0] != received(5, 1)[0]
-
-
-STRIPE = {
-    "id": "evt_1MqqbKLt4dXK03v5qaIbiNCC",
-    "object": "event",
-    "api_version": "2024-06-20",
-    "created": 1680064028,
-    "type": "customer.subscription.updated",
-    "data": {"object": {"id": "sub_1Mqqb6Lt4dXK03v50OA219Ya", "object": "subscription"}},
-    "livemode": False,
-    "pending_webhooks": 3,
-    "request": {"id": None, "idempotency_key": None},
-}
-COINBASE = {
-    "attempt_number": 1,
-    "event": {"id": "24934862-d980-46cb-9402-43c81b0cdba6", "type": "charge:created", "data": {}},
-    "id": 1,
-    "scheduled_for": "2017-01-31T20:50:02Z",
-}
-PADDLE = {
-    "event_id": "evt_01h46h1s2zabpkdks7yt4vkgkc",
-    "event_type": "transaction.completed",
-    "notification_id": "ntf_01h46h1s2zabpkdks7yt4vkgkc",
-    "data": {"id": "txn_01"},
-}
-
-
-@pytest.mark.parametrize(
-    ("header", "first", "changes"),
-    [
-        ("Stripe-Signature", STRIPE, {"pending_webhooks": 1}),
-        (
-            "X-CC-Webhook-Signature",
-            COINBASE,
-            {"attempt_number": 2, "id": 2, "scheduled_for": "2017-01-31T21:50:02Z"},
-        ),
-        ("Paddle-Signature", PADDLE, {"notification_id": "ntf_01h46h5e7zc2a0ys9q9h6kqm1f"}),
-        (
-            "Linear-Signature",
-            {"action": "create", "type": "Issue", "data": {"id": "1"}, "webhookTimestamp": 1},
-            {"webhookTimestamp": 2},
-        ),
-    ],
-)
-def test_what_a_well_known_producer_changes_between_deliveries_is_no_conflict(
-    header, first, changes
-):
-    """Guards against an honest second delivery that is taken for a forged or changed event."""
-    scheme = HmacScheme(keys=(KEY,), header=header, timestamp_prefix=None, prefixes=("",))
-    producer = shop(scheme, IdentityRule.DERIVED)
-
-    def received(document):
-        body = json.dumps(document).encode()
-        value = hmac.digest(KEY.secret, body, hashlib.sha256).hex()
-        ((_, id, _, _, _, fingerprint),) = admitted(producer, {header.lower(): value}, body)
-        return id, fingerprint
-
-    assert received(first) == received(first | changes)
-    assert received(first)[1] != received(first | {"data": "another"})[1]
+def test_a_public_key_verifies_ed25519_signatures_and_is_never_an_hmac_secret():
+    private, body = Ed25519PrivateKey.generate(), json.dumps(EVENT).encode()
+    public = "whpk_" + base64.b64encode(private.public_key().public_bytes_raw()).decode()
+    admit = admitter(StandardWebhooks(public))
+    assert admit(standard_headers("v1a", private.sign, body), body) is not None
+    assert admit(standard_headers("v1a", Ed25519PrivateKey.generate().sign, body), body) is None
+    for key in (public.encode(), b""):
+        forged = standard_headers(
+            "v1", lambda text, key=key: hmac.digest(key, text, "sha256"), body
+        )
+        assert admit(forged, body) is None
