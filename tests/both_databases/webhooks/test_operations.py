@@ -161,12 +161,12 @@ import os
 from dataclasses import replace
 from sqlalchemy import create_engine
 from landed import Landed
-from landed.idempotency import Promises, contract_from, describe
+from landed.idempotency import Capabilities, contract_from, describe
 from landed.webhooks import Api
 
 engine = create_engine(os.environ["TEST_DATABASE"])
 landed = Landed("tests", engine)
-promises = describe(Promises(key_retention_s=86_400.0, success=(200,)))
+promises = describe(Capabilities(key_retention_s=86_400.0, success=(200,)))
 contract = replace(contract_from(promises, source="test"), concurrency=20, lookup=None, seal=None)
 
 
