@@ -13,7 +13,7 @@ from uuid import UUID
 
 import landed
 from landed.log import AggregateKey
-from landed.offline import DeviceQueue, Saving
+from landed.offline import DeviceQueue, QueueTransaction
 
 WEIR = AggregateKey(org=UUID(int=1), type=UUID(int=6), id=UUID(int=1))
 NOTED = 1
@@ -27,7 +27,7 @@ def open_notes() -> DeviceQueue:
 
 
 def note(queue: DeviceQueue, text: str) -> None:
-    def work(saving: Saving) -> int:
+    def work(saving: QueueTransaction) -> int:
         saved = saving.enqueue(WEIR, NOTED, text.encode())  # the event, with its number for good
         saving.execute("INSERT INTO notes VALUES (?, ?)", (saved.client_seq, text))  # our own view
         return saved.client_seq

@@ -52,13 +52,13 @@ async def main() -> None:
             sql.executemany("INSERT INTO outbox VALUES (?, ?, ?)", backup)
         await send_all(sql, log)
 
-    def make_world() -> Callable[
+    def make_state() -> Callable[
         [], WorkerFunction
     ]:  # the same, checked for every place it can be killed at
         fresh = open_shop()
         return lambda: lambda log: send_all(fresh, log)
 
-    print("killed at", await assert_restart_stable(make_world), "places: one number a row")
+    print("killed at", await assert_restart_stable(make_state), "places: one number a row")
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
-"""Print docs/reference/moves.md from the table in landed.aggregates.commands.moves.
+"""Generate docs/reference/moves.md from the transition table of ``SafeLoop``.
 
-python -m tools.moves          print it
-python -m tools.moves --write  write it to its place
+python -m tools.moves          print the page
+python -m tools.moves --write  update the file
 """
 
 from __future__ import annotations
@@ -9,38 +9,39 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from landed.aggregates.commands.moves import MOVES, At, End, Rule
+from landed.aggregates.commands.moves import TRANSITIONS, End, Step, Transition
 
 PAGE = Path(__file__).parent.parent / "docs" / "reference" / "moves.md"
 
 HEAD = """\
-# The moves of the safe write loop
+# Transitions of the safe write loop
 
-Printed from `landed.aggregates.commands.moves` by `python -m tools.moves --write`; do not edit. `loop.py` does
-what this table says and decides nothing by itself. The rules are in docs/rules/commands.md.
+Generated from the `TRANSITIONS` table by `python -m tools.moves --write`. Do not edit. `SafeLoop` follows
+this table and makes no decisions of its own. The rules are in docs/rules/commands.md.
 
-**Conflict means re-derive. Unknown means hold the sequence and refresh the version.**
+**After a conflict, derive a new sequence. After an unknown outcome, reuse the sequence and refresh the version.**
 
-The version of a write is never held: each attempt takes it from its own catch-up. The column
-*sequence* says where the next attempt takes its sequence from: `derive` is the highest own one of
-the next catch-up plus one, `hold` is the same again, `-` leaves the plan as it was.
+Each attempt takes its expected version from its own catch-up. The column *sequence* shows how the next
+attempt chooses its client sequence: `derive` is the service's highest sequence after the next catch-up
+plus one, `hold` reuses the sequence, and `-` leaves the choice unchanged.
 
-*Back off* waits and goes on where the row says, or ends the call if no attempts or no time are left.
-*Give up* is `Unresolved` if an attempt may still land or the last write was in flight, else
-`Unavailable` if the last obstacle was reachability, else `Conflicted`.
+*Back off* waits and continues at the given step, or ends the call if no attempts or no time remain.
+*Give up* returns `Unresolved` if an attempt may still commit or the last write was in flight,
+`Unavailable` if the log was unreachable, and `Conflicted` otherwise.
 
-| state | what came back | sequence | next | or else |
+| step | result | sequence | next | if no retries remain |
+| --- | --- | --- | --- | --- |
 | --- | --- | --- | --- | --- |
 """
 
 
 def page() -> str:
     """The whole document."""
-    return HEAD + "".join(_row(at, saw, rule) for (at, saw), rule in MOVES.items())
+    return HEAD + "".join(_row(at, saw, rule) for (at, saw), rule in TRANSITIONS.items())
 
 
-def _row(at: At, saw: str, rule: Rule) -> str:
-    if rule.then is At.BACK_OFF:
+def _row(at: Step, saw: str, rule: Transition) -> str:
+    if rule.then is Step.BACK_OFF:
         assert rule.back_to is not None
         assert rule.otherwise is not None
         then = f"back off, then **{rule.back_to}**"

@@ -141,7 +141,7 @@ class AccountService:
         return await self._commands.answer(command_of(order, key.event_id), body=_both)
 
     async def _look(self, account: UUID, *, at_least: int | None = None) -> StateAt[int]:
-        seen = await self._commands.loop.look(account_key(account), at_least=at_least)
+        seen = await self._commands.loop.read_state(account_key(account), at_least=at_least)
         if isinstance(seen, Unavailable | Fault):
             told = problem_of(seen)
             assert told is not None
@@ -227,7 +227,7 @@ def _shared_states(settings: Settings, note: EventCallback) -> "PostgresProjecti
         client_id=settings.identity.client_id,
         state_type=int,
         config=settings.shared,
-        is_config_accepted=settings.is_config_accepted,
+        overwrite_config=settings.overwrite_config,
         note=note,
     )
 

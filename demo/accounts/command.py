@@ -118,7 +118,7 @@ def accounts(
         caller_header=caller_header and _header_text(caller_header, "--caller-header"),
         is_key_required=require_idempotency_key,
         projection=shared,
-        is_config_accepted=accept_config,
+        overwrite_config=accept_config,
     )
     asyncio.run(_serve(log, settings, address, is_verbose=verbose))
 

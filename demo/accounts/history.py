@@ -60,7 +60,7 @@ async def history_of(
         batches = await _read(log, account, first, min(first + limit - 1, seen.version))
     last = first + limit - 1
     return History(
-        [happened for batch in batches for happened in _happened(batch)],
+        [happened for batch in batches for happened in _pending_events(batch)],
         seen.version,
         seen.state,
         next_version=last + 1 if last < seen.version else None,
@@ -73,7 +73,7 @@ async def _read(log: Log, account: UUID, first: int, last: int) -> list[Batch]:
     return [batch async for batch in log.read_all(read)]
 
 
-def _happened(batch: Batch) -> list[Happened]:
+def _pending_events(batch: Batch) -> list[Happened]:
     at = _rfc3339(batch.server_ms)
     told = []
     for event in batch.events:

@@ -28,7 +28,7 @@ class Settings:
     projection: str | None = None
     """The URL of the PostgreSQL database in which replicas share states and answers; None: each
     keeps its own, in memory."""
-    is_config_accepted: bool = False
+    overwrite_config: bool = False
     """Write these settings into that database although it holds others."""
 
     @property

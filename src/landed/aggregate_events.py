@@ -25,7 +25,7 @@ from landed.aggregates.aggregate import (
     split_event,
 )
 from landed.aggregates.key_records import Names
-from landed.aggregates.program_log import ProgramLog
+from landed.aggregates.program_log import ApplicationLog
 from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import LedgerConnection, transact
 from landed.effects.declaring.events import ReceivedEvent, T
@@ -143,7 +143,7 @@ class _Handler(NamedTuple):
 class AggregateHandlers:
     """The handlers that one application registered with ``@landed.on``."""
 
-    def __init__(self, runtime: Runtime, log: ProgramLog) -> None:
+    def __init__(self, runtime: Runtime, log: ApplicationLog) -> None:
         self._names = Names(runtime.name)
         self._runtime = runtime
         self._log = log
@@ -264,7 +264,7 @@ class _FeedFollower:
     name = SOURCE
 
     def __init__(
-        self, names: Names, log: ProgramLog, registry: Registry, context: WorkerContext
+        self, names: Names, log: ApplicationLog, registry: Registry, context: WorkerContext
     ) -> None:
         self._names = names
         self._log = log

@@ -29,13 +29,13 @@ from sqlalchemy.orm import Session
 from landed.aggregate_events import AggregateHandlers
 from landed.aggregates.aggregate import Aggregate
 from landed.aggregates.deciding import Change
-from landed.aggregates.program_log import ProgramLog
+from landed.aggregates.program_log import ApplicationLog
 from landed.decisions import (
     NO_LOG,
     aggregates_of,
-    declare_deciding,
-    log_beside,
-    log_beside_django,
+    build_aggregate_function,
+    default_django_log_url,
+    default_log_url,
 )
 from landed.effects.database.engines import check_worker_engine, watch_engine
 from landed.effects.declaring.cron import CronSchedule
@@ -162,7 +162,7 @@ class Landed:
         self._caller = caller
         self._database = database
         self._log_url = log or (database if isinstance(database, str) else None)
-        self._log: ProgramLog | None = None
+        self._log: ApplicationLog | None = None
         self._once: dict[Callable[..., Any], OnceFunction] = {}
         # Of functions without the decorator, which may be made for one call: reading one takes longer than
         # to run it.
@@ -740,7 +740,7 @@ class Landed:
             self._is_running = True
             stack.callback(setattr, self, "_is_running", False)
             if self._log is not None or isinstance(self._database, str):
-                await stack.enter_async_context(self._aggregates().on_this_loop())
+                await stack.enter_async_context(self._aggregates().host_on_current_loop())
             if self._has_runtime and self.runtime.borrowed is None:
                 await self.start()
                 stack.push_async_callback(self._close_runtime)
@@ -779,7 +779,7 @@ class Landed:
         console = Console(self.intake, auth=auth, only=only, queues=queues)
         if self._gateway is None or only == "page":
             return console
-        return self._gateway.beside(console)
+        return self._gateway.with_fallback(console)
 
     @cached_property
     def runtime(self) -> Runtime:
@@ -818,7 +818,9 @@ class Landed:
         self, function: Callable[..., Any], options: Options | None = None
     ) -> OnceFunction:
         if aggregates_of(function):
-            return declare_deciding(self._key_store, self._aggregates(), function, options or {})
+            return build_aggregate_function(
+                self._key_store, self._aggregates(), function, options or {}
+            )
         if isinstance(self._database, str):
             raise ConfigurationError(
                 f"{function.__name__} takes no aggregate, and Landed was given a log only: for rows of your "
@@ -826,16 +828,16 @@ class Landed:
             )
         return declare(self._key_store, function, options or {})
 
-    def _aggregates(self) -> ProgramLog:
+    def _aggregates(self) -> ApplicationLog:
         if self._log is None:
             url: str | Callable[[], str] | None = self._log_url
             if url is None:
-                url = log_beside(self._worker_engine or _engine_of(self._database))
+                url = default_log_url(self._worker_engine or _engine_of(self._database))
             if url is None and self._database is None and "django" in sys.modules:
-                url = log_beside_django
+                url = default_django_log_url
             if url is None:
                 raise ConfigurationError(NO_LOG)
-            self._log = ProgramLog(self.name, url, auto_migrate=self._auto_migrate)
+            self._log = ApplicationLog(self.name, url, auto_migrate=self._auto_migrate)
         return self._log
 
 

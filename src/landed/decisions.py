@@ -20,9 +20,9 @@ from sqlalchemy.dialects.postgresql.psycopg import PGDialect_psycopg
 from sqlalchemy.ext.asyncio import AsyncEngine
 from sqlalchemy.orm import Session
 
-from landed.aggregates.aggregate import Aggregate, from_dict, news_of
+from landed.aggregates.aggregate import Aggregate, from_dict, get_pending_events
 from landed.aggregates.deciding import AggregateStore, Decision, Request
-from landed.aggregates.program_log import ProgramLog
+from landed.aggregates.program_log import ApplicationLog
 from landed.effects.database.engines import connect_arguments, sync_engine_of
 from landed.idempotency.checks import hints_of
 from landed.idempotency.guard import StoredResponse
@@ -64,7 +64,7 @@ AsyncRenderError = Callable[[Exception], Awaitable[StoredResponse | None] | Stor
 
 
 @dataclass(frozen=True, kw_only=True)
-class DecidingFunction(OnceFunction):
+class AggregateFunction(OnceFunction):
     """A registered function that takes aggregates.
 
     It may run several times per request, on fresh copies, so it must not perform I/O.
@@ -72,15 +72,17 @@ class DecidingFunction(OnceFunction):
 
     aggregates: Mapping[str, type[Aggregate]]
     """The parameters that are aggregates. Callers pass an id for each."""
-    log: ProgramLog
-    told: Any
+    log: ApplicationLog
+    return_type: Any
     """The function's return annotation."""
 
     @property
     def promised(self) -> Any:
         """The type that the stored response is converted to, or None for an aggregate."""
-        is_aggregate = isinstance(self.told, type) and issubclass(self.told, Aggregate)
-        return None if is_aggregate else self.told
+        is_aggregate = isinstance(self.return_type, type) and issubclass(
+            self.return_type, Aggregate
+        )
+        return None if is_aggregate else self.return_type
 
     @property
     def writes_events(self) -> bool:
@@ -109,7 +111,7 @@ class DecidingFunction(OnceFunction):
     ) -> Result:
         """Run the function idempotently from synchronous code and return its result."""
         return self.log.run_sync(
-            lambda store: self.act(store, request, arguments, render, render_error)
+            lambda store: self.execute(store, request, arguments, render, render_error)
         )
 
     async def run_async(
@@ -124,14 +126,14 @@ class DecidingFunction(OnceFunction):
     ) -> Result:
         """Run the function idempotently, calling ``before_run`` before each attempt."""
         return await self.log.run(
-            lambda store: self.act(store, request, arguments, render, render_error, before_run)
+            lambda store: self.execute(store, request, arguments, render, render_error, before_run)
         )
 
     async def find_response(self, request: IdempotentRequest) -> StoredResponse | None:
         """Return the stored response of a request without running the function."""
 
         async def decide_nothing(_aggregates: Mapping[str, Any]) -> Decision:
-            return Decision(b"", is_refusal=True, is_final=False)
+            return Decision(b"", is_rejection=True, is_final=False)
 
         lookup = Request(request.scope, request.key or "", request.fingerprint, {})
         stored, is_found = await self.log.run(lambda s: s.decide_once(lookup, decide_nothing))
@@ -139,11 +141,11 @@ class DecidingFunction(OnceFunction):
 
     def value_of(self, response: StoredResponse) -> Any:
         """Decode a stored response. An aggregate is returned as a read-only instance."""
-        if isinstance(self.told, type) and issubclass(self.told, Aggregate):
-            return from_dict(self.told, super().value_of(response))
+        if isinstance(self.return_type, type) and issubclass(self.return_type, Aggregate):
+            return from_dict(self.return_type, super().value_of(response))
         return super().value_of(response)
 
-    async def act(
+    async def execute(
         self,
         store: AggregateStore,
         request: IdempotentRequest,
@@ -166,7 +168,7 @@ class DecidingFunction(OnceFunction):
                 before_run()
             try:
                 if expected is not None:
-                    _refuse_changed(next(iter(aggregates.values())), int(expected))
+                    _check_expected_version(next(iter(aggregates.values())), int(expected))
                 returned = self.function(**{**_copy_data(arguments), **aggregates})
                 if inspect.isawaitable(returned):
                     returned = await returned
@@ -176,15 +178,15 @@ class DecidingFunction(OnceFunction):
                 if rejection is None:
                     raise
                 is_stored = is_final(rejection.status) and not getattr(e, "retryable", False)
-                return Decision(_ENCODE(rejection), is_refusal=True, is_final=is_stored)
+                return Decision(_ENCODE(rejection), is_rejection=True, is_final=is_stored)
             if returned is None:
                 returned = next(iter(aggregates.values()))
-            response = render(_shown(returned))
+            response = render(_to_serializable(returned))
             is_retryable = response.status >= 400 and not is_final(response.status)
             if response.status >= 500 or (
-                is_retryable and not any(map(news_of, aggregates.values()))
+                is_retryable and not any(map(get_pending_events, aggregates.values()))
             ):
-                return Decision(_ENCODE(response), is_refusal=True, is_final=False)
+                return Decision(_ENCODE(response), is_rejection=True, is_final=False)
             return Decision(_ENCODE(response))
 
         named = {name: (kind, str(arguments[name])) for name, kind in self.aggregates.items()}
@@ -210,7 +212,7 @@ def _copy_data(value: Any) -> Any:
     return copied
 
 
-def _refuse_changed(aggregate: Aggregate, expected: int) -> None:
+def _check_expected_version(aggregate: Aggregate, expected: int) -> None:
     if aggregate.version != expected:
         raise Rejected(
             "changed",
@@ -232,9 +234,9 @@ def aggregates_of(function: Callable[..., Any]) -> dict[str, type[Aggregate]]:
     }
 
 
-def declare_deciding(
-    keys: KeyStore, log: ProgramLog, function: Callable[..., Any], options: Options
-) -> DecidingFunction:
+def build_aggregate_function(
+    keys: KeyStore, log: ApplicationLog, function: Callable[..., Any], options: Options
+) -> AggregateFunction:
     """Inspect and validate a function that takes aggregates.
 
     Raises:
@@ -262,23 +264,25 @@ def declare_deciding(
             more = typing.get_args(annotation)[1:] if _is_annotated(annotation) else ()
             annotation = Annotated[str, *more] if more else str
         parameters.append(parameter.replace(annotation=annotation))
-    told = hints.get("return", inspect.Signature.empty)
-    if told is type(None):
-        told = next(iter(aggregates.values()))  # a function that returns None responds with this
-    is_aggregate = isinstance(told, type) and issubclass(told, Aggregate)
-    return DecidingFunction(
+    return_type = hints.get("return", inspect.Signature.empty)
+    if return_type is type(None):
+        return_type = next(
+            iter(aggregates.values())
+        )  # a function that returns None responds with this
+    is_aggregate = isinstance(return_type, type) and issubclass(return_type, Aggregate)
+    return AggregateFunction(
         store=keys,
         function=function,
         parameters=tuple(parameters),
-        returns=dict[str, Any] if is_aggregate else told,
+        returns=dict[str, Any] if is_aggregate else return_type,
         **options,
         aggregates=aggregates,
         log=log,
-        told=told,
+        return_type=return_type,
     )
 
 
-def log_beside(engine: Engine | AsyncEngine | None) -> str | None:
+def default_log_url(engine: Engine | AsyncEngine | None) -> str | None:
     """Return the URL of the log for an application that did not pass ``log=``.
 
     On PostgreSQL the log is in the same database. Beside a SQLite file it is another file.
@@ -293,7 +297,7 @@ def log_beside(engine: Engine | AsyncEngine | None) -> str | None:
         return None
     source = sync_engine_of(engine)
     if source.dialect.name != "postgresql":
-        return log_at(source.url)
+        return log_url_for(source.url)
     arguments = connect_arguments(source)
     if arguments is None or arguments[0] not in ([], [""]):
         raise _not_transferable("creator, async_creator or do_connect")
@@ -301,7 +305,7 @@ def log_beside(engine: Engine | AsyncEngine | None) -> str | None:
     return _libpq_url(_from_asyncpg(arguments[1]) if is_asyncpg else arguments[1])
 
 
-def log_beside_django() -> str:
+def default_django_log_url() -> str:
     """Return the URL of the log for a Django project, derived from its database settings.
 
     Raises:
@@ -309,13 +313,13 @@ def log_beside_django() -> str:
     """
     from landed.django import database_url  # noqa: PLC0415  # optional
 
-    found = log_at(database_url())
+    found = log_url_for(database_url())
     if found is None:
         raise ConfigurationError(NO_LOG)
     return found
 
 
-def log_at(url: URL) -> str | None:
+def log_url_for(url: URL) -> str | None:
     """Return the URL of the log for a database URL, or None if there is no default."""
     if url.get_backend_name() == "sqlite":
         path = url.database or ":memory:"
@@ -370,12 +374,12 @@ def _is_annotated(annotation: Any) -> bool:
     return typing.get_origin(annotation) is Annotated
 
 
-def _shown(returned: Any) -> Any:
+def _to_serializable(returned: Any) -> Any:
     """Return the value with every aggregate in it converted to a dict."""
     if isinstance(returned, Aggregate):
         return returned.as_dict()
     if isinstance(returned, dict):
-        return {name: _shown(value) for name, value in returned.items()}
+        return {name: _to_serializable(value) for name, value in returned.items()}
     if isinstance(returned, list | tuple):
-        return [_shown(value) for value in returned]
+        return [_to_serializable(value) for value in returned]
     return returned

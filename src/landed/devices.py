@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from landed.effects.errors import ActionRejectedError
-from landed.offline.beside import BlockedEvent, blocked_in, opened_beside
+from landed.offline.beside import BlockedEvent, list_blocked_events, open_unlocked
 from landed.webhooks.todo.other_entries import OtherEntry
 from landed.webhooks.todo.subjects import Told, plain_values
 
@@ -37,7 +37,7 @@ class DeviceQueues:
         """
         for path, one in self._blocked():
             if _id(path, one) == id:
-                with opened_beside(path) as queue:
+                with open_unlocked(path) as queue:
                     if do == "resume":
                         queue.unblock(one.key)
                     else:
@@ -47,7 +47,7 @@ class DeviceQueues:
 
     def _blocked(self) -> list[tuple[Path, BlockedEvent]]:
         there = [path for path in self._paths if path.is_file()]
-        return [(path, one) for path in there for one in blocked_in(path)]
+        return [(path, one) for path in there for one in list_blocked_events(path)]
 
 
 def _id(path: Path, one: BlockedEvent) -> str:

@@ -24,13 +24,15 @@ async def main(store: str, port: int, seed: int) -> None:
     rng = random.Random(seed)
     queue = await AsyncQueue.open(
         store,
-        limits=QueueLimits(run_events_max=rng.choice((1, 3, 50)), synced_kept=rng.choice((0, 50))),
+        limits=QueueLimits(
+            run_events_max=rng.choice((1, 3, 50)), synced_events_max=rng.choice((0, 50))
+        ),
         policy=SendingPolicy(backoff_first_s=0.01, backoff_max_s=0.1),
         rng=rng,
     )
     os.write(1, f"client {queue.client_id}\n".encode())
     pool = Pool(PoolOptions(addresses=(f"127.0.0.1:{port}",)), jitter=rng)
-    syncing = asyncio.create_task(queue.keep_syncing(pool))
+    syncing = asyncio.create_task(queue.sync_forever(pool))
     while not syncing.done():
         wanted = [
             (rng.choice(KEYS), rng.randbytes(rng.randrange(2_000)))

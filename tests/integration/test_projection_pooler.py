@@ -42,7 +42,7 @@ async def test_a_projection_behind_a_pooler_keeps_nothing_in_a_session(
                 answers = ((version, 9e4),)
                 await one.record([step(base=version - 1, version=version, answers=answers)])
                 view = await look(other, event=version)
-                assert (view.version, view.answered is not None) == (version, True)
+                assert (view.version, view.recorded is not None) == (version, True)
             with psycopg.connect(
                 f"host=127.0.0.1 port={port} user={ROLE} dbname={database}"
             ) as third:

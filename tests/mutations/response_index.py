@@ -79,7 +79,7 @@ def half_shared(swap: Swap) -> None:
     def of_mine(self: Any, key: Any, event_id: Any, domain: Any) -> Any:
         seen = view(self, key, event_id, domain)
         is_mine = event_id is not None and (key, event_id) in self._own
-        return seen if is_mine else seen._replace(answered=None)
+        return seen if is_mine else seen._replace(recorded=None)
 
     def mark(self: Any, step: Any) -> None:
         for entry in step.entries:
@@ -134,7 +134,7 @@ def found_but_not_told(swap: Swap) -> None:
         folded = fold_page(view, batches, **rest)
         if not isinstance(folded, fold.Folded):
             return folded
-        return folded._replace(view=folded.view._replace(answered=view.answered))
+        return folded._replace(view=folded.view._replace(recorded=view.recorded))
 
     swap(catching_up, "fold_page", untold)
 

@@ -12,7 +12,7 @@ from landed.aggregates.commands import failures, loop, steps
 from landed.aggregates.commands.command import Reject
 from landed.aggregates.commands.execution import Execution
 from landed.aggregates.commands.identity import ServiceIdentity
-from landed.aggregates.commands.moves import At, End, Saw, when_giving_up
+from landed.aggregates.commands.moves import End, Step, StepResult, choose_final_state
 from landed.log.client.pool.pool import Pool
 from landed.log.rules import Read
 from landed.log.testing.event_loop import sim_loop
@@ -49,9 +49,9 @@ def pool_sends_again(swap: Swap) -> None:
 def unknown_is_not_sent(swap: Swap) -> None:
     after_write = swap.sound(failures, "after_write")
 
-    def folded(error: Any) -> Saw:
+    def folded(error: Any) -> StepResult:
         saw = after_write(error)
-        return Saw.NOT_SENT if saw is Saw.UNKNOWN else saw
+        return StepResult.NOT_SENT if saw is StepResult.UNKNOWN else saw
 
     swap(failures, "after_write", folded)
 
@@ -62,16 +62,16 @@ def unknown_is_not_sent(swap: Swap) -> None:
     caught_by="a_request_lands_at_most_once",
 )
 def fresh_sequence_after_unknown(swap: Swap) -> None:
-    recognise = steps._recognise
+    recognise = steps._recognize
 
-    def look_only_once(call: Any) -> Saw:
-        return recognise(call) if call.attempts == 1 else Saw.NO_HIT
+    def look_only_once(call: Any) -> StepResult:
+        return recognise(call) if call.attempts == 1 else StepResult.NO_HIT
 
-    async def judge_nothing(call: Any) -> Saw:
-        return Saw.DEAD if call.unknown else Saw.CLEAR
+    async def judge_nothing(call: Any) -> StepResult:
+        return StepResult.DEAD if call.unknown else StepResult.CLEAR
 
-    swap(steps, "_recognise", look_only_once)
-    swap.entry(steps.STEPS, At.JUDGE, judge_nothing)
+    swap(steps, "_recognize", look_only_once)
+    swap.entry(steps.STEPS, Step.EVALUATE, judge_nothing)
 
 
 @_rule(
@@ -80,10 +80,10 @@ def fresh_sequence_after_unknown(swap: Swap) -> None:
     caught_by="every_success_is_in_the_log",
 )
 def taken_is_believed(swap: Swap) -> None:
-    async def believes(call: Any, attempt: Any, parts: Any) -> Saw:
-        return Saw.OURS
+    async def believes(call: Any, attempt: Any, parts: Any) -> StepResult:
+        return StepResult.OWN_EVENT
 
-    swap(steps, "_ask_owners", believes)
+    swap(steps, "_find_owners", believes)
 
 
 @_rule(
@@ -92,7 +92,7 @@ def taken_is_believed(swap: Swap) -> None:
     caught_by="key_reused_is_said_of_reused_keys",
 )
 def other_id_is_ours(swap: Swap) -> None:
-    who_owns = swap.sound(steps, "who_owns")
+    find_owner = swap.sound(steps, "find_owner")
 
     async def trusting(read_page: Any, key: Any, **rest: Any) -> Any:
         async def page(read: Any) -> Any:
@@ -106,9 +106,9 @@ def other_id_is_ours(swap: Swap) -> None:
             )
             return found._replace(batches=batches)
 
-        return await who_owns(page, key, **rest)
+        return await find_owner(page, key, **rest)
 
-    swap(steps, "who_owns", trusting)
+    swap(steps, "find_owner", trusting)
 
 
 @_rule(
@@ -118,7 +118,7 @@ def other_id_is_ours(swap: Swap) -> None:
     ground=BESIDE,
 )
 def ownership_of_anyone(swap: Swap) -> None:
-    who_owns = swap.sound(steps, "who_owns")
+    find_owner = swap.sound(steps, "find_owner")
 
     async def unscoped(read_page: Any, key: Any, **rest: Any) -> Any:
         async def page(read: Any) -> Any:
@@ -127,9 +127,9 @@ def ownership_of_anyone(swap: Swap) -> None:
             batches = tuple(batch._replace(client_id=rest["client_id"]) for batch in found.batches)
             return found._replace(batches=batches)
 
-        return await who_owns(page, key, **rest)
+        return await find_owner(page, key, **rest)
 
-    swap(steps, "who_owns", unscoped)
+    swap(steps, "find_owner", unscoped)
 
 
 @_rule(
@@ -153,14 +153,14 @@ def answers_of_anyone(swap: Swap) -> None:
     caught_by="a_retry_gets_the_original_answer",
 )
 def rules_before_recognition(swap: Swap) -> None:
-    recognise = steps._recognise
+    recognise = steps._recognize
 
-    def ruled(call: Any) -> Saw:
+    def ruled(call: Any) -> StepResult:
         states = tuple(view.state for view in call.views)
         is_refused = isinstance(call.command.decide(states), Reject)
-        return Saw.NO_HIT if is_refused else recognise(call)
+        return StepResult.NO_HIT if is_refused else recognise(call)
 
-    swap(steps, "_recognise", ruled)
+    swap(steps, "_recognize", ruled)
 
 
 @_rule(
@@ -172,7 +172,7 @@ def fingerprints_not_compared(swap: Swap) -> None:
     def same(answer: Any, asked: Any) -> bool:
         return False
 
-    swap(steps, "is_other_wish", same)
+    swap(steps, "is_different_command", same)
 
 
 @_rule(
@@ -183,14 +183,14 @@ def fingerprints_not_compared(swap: Swap) -> None:
 def writes_without_guard(swap: Swap) -> None:
     decide = steps.decide
 
-    async def unguarded(call: Any) -> Saw:
+    async def unguarded(call: Any) -> StepResult:
         saw = await decide(call)
-        if saw is Saw.ACCEPTED:
+        if saw is StepResult.ACCEPTED:
             parts = tuple(part._replace(expected_version=None) for part in call.write.parts)
             call.write = call.write._replace(parts=parts)
         return saw
 
-    swap.entry(steps.STEPS, At.DECIDE, unguarded)
+    swap.entry(steps.STEPS, Step.DECIDE, unguarded)
 
 
 @_rule(
@@ -201,7 +201,7 @@ def writes_without_guard(swap: Swap) -> None:
 def decided_only_once(swap: Swap) -> None:
     decide = steps.decide
 
-    async def once(call: Any) -> Saw:
+    async def once(call: Any) -> StepResult:
         first = call.__dict__.setdefault("_first", tuple(view.state for view in call.views))
         views = call.views
         call.views = tuple(
@@ -212,7 +212,7 @@ def decided_only_once(swap: Swap) -> None:
         finally:
             call.views = views
 
-    swap.entry(steps.STEPS, At.DECIDE, once)
+    swap.entry(steps.STEPS, Step.DECIDE, once)
 
 
 @_rule(
@@ -221,10 +221,10 @@ def decided_only_once(swap: Swap) -> None:
     caught_by="what_is_not_applied_has_no_event",
 )
 def doubt_not_told(swap: Swap) -> None:
-    def sure(obstacle: Saw, *, is_in_doubt: bool) -> End:
-        return when_giving_up(obstacle, is_in_doubt=False)
+    def sure(obstacle: StepResult, *, is_outcome_unknown: bool) -> End:
+        return choose_final_state(obstacle, is_outcome_unknown=False)
 
-    swap(loop, "when_giving_up", sure)
+    swap(loop, "choose_final_state", sure)
 
 
 @_rule(

@@ -72,7 +72,7 @@ class Device:
         self._limits = QueueLimits(
             run_events_max=rng.choice((1, 2, 3, 100)),
             run_bytes_max=rng.choice((8, 100, 10_000)),
-            synced_kept=rng.choice((0, 2, 100)),
+            synced_events_max=rng.choice((0, 2, 100)),
         )
         self._policy = SendingPolicy(
             attempt_timeout_s=rng.choice((0.05, 0.5, 5.0)),
@@ -110,7 +110,7 @@ class Device:
             syncing = None
             if rng.random() < 0.7:
                 with on_host(self.name):
-                    syncing = asyncio.create_task(self.queue.keep_syncing(self.pool))
+                    syncing = asyncio.create_task(self.queue.sync_forever(self.pool))
             for _ in range(rng.randint(0, 3)):
                 number += 1
                 await self._save(keys, number)
@@ -152,7 +152,7 @@ class Device:
                 syncing.result()
         sim_loop().network.reset_host(self.name)
         await self.pool.close()
-        self.queue.let_go()
+        self.queue.stop_thread()
         self.outcome.marks["killed"] += 1
         if self._is_restored:
             self._back_up_or_put_back()
@@ -193,7 +193,7 @@ class Device:
             for blocked in synced.blocked:
                 await self._save_again(blocked)
         await self.pool.close()
-        self.queue.let_go()
+        self.queue.stop_thread()
         self._disk.close()
         return synced
 

@@ -9,7 +9,7 @@ import pytest
 
 from landed import Aggregate, Rejected, event
 from landed.aggregates import deciding
-from landed.aggregates.aggregate import at_version, copy_of, news_of
+from landed.aggregates.aggregate import at_version, copy_of, get_pending_events
 from landed.aggregates.deciding import AggregateStore, Decide, Decision, Outcome
 from landed.aggregates.snapshots import Snapshots
 from landed.shared.errors import ConfigurationError
@@ -66,7 +66,7 @@ def test_a_key_is_decided_once_and_has_one_answer():
 def test_a_state_that_was_kept_is_the_one_of_the_history(monkeypatch):
     """Guards against a snapshot that is older, newer or other than it says, while everything fails."""
     monkeypatch.setattr(Snapshots, "every", 2)
-    monkeypatch.setattr(Snapshots, "looked_for_after", 1)
+    monkeypatch.setattr(Snapshots, "lookup_after", 1)
     explore(*FUNCTIONS, check=is_covered, draw=DRAW, runs=SEEDS // 2)
 
 
@@ -135,8 +135,8 @@ def test_a_refusal_that_is_not_kept_is_noticed(monkeypatch):
     async def forgetful(
         self: AggregateStore, command: Any, loaded: Any, states: Any, decision: Decision
     ) -> Outcome:
-        if decision.is_refusal:
-            return Outcome(decision.answer, is_replayed=False)
+        if decision.is_rejection:
+            return Outcome(decision.response, is_replayed=False)
         return await write(self, command, loaded, states, decision)
 
     monkeypatch.setattr(AggregateStore, "_write", forgetful)
@@ -150,7 +150,7 @@ def test_a_state_that_is_believed_before_it_has_landed_is_noticed(monkeypatch):
         self: AggregateStore, command: Any, loaded: Any, states: Any, decision: Decision
     ) -> Outcome:
         for name, state in states.items():
-            if news_of(state) and not decision.is_refusal:
+            if get_pending_events(state) and not decision.is_rejection:
                 early = copy_of(state, is_for_decision=False)
                 at_version(early, state.version + 1)
                 self._cache(command.places[name], loaded[name]._replace(state=early))

@@ -85,7 +85,7 @@ async def test_a_call_that_waited_to_learn_which_log_it_is_looks_for_its_request
     retry = asyncio.create_task(ours.execute(deposit(50, ID)))
     await asked.wait()
     assert isinstance(await theirs.execute(deposit(50, ID)), Done)
-    await ours.look(KEY)  # another request folds the event on this replica meanwhile
+    await ours.read_state(KEY)  # another request folds the event on this replica meanwhile
     assert isinstance(await theirs.execute(deposit(1, OTHER)), Done)
     go_on.set()
     outcome = await retry
@@ -160,7 +160,7 @@ async def asked_again_after_a_restart(step_ms):
     await second.open()
     assert isinstance(await replica(EmbeddedLog(second)).execute(deposit(1, OTHER)), Done)
     cold = replica(EmbeddedLog(second))
-    await cold.look(KEY)
+    await cold.read_state(KEY)
     outcome = await cold.execute(deposit(50, ID))
     await second.close()
     return outcome.how

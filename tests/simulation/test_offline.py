@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from landed.offline.entries import SettledNumbers
+from landed.offline.entries import ConfirmedRun
 from landed.offline.sending import landing, sender
 from tests.simulation.fleet.explore import collect_if_due, collected_between_runs
 from tests.simulation.offline_run import lost_by, simulate, wrong_with
@@ -74,7 +74,7 @@ def finds(seeds: range) -> bool:
 def test_a_drain_that_marks_a_whole_run_on_a_violation_is_caught(monkeypatch):
     """Rule Q13 broken on purpose: a regrouped run holds events that never left."""
     monkeypatch.setattr(
-        landing, "judge_taken", lambda run, highest, owners: SettledNumbers(run, run.last)
+        landing, "classify_taken", lambda run, highest, owners: ConfirmedRun(run, run.last)
     )
     assert finds(range(SEEDS))
 
@@ -86,7 +86,7 @@ def test_a_drain_that_takes_an_unknown_for_success_is_caught(monkeypatch):
 
     async def send(self, run):
         settled = await original(self, run)
-        return settled or SettledNumbers(run, run.last)
+        return settled or ConfirmedRun(run, run.last)
 
     monkeypatch.setattr(sender.Sender, "_send", send)
     assert finds(range(SEEDS))

@@ -9,7 +9,7 @@ from dataclasses import replace
 from itertools import islice
 
 from landed.aggregates.commands import steps
-from landed.aggregates.commands.moves import At, Saw
+from landed.aggregates.commands.moves import Step, StepResult
 from landed.aggregates.projections import MemoryProjection
 from landed.log.client.pool.pool import Pool
 from landed.log.rules import SequenceInFlight, SequenceTaken
@@ -39,16 +39,16 @@ def is_found(invariant: str, *, start: int = 0, runs: int = 3) -> bool:
 
 
 def test_a_loop_that_takes_a_fresh_sequence_after_unknown_without_looking_is_found(monkeypatch):
-    recognise = steps._recognise
+    recognise = steps._recognize
 
     def look_only_once(call):
-        return recognise(call) if call.attempts == 1 else Saw.NO_HIT
+        return recognise(call) if call.attempts == 1 else StepResult.NO_HIT
 
     async def judge_nothing(call):
-        return Saw.DEAD if call.unknown else Saw.CLEAR
+        return StepResult.DEAD if call.unknown else StepResult.CLEAR
 
-    monkeypatch.setattr(steps, "_recognise", look_only_once)
-    monkeypatch.setitem(steps.STEPS, At.JUDGE, judge_nothing)
+    monkeypatch.setattr(steps, "_recognize", look_only_once)
+    monkeypatch.setitem(steps.STEPS, Step.EVALUATE, judge_nothing)
     assert is_found("a_request_lands_at_most_once", start=10)
 
 
@@ -102,9 +102,9 @@ def test_a_pool_that_sends_again_after_unknown_is_found(monkeypatch):
 
 def test_a_loop_that_takes_taken_for_success_is_found(monkeypatch):
     async def believes(call):
-        return Saw.OURS
+        return StepResult.OWN_EVENT
 
-    monkeypatch.setattr(steps, "_ask_owners", lambda call, attempt, parts: believes(call))
+    monkeypatch.setattr(steps, "_find_owners", lambda call, attempt, parts: believes(call))
     assert is_found("every_success_is_in_the_log", start=310)
 
 

@@ -8,7 +8,14 @@ from contextlib import ExitStack
 import pytest
 
 from landed.aggregates.commands import steps
-from landed.aggregates.commands.moves import MOVES, At, End, NextSequence, Rule, Saw
+from landed.aggregates.commands.moves import (
+    TRANSITIONS,
+    End,
+    NextSequence,
+    Step,
+    StepResult,
+    Transition,
+)
 from landed.log.rules import ANY
 from landed.log.rules import judge as judge_module
 from tests.mutations.command import search_small
@@ -115,38 +122,48 @@ def test_guard_and_sequence_each_keep_one_service_whole_without_the_other(breaks
 
 
 def conflict_is_done(swap: Swap) -> None:
-    swap.entry(MOVES, (At.SEND, Saw.CONFLICT), Rule(NextSequence.KEEP, At.SETTLE))
+    swap.entry(
+        TRANSITIONS, (Step.SEND, StepResult.CONFLICT), Transition(NextSequence.KEEP, Step.RESOLVE)
+    )
 
 
 def other_request_settles(swap: Swap) -> None:
     """Behind the guard a sequence is never contested: so both have to go for it to be seen."""
     guard_not_judged(swap)
-    swap.entry(MOVES, (At.VERIFY, Saw.SIBLING), Rule(NextSequence.KEEP, At.SETTLE))
+    swap.entry(
+        TRANSITIONS,
+        (Step.VERIFY, StepResult.OTHER_REQUEST),
+        Transition(NextSequence.KEEP, Step.RESOLVE),
+    )
 
 
 def in_flight_is_landed(swap: Swap) -> None:
     """Behind the guard nothing is ever in flight: so both have to go for it to be seen."""
     guard_not_judged(swap)
-    swap.entry(MOVES, (At.SEND, Saw.IN_FLIGHT), Rule(NextSequence.KEEP, At.RECORD))
+    swap.entry(
+        TRANSITIONS, (Step.SEND, StepResult.IN_FLIGHT), Transition(NextSequence.KEEP, Step.RECORD)
+    )
 
 
 def unknown_is_decided_anew(swap: Swap) -> None:
     """Neither looked for nor weighed: a fresh sequence on fresh state."""
-    recognise = steps._recognise
+    recognise = steps._recognize
 
     def overlooking(call):
-        return Saw.NO_HIT if call.last_sent is Saw.UNKNOWN else recognise(call)
+        return StepResult.NO_HIT if call.last_sent is StepResult.UNKNOWN else recognise(call)
 
     async def judge_nothing(call):
         call.unknown = ()
-        return Saw.DEAD
+        return StepResult.DEAD
 
-    swap(steps, "_recognise", overlooking)
-    swap.entry(steps.STEPS, At.JUDGE, judge_nothing)
+    swap(steps, "_recognize", overlooking)
+    swap.entry(steps.STEPS, Step.EVALUATE, judge_nothing)
 
 
 def busy_gives_up(swap: Swap) -> None:
-    swap.entry(MOVES, (At.SEND, Saw.UNKNOWN), Rule(NextSequence.HOLD, End.CONFLICTED))
+    swap.entry(
+        TRANSITIONS, (Step.SEND, StepResult.UNKNOWN), Transition(NextSequence.HOLD, End.CONFLICTED)
+    )
 
 
 BROKEN = {

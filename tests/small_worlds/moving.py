@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import NamedTuple, TypeVar, cast
 
 from landed.aggregates import Applied, CommandOutcome
-from landed.aggregates.commands.moves import At
+from landed.aggregates.commands.moves import Step
 from landed.log.rules import NEVER, Appended, Head, Lifecycle, Rejection, Unknown, VersionConflict
 from landed.log.rules import judge as judge_module
 from landed.shared.ids import AggregateKey, ClientId
@@ -80,7 +80,7 @@ class Moves:
         """Everything that may happen next."""
         yield from self._calls_begin(world)
         for at, calling in enumerate(world.calls):
-            if calling.at is not At.SEND:
+            if calling.at is not Step.SEND:
                 yield from self._stepped(world, at, None, f"goes on ({calling.at.value})")
         for at, writing in enumerate(world.wire):
             if writing not in world.wire[:at]:
@@ -109,7 +109,7 @@ class Moves:
             for replica, known in enumerate(world.replicas):
                 if known in world.replicas[:replica] and not world.calls:
                     continue  # replicas that know the same and do nothing are alike
-                calling = Calling(request, replica, At.CATCH_UP, 0)
+                calling = Calling(request, replica, Step.CATCH_UP, 0)
                 for went in self._steps.begin(request, known, world.visible):
                     told = f"{_name(calling)} begins"
                     yield self._went(counted, calling, None, went, told)
@@ -220,7 +220,7 @@ class Moves:
 
     def _faults(self, world: World) -> Iterator[Move]:
         for at, calling in enumerate(world.calls):
-            if calling.at is At.SEND:
+            if calling.at is Step.SEND:
                 # Its write is lost on the way, or late, or the answer is: it may still arrive, and
                 # a write that is lost is one that has not arrived yet.
                 told = "hears no answer in time: FAULT"
@@ -259,7 +259,7 @@ def _is_awaited(world: World, writing: Writing) -> bool:
     if writing.call == NOBODY:
         return False
     calling = world.calls[writing.call]
-    return calling.at is At.SEND and calling.sent == writing.number
+    return calling.at is Step.SEND and calling.sent == writing.number
 
 
 def _replied(world: World, writing: Writing, answer: int) -> World:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 from uuid import UUID
 
-from landed.aggregates.commands.moves import At
-from landed.aggregates.projections.interface import RecordedAnswer
+from landed.aggregates.commands.moves import Step
+from landed.aggregates.projections.interface import RecordedResult
 from landed.shared.ids import AggregateKey, ClientId, EventId
 
 KEY: Final = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
@@ -49,7 +49,7 @@ class Known(NamedTuple):
     version: int = 0
     client_seq: int = 0
     newest_ms: int = 0
-    answered: tuple[RecordedAnswer[int] | None, ...] = ()
+    answered: tuple[RecordedResult[int] | None, ...] = ()
     """By request."""
 
 
@@ -58,7 +58,7 @@ class Calling(NamedTuple):
 
     request: int
     replica: int
-    at: At
+    at: Step
     """Where it is; SEND: its write, or the answer to it, is on its way."""
     memory: int
     """What the loop remembers of it: its number in the search's table of memories."""

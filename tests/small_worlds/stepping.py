@@ -22,10 +22,10 @@ from landed.aggregates.commands import loop as write_loop
 from landed.aggregates.commands import steps as write_steps
 from landed.aggregates.commands.catch_up import CatchUpReader
 from landed.aggregates.commands.execution import Execution, KnownLog
-from landed.aggregates.commands.moves import MOVES, At, End, NextSequence, Saw
-from landed.aggregates.commands.turns import Turns
+from landed.aggregates.commands.moves import TRANSITIONS, End, NextSequence, Step, StepResult
+from landed.aggregates.commands.turns import AggregateLocks
 from landed.aggregates.projections import MemoryProjection, OwnWrites
-from landed.aggregates.projections.interface import Advance, AnswerToKeep
+from landed.aggregates.projections.interface import Advance, ResultEntry
 from landed.log.client.log import LogInfo
 from landed.log.errors import AggregateMissingError
 from landed.log.protocol.codes import error_of
@@ -62,7 +62,7 @@ _KEPT: Final[dict[str, Callable[[Any], Any]]] = {
 }
 _USED: Final[dict[str, Callable[[Any], Any]]] = {"answers": list, "landed_at": dict}
 """How attributes that cannot be compared are kept, and made usable again."""
-_WAITS: Final = (At.CATCH_UP, At.VERIFY, At.SETTLE)
+_WAITS: Final = (Step.CATCH_UP, Step.VERIFY, Step.RESOLVE)
 """Steps that read the log, each at a moment of its own."""
 
 
@@ -137,7 +137,7 @@ def command(request: int) -> Command[int, int]:
 class Went(NamedTuple):
     """Where a call went, and what its replica knows then."""
 
-    at: At | None
+    at: Step | None
     """Where it waits now; None: it has ended."""
     memory: int
     known: int
@@ -183,8 +183,8 @@ class Steps:
 
     def begin(self, request: int, known: int, visible: tuple[Landing, ...]) -> list[Went]:
         """Enter, and make the first catch-up: a call does nothing anybody could see before it."""
-        rule = MOVES[At.ENTER, Saw.WELL_FORMED]
-        assert isinstance(rule.then, At)
+        rule = TRANSITIONS[Step.ENTER, StepResult.WELL_FORMED]
+        assert isinstance(rule.then, Step)
         calling = Calling(request, 0, rule.then, self._memories.number(()))
         return self.go_on(calling, known, visible, None)
 
@@ -224,31 +224,31 @@ class Steps:
         at = calling.at
         while True:
             saw = _now(write_steps.STEPS[at](call))
-            rule = MOVES[at, saw]
+            rule = TRANSITIONS[at, saw]
             if rule.sequence is not NextSequence.KEEP:
                 call.is_deriving = rule.sequence is NextSequence.DERIVE
             then = rule.then
             after = self.known.number(_known(projection, len(known.answered)))
-            if then is At.BACK_OFF:
+            if then is Step.BACK_OFF:
                 assert rule.back_to is not None
                 assert rule.otherwise is not None
-                call.obstacle = saw
+                call.last_failure = saw
                 ways = [_ended(call, rule.otherwise, at, after)]
-                if calling.sent < self._sendings or rule.back_to is not At.CATCH_UP:
+                if calling.sent < self._sendings or rule.back_to is not Step.CATCH_UP:
                     ways.append(Went(rule.back_to, self._frozen(call, rule.back_to), after))
                 return ways
             if isinstance(then, End):
                 return [_ended(call, then, at, after)]
-            if then is At.SEND:
+            if then is Step.SEND:
                 assert call.write is not None
                 write = self.writes.number(call.write)
                 return [Went(then, self._frozen(call, then), after, write)]
-            if then in _WAITS or (then is At.JUDGE and call.unknown):
+            if then in _WAITS or (then is Step.EVALUATE and call.unknown):
                 return [Went(then, self._frozen(call, then), after)]
             at = then
 
-    def _frozen(self, call: Execution[int, int], at: At) -> int:
-        unread = _NO_MATTER | (_SET_ANEW if at is At.CATCH_UP else frozenset())
+    def _frozen(self, call: Execution[int, int], at: Step) -> int:
+        unread = _NO_MATTER | (_SET_ANEW if at is Step.CATCH_UP else frozenset())
         return self._memories.number(
             tuple(
                 (name, _KEPT[name](value) if name in _KEPT else value)
@@ -288,7 +288,7 @@ def _projection(known: Known) -> MemoryProjection[int]:
     projection: MemoryProjection[int] = MemoryProjection(clock=_STILL)
     if known.version:
         entries = tuple(
-            AnswerToKeep(EVENT_IDS[request], answered, _POLICY.life_ms)
+            ResultEntry(EVENT_IDS[request], answered, _POLICY.life_ms)
             for request, answered in enumerate(known.answered)
             if answered is not None
         )
@@ -304,7 +304,7 @@ def _known(projection: MemoryProjection[int], requests: int) -> Known:
         _now(projection.load((KEY,), EVENT_IDS[request], _Sums()))[0] for request in range(requests)
     ]
     view = views[0]
-    answered = tuple(view.answered for view in views)
+    answered = tuple(view.recorded for view in views)
     return Known(view.state, view.version, view.client_seq, view.newest_ms, answered)
 
 
@@ -326,11 +326,11 @@ def _call(
         identity=_IDENTITY,
         policy=_POLICY,
         known_log=known_log,
-        turns=Turns(),
+        locks=AggregateLocks(),
         note=ignore_event,
     )
 
 
-def _ended(call: Execution[int, int], end: End, at: At, known: int) -> Went:
+def _ended(call: Execution[int, int], end: End, at: Step, known: int) -> Went:
     outcome: CommandOutcome[int, int] = write_loop._end(call, end, at)
     return Went(None, 0, known, outcome=outcome)

@@ -115,8 +115,8 @@ class StoryProjection:
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
         await self.inner.raise_floor(key, client_seq)
 
-    async def meet(self, *, log_id: UUID, restore_epoch: int) -> None:
-        await self.inner.meet(log_id=log_id, restore_epoch=restore_epoch)
+    async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
+        await self.inner.bind_log(log_id=log_id, restore_epoch=restore_epoch)
 
 
 def done(outcome: Result | None) -> Done[Any]:
@@ -356,7 +356,7 @@ class Fleet:
         )
         for account in self.accounts - self.unreadable:
             for replica in self.replicas:
-                seen = await replica.loop.look(account_key(account))
+                seen = await replica.loop.read_state(account_key(account))
                 ledger.check_view(seen, histories[account])
 
 

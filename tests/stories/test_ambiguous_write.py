@@ -81,7 +81,7 @@ async def test_with_its_attempts_over_the_loop_looks_once_more_before_it_gives_u
 async def test_a_write_of_unknown_outcome_that_becomes_visible_later_is_found() -> None:
     async with fleet(1, policy=PATIENT) as it:
         (a,) = it.replicas
-        await a.loop.look(a.key_of(X))
+        await a.loop.read_state(a.key_of(X))
         it.queue.gate.slow_s = 0.3
         a.log.on_write(DelayApply(0.0))
         outcome = done(await a.deposit(X, 50, key("K1")))
@@ -93,7 +93,7 @@ async def test_a_write_of_unknown_outcome_that_becomes_visible_later_is_found() 
 async def test_a_write_of_unknown_outcome_that_is_rolled_back_is_written_once() -> None:
     async with fleet(1, policy=PATIENT) as it:
         (a,) = it.replicas
-        await a.loop.look(a.key_of(X))
+        await a.loop.read_state(a.key_of(X))
         it.queue.gate.slow_s = 0.2
         it.queue.gate.fails_next = StorageError("rolled back")
         a.log.on_write(DelayApply(0.0))

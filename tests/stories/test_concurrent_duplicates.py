@@ -70,7 +70,7 @@ async def test_a_request_folded_while_another_one_asks_which_log_it_is_is_not_re
         pause = a.log.pause("before_info")
         request = a.start_deposit(X, 50, key("K1"))
         await pause.reached.wait()
-        await a.loop.look(a.key_of(X))
+        await a.loop.read_state(a.key_of(X))
         await b.deposit(X, 1, key("newer"))
         pause.go_on()
         outcome = done(await request)

@@ -76,7 +76,7 @@ async def test_a_conflict_with_a_sibling_takes_a_fresh_sequence_at_once() -> Non
 async def test_a_conflict_after_a_timeout_does_not_deposit_twice() -> None:
     async with fleet(1, policy=PATIENT) as it:
         (a,) = it.replicas
-        await a.loop.look(account_key(X))
+        await a.loop.read_state(account_key(X))
         it.queue.gate.hold()
         a.log.on_write(DelayApply(0.0))
         request = a.start_deposit(X, 50, key("K1"))
@@ -102,7 +102,7 @@ async def test_an_unknown_attempt_that_a_sibling_beat_is_judged_dead_and_decided
         outcome = done(await request)
         assert outcome.result.balance_cents == 157
         assert a.sent_seqs() == [2, 2, 3]
-        assert a.owners_asked() == ["a sibling's"]
+        assert a.owners_asked() == ["held by another request"]
         assert await it.count(key("K1")) == 1
 
 

@@ -54,7 +54,7 @@ async def test_a_request_under_an_unknown_client_id_is_not_done_again() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
         await it.write_foreign(X, 50, event_id=key("K1"))
-        assert await b.loop.look(account_key(X)) == StateAt(150, 2)
+        assert await b.loop.read_state(account_key(X)) == StateAt(150, 2)
         for replica in (a, b):  # found while it folds, and among what it has folded before
             outcome = await replica.deposit(X, 50, key("K1"))
             assert isinstance(outcome, Unresolved)
@@ -93,22 +93,22 @@ async def test_a_log_that_was_swapped_is_noticed_and_folded_anew() -> None:
             a.log.swap(other.log)
             a.loop._known_log.is_known = False
             other.queue._store.identity = other.queue.identity._replace(restore_epoch=1)
-            assert await a.loop.look(a.key_of(X)) == StateAt(7, 1)
+            assert await a.loop.read_state(a.key_of(X)) == StateAt(7, 1)
             a.log.swap(it.log)
             a.loop._known_log.is_known = False
-            assert await a.loop.look(a.key_of(X)) == StateAt(150, 2)
+            assert await a.loop.read_state(a.key_of(X)) == StateAt(150, 2)
 
 
 async def test_a_read_that_is_recent_enough_does_not_touch_the_log() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
-        assert await a.loop.look(account_key(X)) == StateAt(100, 1)
+        assert await a.loop.read_state(account_key(X)) == StateAt(100, 1)
         reads = len(a.log.reads)
-        assert await a.loop.look(account_key(X), at_least=1) == StateAt(100, 1)
+        assert await a.loop.read_state(account_key(X), at_least=1) == StateAt(100, 1)
         assert len(a.log.reads) == reads
-        assert await a.loop.look(account_key(X), at_least=2) == StateAt(100, 1)
+        assert await a.loop.read_state(account_key(X), at_least=2) == StateAt(100, 1)
         assert len(a.log.reads) == reads + 1
-        assert await a.loop.look(account_key(Y)) == StateAt(0, 0)
+        assert await a.loop.read_state(account_key(Y)) == StateAt(0, 0)
 
 
 @pytest.mark.parametrize("engine", ["memory"], indirect=True)
@@ -119,6 +119,6 @@ async def test_pages_are_followed_to_the_end_of_a_long_history() -> None:
             await a.deposit(X, 1, key(f"K{number}"))
         it.queue._reads._limits = it.queue._limits.__class__(max_response_size=400)
         b.forget()
-        assert await b.loop.look(b.key_of(X)) == StateAt(130, 31)
+        assert await b.loop.read_state(b.key_of(X)) == StateAt(130, 31)
         assert len(b.log.reads) > 3
         assert done(await b.deposit(X, 1, key("K7"))).how is ResponseSource.ORIGINAL

@@ -53,8 +53,8 @@ class HalfShared(StoryProjection):
 
 async def _retry_on_the_other_replica(it: Fleet) -> None:
     a, b = it.replicas
-    await a.loop.look(a.key_of(X))
-    await b.loop.look(b.key_of(X))
+    await a.loop.read_state(a.key_of(X))
+    await b.loop.read_state(b.key_of(X))
     done(await a.deposit(X, 50, key("K1")))
     it.last = await b.deposit(X, 50, key("K1"))
 

@@ -19,13 +19,13 @@ BROKEN = StorageError("the projection is broken")
 async def test_a_record_that_fails_is_still_a_success_and_the_next_catch_up_heals_it() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
-        await a.loop.look(a.key_of(X))
+        await a.loop.read_state(a.key_of(X))
         a.projection.record_script.append(BROKEN)
         first = done(await a.deposit(X, 50, key("K1")))
         assert first.how is ResponseSource.FRESH
         assert ("loop.record_failed") in [name for name, _ in a.facts]
         (view,) = await a.projection.load((a.key_of(X),), key("K1"), it.domain)
-        assert (view.version, view.answered) == (1, None), "neither moved without the other"
+        assert (view.version, view.recorded) == (1, None), "neither moved without the other"
         for replica in (b, a):
             again = done(await replica.deposit(X, 50, key("K1")))
             assert (again.how, again.results) == (ResponseSource.ORIGINAL, first.results)
@@ -74,7 +74,7 @@ async def test_recording_after_the_cursor_has_passed_neither_turns_it_back_nor_l
         await pause.reached.wait()
         await it.pass_time(50.0)
         await b.deposit(X, 1, key("K2"))
-        await a.loop.look(a.key_of(X))
+        await a.loop.read_state(a.key_of(X))
         pause.go_on()
         first = done(await request)
         (view,) = await a.projection.load((a.key_of(X),), key("K1"), it.domain)
@@ -117,7 +117,7 @@ async def test_two_folds_of_one_backlog_at_once_agree() -> None:
         a, b = it.replicas
         for number in range(20):
             await a.deposit(X, 1, key(f"K{number}"))
-        await asyncio.gather(*[b.loop.look(b.key_of(X)) for _ in range(3)])
+        await asyncio.gather(*[b.loop.read_state(b.key_of(X)) for _ in range(3)])
         for number in range(20):
             again = done(await b.deposit(X, 1, key(f"K{number}")))
             assert (again.how, again.result.balance_cents) == (

@@ -29,12 +29,12 @@ async def test_a_late_retry_is_found_in_the_log_itself(step_ms: int) -> None:
 async def test_an_event_exactly_at_the_horizon_is_found_and_one_beyond_it_is_not() -> None:
     async with fleet(1, policy=HOUR) as it:
         (a,) = it.replicas
-        await a.loop.look(a.key_of(X))
+        await a.loop.read_state(a.key_of(X))
         await it.give(X, 1, name="at the bound")
         await it.pass_time(3600.0)
         await it.give(X, 1, name="the newest")
         it.expired.add(key("beyond"))
-        await a.loop.look(a.key_of(X))
+        await a.loop.read_state(a.key_of(X))
         bound = (await it.history(X))[-1].server_ms - 3_600_000
         found = (await it.history(X))[1]
         assert bound - 1000 <= found.server_ms <= bound

@@ -29,7 +29,7 @@ async def test_a_lost_conflict_with_a_sibling_is_not_taken_for_success() -> None
         outcome = done(await request)
         assert outcome.result.balance_cents == 157
         assert a.sent_seqs() == [2, 3]
-        assert a.owners_asked() == ["a sibling's"]
+        assert a.owners_asked() == ["held by another request"]
         assert await it.count(key("K1")) == await it.count(key("K2")) == 1
 
 
@@ -45,7 +45,7 @@ async def test_a_held_sequence_that_a_sibling_used_is_refused_and_taken_afresh()
         second.go_on()
         outcome = done(await request)
         assert a.sent_seqs() == [2, 2, 3], "held after 2013, refused with 2002, then derived"
-        assert a.owners_asked() == ["a sibling's"]
+        assert a.owners_asked() == ["held by another request"]
         assert outcome.result.balance_cents == 157
         assert await it.count(key("K1")) == 1
 
@@ -68,7 +68,7 @@ async def test_a_taken_sequence_that_is_ours_is_a_success() -> None:
         outcome = done(it.last)
         assert outcome.how is ResponseSource.ORIGINAL
         assert outcome.result.balance_cents == 150
-        assert a.owners_asked() == ["ours"]
+        assert a.owners_asked() == ["held by this request"]
         assert len(a.log.writes) == 1
 
 
@@ -78,7 +78,7 @@ async def test_the_verdict_ignores_another_writers_event_with_the_same_number() 
         await it.write_foreign(X, 3, client_seq=2)
         await _land_behind_its_back(it, a, b)
         assert done(it.last).how is ResponseSource.ORIGINAL
-        assert a.owners_asked() == ["ours"]
+        assert a.owners_asked() == ["held by this request"]
 
 
 async def test_another_writers_event_is_no_proof_that_ours_is_not_there() -> None:

@@ -60,8 +60,8 @@ async def test_a_part_whose_answer_has_expired_is_rebuilt_and_never_written_agai
         await it.pass_time(80.0)
         await a.deposit(Y, 7, key("newer on Y"))
         # Y's tip is new, so its part has 20 s left on B; X's part is X's own tip and has 100 s.
-        await b.loop.look(b.key_of(Y))
-        await b.loop.look(b.key_of(X))
+        await b.loop.read_state(b.key_of(Y))
+        await b.loop.read_state(b.key_of(X))
         await it.pass_time(30.0)
         again = done(await b.transfer(X, Y, 30, key("K1")))
         assert again.how is ResponseSource.REBUILT
@@ -97,7 +97,7 @@ async def test_one_part_that_is_ours_proves_the_whole_transfer() -> None:
         second.go_on()
         outcome = done(await request)
         assert (outcome.how, _balances(outcome)) == (ResponseSource.ORIGINAL, (70, 35))
-        assert a.owners_asked() == ["ours"]
+        assert a.owners_asked() == ["held by this request"]
         assert len(a.log.writes) == 1
 
 
@@ -111,7 +111,7 @@ async def test_one_part_that_is_a_siblings_disproves_the_whole_transfer() -> Non
         await b.deposit(X, 1, key("K2"))
         pause.go_on()
         assert _balances(await request) == (71, 30)
-        assert a.owners_asked() == ["a sibling's"]
+        assert a.owners_asked() == ["held by another request"]
         assert [part.events[0].client_seq for part in a.log.writes[-1].parts] == [3, 1]
 
 
@@ -135,7 +135,7 @@ async def test_opposite_transfers_at_once_keep_the_money() -> None:
                 b.transfer(Y, X, 2, key(f"back {number}")),
             )
             assert all(isinstance(outcome, Done | Conflicted | CommandRejected) for outcome in both)
-        seen = [await a.loop.look(a.key_of(account)) for account in (X, Y)]
+        seen = [await a.loop.read_state(a.key_of(account)) for account in (X, Y)]
         assert sum(one.state for one in seen) == 200
 
 
@@ -154,7 +154,7 @@ async def test_parts_on_two_shards_are_a_fault_at_once() -> None:
         (a,) = it.replicas
         outcome = await a.transfer(X, Y, 30, key("K1"))
         assert isinstance(outcome, Fault), outcome
-        assert (outcome.kind, outcome.code) == (FaultKind.REFUSED, 9001)
+        assert (outcome.kind, outcome.code) == (FaultKind.REJECTED, 9001)
         assert outcome.applied is Applied.NOT_APPLIED
         assert len(a.log.writes) == 1
 

@@ -15,7 +15,7 @@ async def _six_versions(it: Fleet, *replicas: Replica) -> None:
     for number in range(5):
         await it.give(X, 1, name=f"event {number}")
     for replica in replicas:
-        await replica.loop.look(replica.key_of(X))
+        await replica.loop.read_state(replica.key_of(X))
 
 
 async def test_ownership_on_a_trimmed_account_is_read_once_again_from_what_is_left() -> None:
@@ -34,7 +34,7 @@ async def test_ownership_on_a_trimmed_account_is_read_once_again_from_what_is_le
         assert outcome.how is ResponseSource.ORIGINAL
         asked = [r.filters.from_version for r in a.log.reads if r.filters.min_client_seq == 7]
         assert asked == [1, 5]
-        assert a.owners_asked() == ["ours"]
+        assert a.owners_asked() == ["held by this request"]
 
 
 async def test_a_contested_sequence_that_was_trimmed_away_is_unknown_and_a_retry_goes_on() -> None:
@@ -64,7 +64,7 @@ async def test_a_cold_replica_on_a_trimmed_account_invents_no_balance() -> None:
         assert isinstance(outcome, Fault), outcome
         assert (outcome.kind, outcome.applied) == (FaultKind.TRIMMED, Applied.NOT_APPLIED)
         assert b.log.writes == []
-        assert isinstance(await b.loop.look(b.key_of(X)), Fault)
+        assert isinstance(await b.loop.read_state(b.key_of(X)), Fault)
         assert done(await a.deposit(X, 50, key("K1"))).result.balance_cents == 155
 
 
@@ -75,7 +75,7 @@ async def test_a_cold_replica_folds_a_trimmed_account_from_its_snapshot() -> Non
         await take_snapshot(it, X, 105)
         await it.trim(X, 7)
         b.forget()
-        assert await b.loop.look(b.key_of(X)) == StateAt(105, 7)
+        assert await b.loop.read_state(b.key_of(X)) == StateAt(105, 7)
         first = done(await a.deposit(X, 50, key("K1")))
         assert first.result.balance_cents == 155
         again = done(await b.deposit(X, 50, key("K1")))
@@ -86,11 +86,11 @@ async def test_a_replica_that_slept_through_a_trim_goes_on_from_the_snapshot() -
     async with fleet(2, domain=SnapshotAccounts()) as it:
         a, b = it.replicas
         b.forget()
-        await b.loop.look(b.key_of(X))
+        await b.loop.read_state(b.key_of(X))
         await _six_versions(it, a)
         await take_snapshot(it, X, 105)
         await it.trim(X, 7)
-        assert await b.loop.look(b.key_of(X)) == StateAt(105, 7)
+        assert await b.loop.read_state(b.key_of(X)) == StateAt(105, 7)
         outcome = await b.deposit(X, 5, key("K1"))
         assert isinstance(outcome, Unresolved), "its own sequences went with the history"
         assert done(await b.deposit(X, 5, key("K1"))).result.balance_cents == 110
@@ -105,7 +105,7 @@ async def test_a_deleted_account_is_closed_and_its_last_answers_are_still_given(
             outcome = await replica.deposit(X, 1, key(f"K {replica.name}"))
             assert isinstance(outcome, Fault), outcome
             assert (outcome.kind, outcome.applied) == (FaultKind.CLOSED, Applied.NOT_APPLIED)
-            seen = await replica.loop.look(replica.key_of(X))
+            seen = await replica.loop.read_state(replica.key_of(X))
             assert isinstance(seen, Fault), "a closed account is not an empty one"
         assert await it.history(X) == []
         again = done(await a.deposit(X, 50, key("K1")))
@@ -166,7 +166,7 @@ async def test_a_write_that_lands_in_another_life_of_the_account_is_a_fault() ->
         assert (outcome.kind, outcome.applied) == (FaultKind.REGRESSED, Applied.APPLIED)
         (view,) = await a.projection.load((a.key_of(X),), key("K1"), it.domain)
         assert view.version == 1, "the cursor did not move"
-        assert view.answered is not None, "the answer is kept all the same"
+        assert view.recorded is not None, "the answer is kept all the same"
 
 
 async def test_an_event_that_nobody_understands_stops_the_fold() -> None:

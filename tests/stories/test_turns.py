@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from landed.aggregates import RetryPolicy, Unavailable
-from landed.aggregates.commands.turns import Turns
+from landed.aggregates.commands.turns import AggregateLocks
 from landed.shared.ids import EventId
 from tests.simulation.fleet.bank.domain import account_key
 from tests.stories.fleet import X, Y, done, fleet, key
@@ -59,25 +59,25 @@ async def test_waiting_for_a_turn_ends_with_the_deadline() -> None:
     """Guards against callers that wait for ever behind a command that stands still."""
     async with fleet(1, policy=HURRIED) as it:
         (a,) = it.replicas
-        lock = await a.loop._turns.take([account_key(X)], timeout_s=1.0)
+        lock = await a.loop._locks.acquire([account_key(X)], timeout_s=1.0)
         assert lock is not None
         began_at = asyncio.get_running_loop().time()
         outcome = await a.deposit(X, 1, EventId(key("K1")))
         assert isinstance(outcome, Unavailable)
         assert asyncio.get_running_loop().time() - began_at == pytest.approx(HURRIED.deadline_s)
         assert a.log.writes == []
-        a.loop._turns.end(lock)
+        a.loop._locks.release(lock)
         done(await a.deposit(X, 1, key("K1")))
 
 
 async def test_a_turn_that_comes_while_its_command_is_cancelled_is_passed_on() -> None:
     """Guards against an aggregate that stays locked when a caller hangs up at the very moment."""
-    turns, key_of_x = Turns(), account_key(X)
-    held = await turns.take([key_of_x], timeout_s=1.0)
-    waiting = asyncio.create_task(turns.take([key_of_x], timeout_s=1.0))
+    locks, key_of_x = AggregateLocks(), account_key(X)
+    held = await locks.acquire([key_of_x], timeout_s=1.0)
+    waiting = asyncio.create_task(locks.acquire([key_of_x], timeout_s=1.0))
     await asyncio.sleep(0)
     assert held is not None
-    turns.end(held)
+    locks.release(held)
     waiting.cancel()
     await asyncio.wait([waiting])
-    assert turns.take_free([key_of_x])
+    assert locks.try_acquire([key_of_x])

@@ -57,7 +57,7 @@ async def test_no_hosts_clock_shortens_the_window(step_ms: int) -> None:
 async def test_the_writers_own_answer_lives_a_whole_window_on_an_idle_account() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
-        await a.loop.look(a.key_of(X))
+        await a.loop.read_state(a.key_of(X))
         await it.pass_time(86_400.0)
         await a.deposit(X, 50, key("K1"))
         await it.pass_time(80.0)
@@ -72,7 +72,7 @@ async def test_a_replayed_answer_lives_as_long_as_its_event_has_left() -> None:
         await a.deposit(X, 50, key("K1"))
         await it.pass_time(80.0)
         await a.deposit(X, 1, key("newer"))
-        await b.loop.look(b.key_of(X))
+        await b.loop.read_state(b.key_of(X))
         await it.pass_time(5.0)
         assert done(await b.deposit(X, 50, key("K1"))).how is ResponseSource.ORIGINAL
         await it.pass_time(14.0)
@@ -89,7 +89,7 @@ async def test_folding_what_others_wrote_does_not_drop_our_own_answer() -> None:
         await it.pass_time(80.0)
         for number in range(5):
             await b.deposit(X, 1, key(f"other {number}"))
-        await a.loop.look(a.key_of(X))
+        await a.loop.read_state(a.key_of(X))
         await it.pass_time(8.0)
         assert done(await a.deposit(X, 50, key("K1"))).results == first.results
 

@@ -27,7 +27,7 @@ Upcast = Callable[[dict[str, Any]], dict[str, Any]]
 
 _NEVER_CHANGES: Final = (int, str, bytes, float, bool, type(None), frozenset)
 _RESERVED: Final = frozenset(
-    "id version _happened _applying _name _methods _types _data _mutable _hints".split()  # noqa: SIM905
+    "id version _pending_events _applying _name _methods _types _data _mutable _hints".split()  # noqa: SIM905
 )
 _STORED: Final = msgspec.json.Decoder(dict[str, msgspec.Raw])
 _ENCODE: Final = msgspec.json.Encoder(enc_hook=to_plain).encode
@@ -57,7 +57,7 @@ class ClassEvent:
 
     def __call__(self, instance: Aggregate, /, *args: Any, **kwargs: Any) -> None:
         """Apply the event to an instance and record it."""
-        instance._happen(self.method, args, kwargs)
+        instance._record_event(self.method, args, kwargs)
 
 
 class _EventType(NamedTuple):
@@ -117,14 +117,14 @@ class Aggregate:
     _mutable: ClassVar[dict[str, Any]] = {}
     """The initial values, public or private, that each instance needs its own copy of."""
     _hints: ClassVar[dict[str, Any] | None] = None
-    _happened: list[bytes] | None
+    _pending_events: list[bytes] | None
     """The events recorded since the state was loaded. None in a read-only copy."""
     _applying: EventMethod | None
     """The event method that is running."""
 
     def __init__(self, id: str) -> None:
         """Create an aggregate without events. Only tests need this; Landed loads the others."""
-        vars(self).update(id=id, version=0, _happened=[], _applying=None)
+        vars(self).update(id=id, version=0, _pending_events=[], _applying=None)
         vars(self).update(copy_attributes(self._mutable))
 
     id: str
@@ -177,7 +177,7 @@ class Aggregate:
     def as_dict(self) -> dict[str, Any]:
         """Return the id, the version including any recorded events, and the public attributes."""
         state = self._data | {n: value for n, value in vars(self).items() if n[0] != "_"}
-        version = state.pop("version") + bool(self._happened)
+        version = state.pop("version") + bool(self._pending_events)
         return {"id": state.pop("id"), "version": version, **state}
 
     @classmethod
@@ -187,10 +187,10 @@ class Aggregate:
 
         as_json = schema_of(dict[str, Any])
         either = core_schema.union_schema([core_schema.is_instance_schema(cls), as_json])
-        shown = core_schema.plain_serializer_function_ser_schema(
+        serializer = core_schema.plain_serializer_function_ser_schema(
             lambda it: it if isinstance(it, dict) else it.as_dict(), return_schema=as_json
         )
-        return core_schema.json_or_python_schema(as_json, either, serialization=shown)
+        return core_schema.json_or_python_schema(as_json, either, serialization=serializer)
 
     @classmethod
     def check(cls) -> None:
@@ -226,7 +226,9 @@ class Aggregate:
             found = cls._types[name] = _event_type(cls, cls._methods[name])
         return found
 
-    def _happen(self, method: EventMethod, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+    def _record_event(
+        self, method: EventMethod, args: tuple[Any, ...], kwargs: dict[str, Any]
+    ) -> None:
         """Apply an event with its arguments as they will be read back, and record it."""
         name, running = method.name, self._applying
         if running is not None:
@@ -238,7 +240,7 @@ class Aggregate:
                 f"{method.function.__name__}, which a replay would apply twice. Call both from your "
                 "function, or move the shared code to a method without @event."
             )
-        if self._happened is None:
+        if self._pending_events is None:
             raise ConfigurationError(
                 f"{type(self).__name__}.{name} was called on a read-only copy. Call events in a "
                 "function that takes the aggregate as a parameter, with @landed.once."
@@ -250,7 +252,7 @@ class Aggregate:
         except (TypeError, ValueError) as e:
             raise TypeError(f"{type(self).__name__}.{method.function.__name__}: {e}") from None
         self._apply(kind, arguments)
-        self._happened.append(b"%b%b}" % (kind.opening, data))
+        self._pending_events.append(b"%b%b}" % (kind.opening, data))
 
     def _apply(self, kind: _EventType, arguments: msgspec.Struct) -> None:
         object.__setattr__(self, "_applying", kind.method)
@@ -361,9 +363,9 @@ def replay_decision(before: A, decided: A) -> A:
         ConfigurationError: The result differs from the state that the function left.
     """
     replayed = before
-    if decided._happened:
+    if decided._pending_events:
         replayed = copy_of(before, is_for_decision=False)
-        for stored in decided._happened:
+        for stored in decided._pending_events:
             fold(replayed, stored)
     if name := find_difference(attributes_of(decided), attributes_of(replayed)):
         raise ConfigurationError(
@@ -393,19 +395,19 @@ def check_arguments(kind: type[Aggregate], name: str, data: bytes) -> None:
 def attributes_of(state: Aggregate) -> dict[str, Any]:
     """Return the id, the version and the instance's public and private attributes, without copying."""
     attributes = vars(state).copy()
-    del attributes["_happened"], attributes["_applying"]
+    del attributes["_pending_events"], attributes["_applying"]
     return attributes
 
 
 def copy_of(state: A, *, is_for_decision: bool) -> A:
     """Return an independent copy. It accepts events only if it is for a decision."""
-    made = object.__new__(type(state))
-    vars(made).update(
+    copied = object.__new__(type(state))
+    vars(copied).update(
         copy_attributes(attributes_of(state)),
-        _happened=[] if is_for_decision else None,
+        _pending_events=[] if is_for_decision else None,
         _applying=None,
     )
-    return made
+    return copied
 
 
 def from_dict(kind: type[A], values: dict[str, Any]) -> A:
@@ -418,7 +420,7 @@ def from_dict(kind: type[A], values: dict[str, Any]) -> A:
             kind._hints = {}
     for name, value in values.items():
         vars(state)[name] = _restore(value, kind._hints.get(name), getattr(state, name, None))
-    vars(state)["_happened"] = None
+    vars(state)["_pending_events"] = None
     return state
 
 
@@ -437,15 +439,15 @@ def _restore(value: Any, hint: Any, initial: Any) -> Any:
     return value
 
 
-def told(stored: bytes) -> tuple[str, dict[str, Any]]:
+def decode_event(stored: bytes) -> tuple[str, dict[str, Any]]:
     """Return the name and the JSON-decoded arguments of a stored event."""
     name, data, _ = split_event(stored)
     return name, msgspec.json.decode(data)
 
 
-def news_of(state: Aggregate) -> list[bytes]:
+def get_pending_events(state: Aggregate) -> list[bytes]:
     """Return the encoded events that were recorded since the state was loaded."""
-    return state._happened or []
+    return state._pending_events or []
 
 
 def at_version(state: A, version: int) -> A:

@@ -20,13 +20,13 @@ from landed.aggregates.aggregate import (
     add_aggregate_id,
     at_version,
     copy_of,
+    decode_event,
     fold,
-    news_of,
+    get_pending_events,
     replay_decision,
-    told,
 )
-from landed.aggregates.commands.moves import Saw, after_read, after_write
-from landed.aggregates.commands.turns import Turn, Turns
+from landed.aggregates.commands.moves import StepResult, after_read, after_write
+from landed.aggregates.commands.turns import AggregateLocks, HeldLocks
 from landed.aggregates.key_records import (
     KeyRecord,
     Names,
@@ -36,7 +36,7 @@ from landed.aggregates.key_records import (
     record_part,
 )
 from landed.aggregates.known_kinds import KnownKinds
-from landed.aggregates.old_answers import OldAnswers
+from landed.aggregates.old_answers import ResponsePurger
 from landed.aggregates.snapshots import EventIdentity, Snapshots
 from landed.log.client.log import Log, for_decisions
 from landed.log.errors import (
@@ -55,7 +55,7 @@ from landed.shared.refused import Rejected
 
 A = TypeVar("A", bound=Aggregate)
 
-TURN_S: Final = 60.0
+LOCK_TIMEOUT_S: Final = 60.0
 """Maximum wait for an aggregate's lock. The wait does not count against ``DEADLINE_S``."""
 DEADLINE_S: Final = 30.0
 """Time limit for all attempts of one request, from the moment it holds its locks."""
@@ -68,15 +68,15 @@ READS_MAX: Final = 64
 """Maximum number of concurrent reads."""
 STATES_MAX: Final = 10_000
 """Maximum number of cached aggregates. An evicted aggregate is reloaded from the log."""
-_FOR_GOOD: Final = frozenset({Saw.MISSING, Saw.REFUSED})
+_PERMANENT: Final = frozenset({StepResult.MISSING, StepResult.WRITE_REJECTED})
 
 
 class Decision(NamedTuple):
     """The result of running a function on its aggregates."""
 
-    answer: bytes
+    response: bytes
     """The encoded response, returned to the caller and to every retry."""
-    is_refusal: bool = False
+    is_rejection: bool = False
     """If true, the recorded events are discarded but the response is still stored."""
     is_final: bool = True
     """If false, nothing is stored, and a retry runs the function again."""
@@ -97,7 +97,7 @@ class Request(NamedTuple):
 class Outcome(NamedTuple):
     """The response to a request, and whether it is a replay of a stored response."""
 
-    answer: bytes
+    response: bytes
     is_replayed: bool
 
 
@@ -121,7 +121,7 @@ class Change(NamedTuple):
 class _Command(NamedTuple):
     request: Request
     record: AggregateKey
-    places: Mapping[str, AggregateKey]
+    aggregate_keys: Mapping[str, AggregateKey]
 
 
 class _Loaded(NamedTuple):
@@ -143,11 +143,11 @@ class AggregateStore:
         rng: Source of randomness for backoff jitter.
     """
 
-    def __init__(self, program: str, log: Log, *, rng: random.Random | None = None) -> None:
-        self._names = Names(program)
+    def __init__(self, application: str, log: Log, *, rng: random.Random | None = None) -> None:
+        self._names = Names(application)
         self._log = for_decisions(log)
         self._rng = rng or random.Random()  # noqa: S311  # jitter is not security-sensitive
-        self._turns = Turns()
+        self._locks = AggregateLocks()
         self._snapshots = Snapshots(self._names, self._log)
         self._kinds = KnownKinds(self._names, self._log)
         self._states: OrderedDict[bytes, _Loaded] = OrderedDict()
@@ -166,8 +166,8 @@ class AggregateStore:
         Raises:
             LandedError: The log cannot be read.
         """
-        place = self._names.aggregate(kind._name, id)
-        loaded = await self._catch_up(place, kind, id)
+        aggregate_key = self._names.aggregate(kind._name, id)
+        loaded = await self._catch_up(aggregate_key, kind, id)
         return copy_of(cast("A", loaded.state), is_for_decision=False)
 
     async def get_many(self, kind: type[A], ids: Sequence[str]) -> list[A]:
@@ -196,7 +196,7 @@ class AggregateStore:
                 at = datetime.fromtimestamp(batch.server_ms / 1000, UTC)
                 for stored in batch.events:
                     assert stored.event_id is not None, "every event of a decision has one"
-                    name, arguments = told(stored.value)
+                    name, arguments = decode_event(stored.value)
                     changes.append(Change(batch.version, at, name, arguments, stored.event_id))
         return changes
 
@@ -208,13 +208,15 @@ class AggregateStore:
             Rejected: The wait timed out.
             LandedError: The log cannot be read.
         """
-        turn = await self._turns.take([self._names.aggregate(kind._name, id)], timeout_s=TURN_S)
-        if turn is None:
-            raise _try_again("Timed out waiting for other requests to the same aggregate")
+        held_locks = await self._locks.acquire(
+            [self._names.aggregate(kind._name, id)], timeout_s=LOCK_TIMEOUT_S
+        )
+        if held_locks is None:
+            raise _retry_later("Timed out waiting for other requests to the same aggregate")
         try:
             yield await self.get(kind, id)
         finally:
-            self._turns.end(turn)
+            self._locks.release(held_locks)
 
     async def remember_kind(self, kind: type[Aggregate]) -> None:
         """Record that the log contains aggregates of this class."""
@@ -222,7 +224,7 @@ class AggregateStore:
 
     async def purge_responses(self, before_ms: int) -> int:
         """Erase the responses stored before ``before_ms`` (Unix time) and return their number."""
-        return await OldAnswers(self._names, self._log).erase(before_ms)
+        return await ResponsePurger(self._names, self._log).erase(before_ms)
 
     async def decide_once(self, request: Request, decide: Decide) -> Outcome:
         """Run ``decide`` until its result is committed, or return the response stored for the key.
@@ -233,35 +235,35 @@ class AggregateStore:
                 retry with the same key resolves it.
             Exception: Any exception that ``decide`` raises on current states. Nothing is stored.
         """
-        places = {
+        aggregate_keys = {
             name: self._names.aggregate(kind._name, id)
             for name, (kind, id) in request.aggregates.items()
         }
-        wanted = [*places.values()]
+        wanted = [*aggregate_keys.values()]
         if len(wanted) > 1 and len(set(wanted)) < len(wanted):
             raise Rejected("same-twice", "The request names the same aggregate twice.", status=422)
         record = self._names.key_record(request.scope, request.key)
         now = asyncio.get_running_loop().time
-        turn: Turn | None = wanted
-        if not self._turns.take_free(wanted):
-            turn = await self._turns.take(wanted, timeout_s=TURN_S)
-        if turn is None:
-            raise _try_again("Timed out waiting for other requests to the same aggregate")
+        held_locks: HeldLocks | None = wanted
+        if not self._locks.try_acquire(wanted):
+            held_locks = await self._locks.acquire(wanted, timeout_s=LOCK_TIMEOUT_S)
+        if held_locks is None:
+            raise _retry_later("Timed out waiting for other requests to the same aggregate")
         deadline_at = now() + DEADLINE_S
-        command = _Command(request, record, places)
+        command = _Command(request, record, aggregate_keys)
         try:
             pause_s, is_fresh = PAUSE_FIRST_S, False
             while True:
                 try:
                     return await self._attempt(command, decide, is_fresh=is_fresh)
-                except _ObstacleError as obstacle:
+                except _TransientError as failure:
                     if now() + pause_s > deadline_at:
-                        raise _try_again(str(obstacle)) from obstacle.__cause__
+                        raise _retry_later(str(failure)) from failure.__cause__
                 is_fresh = True
                 await asyncio.sleep(self._rng.uniform(0, pause_s))
                 pause_s = min(PAUSE_MAX_S, 2 * pause_s)
         finally:
-            self._turns.end(turn)
+            self._locks.release(held_locks)
 
     async def _attempt(self, command: _Command, decide: Decide, *, is_fresh: bool) -> Outcome:
         """Run the function on the cached states, then on freshly read states if necessary."""
@@ -274,23 +276,23 @@ class AggregateStore:
                 decision = None
             # A rejection must be based on current states. For a write, the expected versions check
             # this.
-            if decision is not None and not decision.is_refusal and _has_news(states):
+            if decision is not None and not decision.is_rejection and _has_pending_events(states):
                 # a stale cache can also cause the log to reject the write
                 with suppress(LandedError):
                     return await self._write(command, loaded, states, decision)
         # Check the key first. A retry of a committed request must not be rejected because of its
         # own events.
-        kept = await self._kept(command)
-        if kept is not None:
-            return kept
+        record_value = await self._find_response(command)
+        if record_value is not None:
+            return record_value
         loaded = await self._load(command, is_fresh=True)
         states = _copy_states(loaded)
         decision = await decide(states)
         if not decision.is_final:
-            return Outcome(decision.answer, is_replayed=False)
+            return Outcome(decision.response, is_replayed=False)
         return await self._write(command, loaded, states, decision)
 
-    async def _kept(self, command: _Command) -> Outcome | None:
+    async def _find_response(self, command: _Command) -> Outcome | None:
         """Return the response stored for the command's key, or None."""
         try:
             async with _reading():
@@ -301,20 +303,20 @@ class AggregateStore:
             erased = Read(command.record, ReadFilters(2))
             async with _reading():
                 page = await self._log.read(erased, timeout_s=ATTEMPT_S)
-        kept = read_record(page.batches[0].events[0])
-        if kept.fingerprint != command.request.fingerprint:
+        record_value = read_record(page.batches[0].events[0])
+        if record_value.fingerprint != command.request.fingerprint:
             raise Rejected(
                 "key-reused",
                 "This idempotency key was already used for a different request.",
                 status=422,
             )
-        if kept.answer is None:
+        if record_value.response is None:
             raise Rejected(
                 "answer-erased",
                 "This request was already processed, but its response is no longer stored.",
                 status=410,
             )
-        return Outcome(kept.answer, is_replayed=True)
+        return Outcome(record_value.response, is_replayed=True)
 
     async def _write(
         self,
@@ -324,90 +326,94 @@ class AggregateStore:
         decision: Decision,
     ) -> Outcome:
         """Store the response and the events atomically."""
-        _, record, places = command
-        parts = [record_part(record, KeyRecord(command.request.fingerprint, decision.answer))]
-        is_changed = not decision.is_refusal and _has_news(states)
+        _, record, aggregate_keys = command
+        parts = [record_part(record, KeyRecord(command.request.fingerprint, decision.response))]
+        is_changed = not decision.is_rejection and _has_pending_events(states)
         changed: dict[AggregateKey, _Loaded] = {}
         now_ms = self._clock.wall_ms()
         for name, state in states.items():
-            place, before = places[name], loaded[name]
+            aggregate_key, before = aggregate_keys[name], loaded[name]
             after = before.state
             events: tuple[Event, ...] = ()
-            if not decision.is_refusal:
+            if not decision.is_rejection:
                 after = replay_decision(before.state, state)
                 events = tuple(
                     [
                         event_of(record, add_aggregate_id(one, state.id), event_ms=now_ms)
-                        for one in news_of(state)
+                        for one in get_pending_events(state)
                     ]
                 )
             if is_changed:
                 # An aggregate that was only read must not have changed either.
-                parts.append(Part(place, events, state.version, bool(events), False))
+                parts.append(Part(aggregate_key, events, state.version, bool(events), False))
             if events:
                 at_version(after, state.version + 1)
-                changed[place] = _Loaded(after, EventIdentity.of(events[-1]), before.epoch_guard)
+                changed[aggregate_key] = _Loaded(
+                    after, EventIdentity.of(events[-1]), before.epoch_guard
+                )
             else:
-                parts.append(mention_part(self._names.mentions(place), record))
+                parts.append(mention_part(self._names.mentions(aggregate_key), record))
         guard, *other_guards = [one.epoch_guard for one in loaded.values()]
         if any(other != guard for other in other_guards):
-            raise _ObstacleError("The log was restored from a backup during the request")
+            raise _TransientError("The log was restored from a backup during the request")
         await self._send(Write(self._names.client_id, (*parts, *guard)))
-        for place, committed in changed.items():
-            self._cache(place, committed)
-        for place, (state, last_event, _) in changed.items():
+        for aggregate_key, committed in changed.items():
+            self._cache(aggregate_key, committed)
+        for aggregate_key, (state, last_event, _) in changed.items():
             await self._kinds.remember(type(state))
             if last_event is not None and state.version % self._snapshots.every == 0:
-                await self._snapshots.save(place, state, last_event)
-        return Outcome(decision.answer, is_replayed=False)
+                await self._snapshots.save(aggregate_key, state, last_event)
+        return Outcome(decision.response, is_replayed=False)
 
     async def _send(self, write: Write) -> None:
         try:
             await self._log.write(write, timeout_s=ATTEMPT_S)
         except AggregateClosedError as error:
-            why = "The aggregate was permanently deleted, and its id cannot be reused."
-            raise Rejected("deleted", why, status=410) from error
+            reason = "The aggregate was permanently deleted, and its id cannot be reused."
+            raise Rejected("deleted", reason, status=410) from error
         except LandedError as error:
-            if after_write(error) in _FOR_GOOD:
+            if after_write(error) in _PERMANENT:
                 raise
             if isinstance(error, VersionConflictError) and error.actual == WRONG_EPOCH:
                 self._epoch_guard = None
                 self._states.clear()
-            raise _ObstacleError(str(error)) from error
+            raise _TransientError(str(error)) from error
 
     async def _load(self, command: _Command, *, is_fresh: bool) -> dict[str, _Loaded]:
         """Return the command's aggregates, from the cache unless they must be fresh."""
         loaded = {}
         for name, (kind, id) in command.request.aggregates.items():
-            place = command.places[name]
-            known = None if is_fresh else self._get_cached(place, kind)
+            aggregate_key = command.aggregate_keys[name]
+            known = None if is_fresh else self._get_cached(aggregate_key, kind)
             if known is None:
                 async with _reading():
-                    known = await self._catch_up(place, kind, id)
+                    known = await self._catch_up(aggregate_key, kind, id)
             loaded[name] = known
         return loaded
 
-    async def _catch_up(self, place: AggregateKey, kind: type[Aggregate], id: str) -> _Loaded:
+    async def _catch_up(
+        self, aggregate_key: AggregateKey, kind: type[Aggregate], id: str
+    ) -> _Loaded:
         """Return the state with every event that is in the log now."""
         guard, snapshots = await self._get_epoch_guard(), self._snapshots
         empty = _Loaded(kind(id), None, guard)
-        start = self._get_cached(place, kind)
+        start = self._get_cached(aggregate_key, kind)
         batches: list[Batch] | None = None
         try:
             if start is None:
                 await self._kinds.check(kind)
-                first = await self._batches(place, 1, last_version=snapshots.looked_for_after)
-                if len(first) < snapshots.looked_for_after:
+                first = await self._batches(aggregate_key, 1, last_version=snapshots.lookup_after)
+                if len(first) < snapshots.lookup_after:
                     start, batches = empty, first
-                elif snapshot := await snapshots.load(place, kind):
+                elif snapshot := await snapshots.load(aggregate_key, kind):
                     start = _Loaded(*snapshot, guard)
             if batches is None and start is not None:
-                batches = await self._read_after(place, start)
+                batches = await self._read_after(aggregate_key, start)
             if batches is None or start is None:
-                self._states.pop(place.packed, None)
-                start, batches = empty, await self._batches(place, 1)
+                self._states.pop(aggregate_key.packed, None)
+                start, batches = empty, await self._batches(aggregate_key, 1)
         except AggregateMissingError:
-            self._states.pop(place.packed, None)
+            self._states.pop(aggregate_key.packed, None)
             start, batches = empty, []
         state, last_event, _ = start
         if batches:
@@ -418,19 +424,19 @@ class AggregateStore:
                 at_version(state, batch.version)
             last_event = EventIdentity.of(batches[-1].events[-1])
             if len(batches) >= snapshots.every:
-                await snapshots.save(place, state, last_event)
+                await snapshots.save(aggregate_key, state, last_event)
         loaded = _Loaded(state, last_event, guard)
-        self._cache(place, loaded)
+        self._cache(aggregate_key, loaded)
         return loaded
 
-    async def _read_after(self, place: AggregateKey, start: _Loaded) -> list[Batch] | None:
+    async def _read_after(self, aggregate_key: AggregateKey, start: _Loaded) -> list[Batch] | None:
         """Return the batches that follow a state, or None if the log no longer has its last event."""
         if start.last_event is None:
-            return await self._batches(place, 1)
+            return await self._batches(aggregate_key, 1)
         try:
-            batches = await self._batches(place, start.state.version)
+            batches = await self._batches(aggregate_key, start.state.version)
         except TrimmedError:  # trimmed up to the state, which cannot be verified any more
-            return await self._batches(place, start.state.version + 1)
+            return await self._batches(aggregate_key, start.state.version + 1)
         if batches and EventIdentity.of(batches[0].events[-1]) == start.last_event:
             return batches[1:]
         return None
@@ -445,47 +451,47 @@ class AggregateStore:
         return self._epoch_guard
 
     async def _batches(
-        self, place: AggregateKey, first_version: int, *, last_version: int | None = None
+        self, aggregate_key: AggregateKey, first_version: int, *, last_version: int | None = None
     ) -> list[Batch]:
         """Return the batches in a version range, reading all pages."""
         found: list[Batch] = []
         next_version: int | None = first_version
         while next_version is not None:
-            read = Read(place, ReadFilters(next_version, last_version))
+            read = Read(aggregate_key, ReadFilters(next_version, last_version))
             page = await self._log.read(read, timeout_s=ATTEMPT_S)
             found += page.batches
             next_version = page.next_version
         return found
 
-    def _get_cached(self, place: AggregateKey, kind: type[Aggregate]) -> _Loaded | None:
-        cached = self._states.get(place.packed)
+    def _get_cached(self, aggregate_key: AggregateKey, kind: type[Aggregate]) -> _Loaded | None:
+        cached = self._states.get(aggregate_key.packed)
         return cached if cached is not None and type(cached.state) is kind else None
 
-    def _cache(self, place: AggregateKey, loaded: _Loaded) -> None:
+    def _cache(self, aggregate_key: AggregateKey, loaded: _Loaded) -> None:
         if loaded.epoch_guard != self._epoch_guard:
             return  # the epoch changed while it was being loaded
-        cached = self._get_cached(place, type(loaded.state))
+        cached = self._get_cached(aggregate_key, type(loaded.state))
         if cached is None or cached.state.version <= loaded.state.version:
-            self._states[place.packed] = loaded
-        self._states.move_to_end(place.packed)
+            self._states[aggregate_key.packed] = loaded
+        self._states.move_to_end(aggregate_key.packed)
         if len(self._states) > STATES_MAX:
             self._states.popitem(last=False)
 
 
-class _ObstacleError(Exception):
+class _TransientError(Exception):
     """A transient read or write failure, or a version conflict. The attempt is retried."""
 
 
 @asynccontextmanager
 async def _reading() -> AsyncIterator[None]:
-    """Convert transient read failures to ``_ObstacleError``."""
+    """Convert transient read failures to ``_TransientError``."""
     try:
         yield
     except (AggregateMissingError, TrimmedError):
         raise
     except LandedError as error:
-        if after_read(error) is Saw.READ_FAILED:
-            raise _ObstacleError(str(error)) from error
+        if after_read(error) is StepResult.READ_FAILED:
+            raise _TransientError(str(error)) from error
         raise
 
 
@@ -493,14 +499,14 @@ def _copy_states(loaded: Mapping[str, _Loaded]) -> dict[str, Aggregate]:
     return {name: copy_of(one.state, is_for_decision=True) for name, one in loaded.items()}
 
 
-def _has_news(states: Mapping[str, Aggregate]) -> bool:
-    return any(news_of(state) for state in states.values())
+def _has_pending_events(states: Mapping[str, Aggregate]) -> bool:
+    return any(get_pending_events(state) for state in states.values())
 
 
-def _try_again(why: str) -> Rejected:
+def _retry_later(reason: str) -> Rejected:
     return Rejected(
         "try-again",
-        f"{why.rstrip('.')}. Retry with the same idempotency key.",
+        f"{reason.rstrip('.')}. Retry with the same idempotency key.",
         status=503,
         retryable=True,
     )

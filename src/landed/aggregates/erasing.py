@@ -6,17 +6,17 @@ from contextlib import suppress
 from typing import Final, NamedTuple
 
 from landed.aggregates.key_records import KEY_RECORDS, Names
-from landed.aggregates.old_answers import empty_answer
+from landed.aggregates.old_answers import erase_response
 from landed.log.client.log import Log
 from landed.log.errors import AggregateMissingError
 from landed.log.rules import Batch, Delete, DeletePart, Read, ReadFilters
 from landed.shared.ids import AggregateKey
 
-TIMEOUT_S: Final = 10.0
+_ERASE_TIMEOUT_S: Final = 10.0
 """Timeout for one read or write."""
 
 
-class KeptAggregate(NamedTuple):
+class StoredAggregate(NamedTuple):
     """Everything that the log stores about one aggregate."""
 
     name: str
@@ -28,7 +28,7 @@ class KeptAggregate(NamedTuple):
     """The stored responses of all requests that took the aggregate."""
 
 
-async def find_aggregate(log: Log, program: str, name: str) -> KeptAggregate | None:
+async def find_aggregate(log: Log, application: str, name: str) -> StoredAggregate | None:
     """Find an aggregate by a name such as ``card/7``, or return None.
 
     The class name is case-insensitive.
@@ -36,7 +36,7 @@ async def find_aggregate(log: Log, program: str, name: str) -> KeptAggregate | N
     Raises:
         LandedError: The log cannot be read.
     """
-    names = Names(program)
+    names = Names(application)
     wanted, _, id = name.partition("/")
     kinds = {
         one.value.decode() for batch in await _read(log, names.kinds()) for one in batch.events
@@ -61,11 +61,11 @@ async def find_aggregate(log: Log, program: str, name: str) -> KeptAggregate | N
                 if batches
             )
             events = sum(len(batch.events) for batch in found[place])
-            return KeptAggregate(f"{kind}/{id}", deletions, events, frozenset(records))
+            return StoredAggregate(f"{kind}/{id}", deletions, events, frozenset(records))
     return None
 
 
-async def erase_aggregate(log: Log, program: str, kept: KeptAggregate) -> None:
+async def erase_aggregate(log: Log, application: str, stored: StoredAggregate) -> None:
     """Erase an aggregate and retire its id, so that a stale replica cannot recreate it.
 
     Responses are erased before events, so an interrupted erasure can be repeated.
@@ -74,20 +74,24 @@ async def erase_aggregate(log: Log, program: str, kept: KeptAggregate) -> None:
         VersionConflictError: The aggregate changed after it was found. Find it again.
         LandedError: The log failed. Retry the call.
     """
-    for record in sorted(kept.records, key=str):
+    for record in sorted(stored.records, key=str):
         for batch in await _read(log, record):
-            await empty_answer(log, record, batch)
-    await log.delete(Delete(Names(program).client_id, kept.deletions), timeout_s=TIMEOUT_S)
+            await erase_response(log, record, batch)
+    await log.delete(
+        Delete(Names(application).client_id, stored.deletions), timeout_s=_ERASE_TIMEOUT_S
+    )
 
 
 async def _read(log: Log, place: AggregateKey) -> list[Batch]:
     """Return the remaining batches of an aggregate, or none if it is deleted or missing."""
     found: list[Batch] = []
     with suppress(AggregateMissingError):
-        details = await log.details(place, timeout_s=TIMEOUT_S)
+        details = await log.details(place, timeout_s=_ERASE_TIMEOUT_S)
         next_version = None if details.is_deleted else details.first_version
         while next_version is not None:
-            page = await log.read(Read(place, ReadFilters(next_version)), timeout_s=TIMEOUT_S)
+            page = await log.read(
+                Read(place, ReadFilters(next_version)), timeout_s=_ERASE_TIMEOUT_S
+            )
             found += page.batches
             next_version = page.next_version
     return found

@@ -18,10 +18,10 @@ from landed.shared.ids import AggregateKey, ClientId, EventId, dashed_uuid
 
 KEY_RECORDS: Final = UUID("6c616e64-6564-4000-8000-00000000006b")
 """The aggregate type of key records and of Landed's other internal records."""
-_PROGRAMS: Final = UUID("6c616e64-6564-4000-8000-000000000000")
+_APPLICATIONS: Final = UUID("6c616e64-6564-4000-8000-000000000000")
 _EVENT_TYPE: Final = 1
 _KEY_TYPE: Final = 2
-_REMEMBERED: Final = 10_000
+_CACHE_SIZE: Final = 10_000
 """Size of the caches of aggregate keys. Computing a key takes two hashes."""
 
 
@@ -37,7 +37,7 @@ class KeyRecord(msgspec.Struct, frozen=True, array_like=True):
     """The fingerprint of a request and its stored response."""
 
     fingerprint: bytes
-    answer: bytes | None
+    response: bytes | None
     """None if the response was erased."""
 
 
@@ -48,12 +48,12 @@ _DECODE: Final = msgspec.msgpack.Decoder(KeyRecord).decode
 class Names:
     """The mapping from an application's names to log keys. The mapping must never change."""
 
-    def __init__(self, program: str) -> None:
-        self.org = uuid5(_PROGRAMS, program)
+    def __init__(self, application: str) -> None:
+        self.org = uuid5(_APPLICATIONS, application)
         self.client_id = ClientId(self.org)
-        self.aggregate = lru_cache(_REMEMBERED)(self._aggregate)
+        self.aggregate = lru_cache(_CACHE_SIZE)(self._aggregate)
         """Returns the key for a class name and an id. An id that is a UUID is used directly."""
-        self.mentions = lru_cache(_REMEMBERED)(self._mentions)
+        self.mentions = lru_cache(_CACHE_SIZE)(self._mentions)
         """The list of requests that read an aggregate without changing it, which erasure needs."""
 
     def _aggregate(self, kind: str, id: str) -> AggregateKey:
@@ -69,7 +69,7 @@ class Names:
         """Return True if the key belongs to this application."""
         return key.org == self.org
 
-    def erased_answers(self) -> AggregateKey:
+    def purge_cursor(self) -> AggregateKey:
         """Return the key of the record that tracks the progress of purging responses."""
         return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, "erased answers"))
 
@@ -90,14 +90,14 @@ def mention_part(mentions: AggregateKey, record: AggregateKey) -> Part:
     return Part(mentions, (event_of(record, b""),), None, True, False)
 
 
-def record_part(record: AggregateKey, kept: KeyRecord) -> Part:
+def record_part(record: AggregateKey, stored: KeyRecord) -> Part:
     """Return the part that creates a key record. The whole write fails if the record exists."""
-    return Part(record, (event_of(record, _ENCODE(kept), type_major=_KEY_TYPE),), 0, True, False)
+    return Part(record, (event_of(record, _ENCODE(stored), type_major=_KEY_TYPE),), 0, True, False)
 
 
-def emptied_part(record: AggregateKey, kept: KeyRecord) -> Part:
+def erased_record_part(record: AggregateKey, stored: KeyRecord) -> Part:
     """Return the part that supersedes a key record with one that has no response."""
-    event = event_of(record, _ENCODE(KeyRecord(kept.fingerprint, None)), type_major=_KEY_TYPE)
+    event = event_of(record, _ENCODE(KeyRecord(stored.fingerprint, None)), type_major=_KEY_TYPE)
     return Part(record, (event,), 1, False, False)
 
 

@@ -13,7 +13,7 @@ from landed.log.errors import AggregateMissingError
 from landed.log.rules import Part, Read, Write
 from landed.shared.errors import ConfigurationError, LandedError
 
-TIMEOUT_S: Final = 5.0
+_KINDS_TIMEOUT_S: Final = 5.0
 
 
 class KnownKinds:
@@ -35,7 +35,7 @@ class KnownKinds:
         if kind._name in self._known:
             return
         with suppress(AggregateMissingError):
-            page = await self._log.read(Read(self._place), timeout_s=TIMEOUT_S)
+            page = await self._log.read(Read(self._place), timeout_s=_KINDS_TIMEOUT_S)
             self._known |= {one.value.decode() for batch in page.batches for one in batch.events}
         gone = sorted(self._known - {one._name for one in _all_of(Aggregate)})
         if gone and kind._name not in self._known:
@@ -52,7 +52,7 @@ class KnownKinds:
             return
         part = Part(self._place, (event_of(self._place, kind._name.encode()),), None, True, False)
         with suppress(LandedError):
-            await self._log.write(Write(self._client_id, (part,)), timeout_s=TIMEOUT_S)
+            await self._log.write(Write(self._client_id, (part,)), timeout_s=_KINDS_TIMEOUT_S)
             self._known.add(kind._name)
 
 

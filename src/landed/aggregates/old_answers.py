@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import Final
 
-from landed.aggregates.key_records import Names, emptied_part, event_of, is_key, read_record
+from landed.aggregates.key_records import Names, erased_record_part, event_of, is_key, read_record
 from landed.log.client.log import Log
 from landed.log.errors import AggregateMissingError, VersionConflictError
 from landed.log.rules import Batch, FeedRead, Part, Read, ReadFilters, Trim, Write
@@ -15,13 +15,13 @@ TIMEOUT_S: Final = 5.0
 """Timeout for one read or write."""
 
 
-class OldAnswers:
+class ResponsePurger:
     """Erases an application's old responses, resuming from a stored feed position."""
 
     def __init__(self, names: Names, log: Log) -> None:
         self._names = names
         self._log = log
-        self._place = names.erased_answers()
+        self._place = names.purge_cursor()
 
     async def erase(self, before_ms: int) -> int:
         """Erase the responses stored before ``before_ms`` and return their number.
@@ -32,7 +32,7 @@ class OldAnswers:
         Raises:
             LandedError: The log failed. Retry the call.
         """
-        after, erased, is_done = await self._begin_at(), 0, False
+        after, erased, is_done = await self._load_cursor(), 0, False
         while not is_done:
             page = await self._log.feed(FeedRead(after), timeout_s=TIMEOUT_S)
             began_after = after
@@ -41,15 +41,15 @@ class OldAnswers:
                     is_done = True
                     break
                 if entry.batch is not None and self._names.is_ours(entry.key):
-                    erased += await empty_answer(self._log, entry.key, entry.batch)
+                    erased += await erase_response(self._log, entry.key, entry.batch)
                 after = entry.position
             else:
                 after, is_done = page.next_after, page.is_at_end
             if after != began_after:
-                await self._end_at(after)
+                await self._save_cursor(after)
         return erased
 
-    async def _begin_at(self) -> int:
+    async def _load_cursor(self) -> int:
         try:
             last = (await self._log.details(self._place, timeout_s=TIMEOUT_S)).version
         except AggregateMissingError:
@@ -57,12 +57,12 @@ class OldAnswers:
         page = await self._log.read(Read(self._place, ReadFilters(last)), timeout_s=TIMEOUT_S)
         return int(page.batches[0].events[0].value)
 
-    async def _end_at(self, position: int) -> None:
+    async def _save_cursor(self, position: int) -> None:
         part = Part(self._place, (event_of(self._place, b"%d" % position),), None, True, False)
         await self._log.write(Write(self._names.client_id, (part,)), timeout_s=TIMEOUT_S)
 
 
-async def empty_answer(log: Log, record: AggregateKey, batch: Batch) -> bool:
+async def erase_response(log: Log, record: AggregateKey, batch: Batch) -> bool:
     """Erase the response in a key record and retain its fingerprint.
 
     Returns:
@@ -71,10 +71,10 @@ async def empty_answer(log: Log, record: AggregateKey, batch: Batch) -> bool:
     Raises:
         LandedError: The log failed. Retry the call.
     """
-    if not is_key(batch.events[0]) or (kept := read_record(batch.events[0])).answer is None:
+    if not is_key(batch.events[0]) or (stored := read_record(batch.events[0])).response is None:
         return False
     with suppress(VersionConflictError):  # already superseded, but possibly not trimmed yet
-        emptied = Write(batch.client_id, (emptied_part(record, kept),))
+        emptied = Write(batch.client_id, (erased_record_part(record, stored),))
         await log.write(emptied, timeout_s=TIMEOUT_S)
     await log.trim(Trim(record, 2, batch.client_id), timeout_s=TIMEOUT_S)
     return True

@@ -1,4 +1,4 @@
-"""``ProgramLog``, which runs an application's log on a dedicated event loop.
+"""``ApplicationLog``, which runs an application's log on a dedicated event loop.
 
 A log is bound to one event loop, but an application may have many (one per test) or none (Flask).
 All callers therefore submit their work to one loop in a background thread. A server's loop lasts as
@@ -32,13 +32,13 @@ _LOOPS: Final = import_optional("uvloop") or asyncio
 them.
 """
 
-_IS_ASKING: Final = ContextVar("_IS_ASKING", default=False)
+_IS_INSIDE_LOG: Final = ContextVar("_IS_INSIDE_LOG", default=False)
 """True while running inside an operation on the log, for example in a function that takes an
 aggregate.
 """
 
 
-class ProgramLog:
+class ApplicationLog:
     """An application's aggregate store, usable from any thread or event loop.
 
     The log is opened on first use.
@@ -53,36 +53,36 @@ class ProgramLog:
     """
 
     def __init__(
-        self, program: str, url: str | Callable[[], str], *, auto_migrate: bool = True
+        self, application: str, url: str | Callable[[], str], *, auto_migrate: bool = True
     ) -> None:
         if isinstance(url, str) and url.startswith("postgres"):
             require_driver()  # fail at startup instead of on the first request
-        self._program = program
+        self._application = application
         self._url = url
         self._auto_migrate = auto_migrate
         self._starting = threading.Lock()
         self._loop: asyncio.AbstractEventLoop | None = None
         self._thread: threading.Thread | None = None
         self._pid = 0
-        self._is_guest = False
+        self._is_hosted = False
         """True if the log runs on a server's event loop instead of its own."""
         self.on_first_use: Callable[[Log], Coroutine[Any, Any, None]] | None = None
         """Runs before any work, until it has succeeded once."""
-        self._at_work: set[asyncio.Future[Any]] = set()
+        self._tasks: set[asyncio.Future[Any]] = set()
 
     @asynccontextmanager
-    async def on_this_loop(self) -> AsyncIterator[None]:
+    async def host_on_current_loop(self) -> AsyncIterator[None]:
         """Host the log on the running event loop during the block, to avoid thread switches.
 
         An in-memory log is not moved, because its contents would be lost when the block ends.
         """
-        if self._is_guest or self._found().startswith("memory"):
+        if self._is_hosted or self._resolve_url().startswith("memory"):
             yield
             return
         await self.close()
         with self._starting:
             self._begin(asyncio.get_running_loop(), threading.current_thread())
-            self._is_guest = True
+            self._is_hosted = True
         try:
             yield
         finally:
@@ -98,14 +98,14 @@ class ProgramLog:
             Exception: Any exception that ``work`` raises.
         """
         running: asyncio.Future[T]
-        if self._is_guest and asyncio.get_running_loop() is self._loop:
-            _refuse_within()
+        if self._is_hosted and asyncio.get_running_loop() is self._loop:
+            _reject_nested_call()
             running = asyncio.ensure_future(self._with_store(work))
-            self._at_work.add(running)  # the event loop holds only weak references to tasks
-            running.add_done_callback(self._at_work.discard)
+            self._tasks.add(running)  # the event loop holds only weak references to tasks
+            running.add_done_callback(self._tasks.discard)
         else:
             running = asyncio.wrap_future(self._submit(work))
-        running.add_done_callback(_seen)  # the caller may have been cancelled
+        running.add_done_callback(_retrieve_exception)  # the caller may have been cancelled
         return await asyncio.shield(running)
 
     async def ask(self, work: Callable[[Log], Coroutine[Any, Any, T]]) -> T:
@@ -120,19 +120,19 @@ class ProgramLog:
         """Close the log. The next operation reopens it."""
         with self._starting:
             loop, self._loop = self._loop, None
-            was_guest, self._is_guest = self._is_guest, False
+            was_hosted, self._is_hosted = self._is_hosted, False
         if loop is None or loop.is_closed() or self._pid != os.getpid():
             return
         if loop is asyncio.get_running_loop():
-            await self._let_go()
+            await self._close_log()
         else:
-            await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(self._let_go(), loop))
-        if not was_guest:
+            await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(self._close_log(), loop))
+        if not was_hosted:
             loop.call_soon_threadsafe(loop.stop)
 
     def _submit(self, work: Work[T]) -> Future[T]:
-        _refuse_within()
-        if self._is_guest and threading.current_thread() is self._thread:
+        _reject_nested_call()
+        if self._is_hosted and threading.current_thread() is self._thread:
             raise ConfigurationError(
                 "A synchronous call would block the event loop that the log runs on. Use "
                 "`await landed.run(...)` or `await landed.get(...)` here."
@@ -141,9 +141,12 @@ class ProgramLog:
             # The thread does not survive a fork, and a server's loop may close without notice.
             is_there = self._loop is not None and not self._loop.is_closed()
             if not is_there or self._pid != os.getpid():
-                loop, self._is_guest = _LOOPS.new_event_loop(), False
+                loop, self._is_hosted = _LOOPS.new_event_loop(), False
                 thread = threading.Thread(
-                    target=_run, args=(loop,), name=f"landed {self._program}", daemon=True
+                    target=_run_event_loop,
+                    args=(loop,),
+                    name=f"landed {self._application}",
+                    daemon=True,
                 )
                 self._begin(loop, thread)
                 thread.start()
@@ -156,47 +159,47 @@ class ProgramLog:
         self._opening = asyncio.Lock()
 
     async def _with_store(self, work: Work[T]) -> T:
-        _IS_ASKING.set(True)  # in this task only
+        _IS_INSIDE_LOG.set(True)  # in this task only
         if self._log is None:
             async with self._opening:
                 if self._log is None:
-                    log = await self._opened()
-                    self._store = AggregateStore(self._program, log)
+                    log = await self._connect()
+                    self._store = AggregateStore(self._application, log)
                     self._log = log
         if self.on_first_use is not None:
             await self.on_first_use(self._store.log)
             self.on_first_use = None
         return await work(self._store)
 
-    def _found(self) -> str:
+    def _resolve_url(self) -> str:
         return self._url if isinstance(self._url, str) else self._url()
 
-    async def _opened(self) -> Log:
-        url = self._found()
+    async def _connect(self) -> Log:
+        url = self._resolve_url()
         if url.startswith("postgres") and not self._auto_migrate:
             return await connect(url, migrate="off")
         return await connect(url)
 
-    async def _let_go(self) -> None:
+    async def _close_log(self) -> None:
         async with self._opening:
             if self._log is not None:
                 await self._log.close()
 
 
-def _refuse_within() -> None:
-    if _IS_ASKING.get():
+def _reject_nested_call() -> None:
+    if _IS_INSIDE_LOG.get():
         raise ConfigurationError(
             "A function that takes an aggregate cannot access the log itself. Take the "
             "other aggregate as a parameter instead."
         )
 
 
-def _seen(ended: asyncio.Future[Any]) -> None:
+def _retrieve_exception(ended: asyncio.Future[Any]) -> None:
     if not ended.cancelled():
         ended.exception()
 
 
-def _run(loop: asyncio.AbstractEventLoop) -> None:
+def _run_event_loop(loop: asyncio.AbstractEventLoop) -> None:
     try:
         loop.run_forever()
     finally:

@@ -48,7 +48,7 @@ class Snapshots:
 
     every = 1_000
     """Versions between two snapshots."""
-    looked_for_after = 100
+    lookup_after = 100
     """Versions that are read before looking for a snapshot. Most aggregates have fewer."""
 
     def __init__(self, names: Names, log: Log) -> None:

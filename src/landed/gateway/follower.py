@@ -22,7 +22,7 @@ READERS_MAX: Final = 256
 """Maximum concurrent streams per process."""
 
 
-class AskLog(Protocol):
+class RunOnLog(Protocol):
     """A callable that runs a function on the application's log."""
 
     async def __call__(self, work: Callable[[Log], Coroutine[Any, Any, T]], /) -> T:
@@ -32,7 +32,7 @@ class AskLog(Protocol):
 class Follower(FeedFollower):
     """A feed follower that runs while there are readers and the server is not shutting down."""
 
-    def __init__(self, ask: AskLog) -> None:
+    def __init__(self, ask: RunOnLog) -> None:
         async def position() -> int:
             return (await ask(lambda log: log.info())).position
 
@@ -41,7 +41,7 @@ class Follower(FeedFollower):
 
         super().__init__(position, feed)
         self._loop: asyncio.AbstractEventLoop | None = None
-        self._over_until = 0.0
+        self._stopping_until = 0.0
 
     @property
     def is_full(self) -> bool:
@@ -49,9 +49,9 @@ class Follower(FeedFollower):
         return self._count >= READERS_MAX
 
     @property
-    def is_over(self) -> bool:
+    def is_stopping(self) -> bool:
         """Whether the server is shutting down, in which case current and new streams end."""
-        return asyncio.get_running_loop().time() < self._over_until
+        return asyncio.get_running_loop().time() < self._stopping_until
 
     def end(self) -> None:
         """End all streams. Can be called from any thread."""
@@ -59,7 +59,7 @@ class Follower(FeedFollower):
 
         def end() -> None:
             assert loop is not None
-            self._over_until = loop.time() + STOPPING_S
+            self._stopping_until = loop.time() + STOPPING_S
             self.miss()
 
         if loop is not None:
@@ -93,11 +93,11 @@ def _end_before_stopping(follower: Follower) -> None:
                 one.end()
             before(number, frame)
 
-        handle.is_ours = True  # type: ignore[attr-defined]
+        handle.is_wrapped = True  # type: ignore[attr-defined]
         return handle
 
     with suppress(ValueError):  # not the main thread, so the server does not use signals
         for number in (signal.SIGINT, signal.SIGTERM):
             before = signal.getsignal(number)
-            if callable(before) and not hasattr(before, "is_ours"):
+            if callable(before) and not hasattr(before, "is_wrapped"):
                 signal.signal(number, wrap(before))

@@ -19,8 +19,8 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from landed.aggregates.aggregate import Aggregate, add_aggregate_id, check_arguments, fold
 from landed.aggregates.deciding import AggregateStore
 from landed.aggregates.key_records import Names
-from landed.aggregates.program_log import ProgramLog
-from landed.gateway import module
+from landed.aggregates.program_log import ApplicationLog
+from landed.gateway.module import serve_file
 from landed.gateway.requests import (
     BODY_BYTES_MAX,
     NAMES_MAX,
@@ -29,14 +29,20 @@ from landed.gateway.requests import (
     SentEvent,
     SentEvents,
 )
-from landed.gateway.stream import Copy, Followed, Follower, Streamed, tell
+from landed.gateway.stream import (
+    ClientPosition,
+    EventStreamResponse,
+    Follower,
+    Subscription,
+    stream_changes,
+)
 from landed.idempotency.key_store import is_anonymous, name_of
 from landed.log.client.log import Log
 from landed.log.errors import VersionConflictError
-from landed.offline.entries import CANNOT_TELL, QueuedEvent, Run
+from landed.offline.entries import UNKNOWN_OUTCOME_REASON, QueuedEvent, Run
 from landed.offline.recovery.plan import AggregateRepair, plan_repair
-from landed.offline.sending.landing import InLog, NotTaken, land
-from landed.offline.sending.taken_numbers import NotShown, Regressed, owners_of
+from landed.offline.sending.landing import Committed, RunRejected, append_run
+from landed.offline.sending.taken_numbers import NotVisible, Regressed, owners_of
 from landed.shared.errors import ConfigurationError, LandedError
 from landed.shared.ids import AggregateKey, ClientId, EventId, UserId
 from landed.shared.refused import PROBLEM_TYPE, Rejected
@@ -44,19 +50,19 @@ from landed.shared.refused import PROBLEM_TYPE, Rejected
 WRITE_S: Final = 12.0
 """Shorter than the browser's timeout, so that the browser receives the outcome."""
 _EVENT_TYPE: Final = 1
-_KIND_OF_TEXTS: Final = "offline"
+_UNTYPED_KIND: Final = "offline"
 """The kind name for aggregates that are identified by a string instead of a class."""
 
 _CONFLICTS_MAX: Final = 5
 _LOGGER: Final = logging.getLogger("landed")
 
-Landing = InLog | NotTaken | Regressed | NotShown
+AppendResult = Committed | RunRejected | Regressed | NotVisible
 KeyOf = Callable[[Any, str], Any]
 Check = Callable[[Any, str, str, Any], Any]
 T = TypeVar("T", bound=FromBrowser)
 
 
-class Refusal(NamedTuple):
+class EventRejection(NamedTuple):
     """The first rejected event of a request, and the reason."""
 
     seq: int
@@ -64,7 +70,7 @@ class Refusal(NamedTuple):
     detail: str
 
 
-class Named(NamedTuple):
+class ResolvedName(NamedTuple):
     """The aggregate that a name resolves to for one user."""
 
     key: AggregateKey
@@ -85,14 +91,14 @@ class Gateway:
 
     def __init__(
         self,
-        program: str,
-        log: ProgramLog,
+        application: str,
+        log: ApplicationLog,
         *,
         caller: Callable[..., Any] | str,
         key: KeyOf,
         check: Check | None,
     ) -> None:
-        self._names = Names(program)
+        self._names = Names(application)
         self._log = log
         self._ask = log.ask
         self._caller = caller
@@ -100,21 +106,21 @@ class Gateway:
         self._check = check
         self._follower = Follower(log.ask)
         self._app: FastAPI | None = None
-        self._otherwise: ASGIApp | None = None
+        self._fallback: ASGIApp | None = None
 
-    def beside(self, otherwise: ASGIApp) -> Self:
+    def with_fallback(self, fallback: ASGIApp) -> Self:
         """Forward all paths outside ``/offline`` to another application, and return this gateway."""
-        self._otherwise = otherwise
+        self._fallback = fallback
         return self
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Handle an ASGI request."""
         path = scope.get("path", "").removeprefix(scope.get("root_path", ""))
-        if self._otherwise is not None and not path.startswith("/offline/"):
-            await self._otherwise(scope, receive, send)
+        if self._fallback is not None and not path.startswith("/offline/"):
+            await self._fallback(scope, receive, send)
             return
         if self._app is None:
-            self._app = self._within(scope.get("app"))
+            self._app = self._build_app(scope.get("app"))
         streams = scope["landed.streams"] = []
 
         async def unless_streamed(message: Message) -> None:
@@ -126,12 +132,12 @@ class Gateway:
         for stream in streams:
             await stream(scope, receive, send)
 
-    def _within(self, parent: Any) -> FastAPI:
+    def _build_app(self, parent: Any) -> FastAPI:
         """Build the routes.
 
         They use the parent application's exception handlers and dependency overrides.
         """
-        handlers = {**getattr(parent, "exception_handlers", {}), Rejected: _on_refused}
+        handlers = {**getattr(parent, "exception_handlers", {}), Rejected: _render_rejection}
         app = FastAPI(openapi_url=None, exception_handlers=handlers)
         app.dependency_overrides = getattr(parent, "dependency_overrides", {})
         who = self._caller if callable(self._caller) else lambda: self._caller
@@ -139,64 +145,76 @@ class Gateway:
 
         @app.post("/offline/events")
         async def write(request: Request, caller: Caller) -> Response:
-            return await _answered(self._write(caller, await _body(request, SentEvents)))
+            return await _translate_errors(self._write(caller, await _body(request, SentEvents)))
 
         @app.post("/offline/recover")
         async def recover(request: Request, caller: Caller) -> Response:
-            return await _answered(self._recover(caller, await _body(request, QueuedNumbers)))
+            return await _translate_errors(
+                self._recover(caller, await _body(request, QueuedNumbers))
+            )
 
         @app.get("/offline/events")
         async def stream(request: Request, caller: Caller) -> Response:
-            request.scope["landed.streams"].append(await _answered(self._stream(caller, request)))
+            request.scope["landed.streams"].append(
+                await _translate_errors(self._stream(caller, request))
+            )
             return Response()
 
         @app.get("/offline/{name}")
         async def file(request: Request, name: str) -> Response:
-            return module.answer(request, name)
+            return serve_file(request, name)
 
         return app
 
     # --- writes ---
 
     async def _write(self, caller: Any, body: SentEvents) -> Response:
-        named = await self._named(caller, body.user, body.name)
+        named = await self._resolve_name(caller, body.user, body.name)
         if named is None:
-            refusal = Refusal(
+            rejection = EventRejection(
                 body.events[0].seq, "not-allowed", f"This user may not access {body.name!r}."
             )
-            return _told(body, InLog(0, 0), refusal)
+            return _write_response(body, Committed(0, 0), rejection)
         user, client_id = _identity(caller), self._client_id(caller, body.device)
-        entries, refused = await self._allowed(caller, body, named, client_id)
+        entries, rejected = await self._allowed(caller, body, named, client_id)
         if not entries:
-            return _told(body, InLog(0, 0), refused)
+            return _write_response(body, Committed(0, 0), rejected)
         run = Run(0, named.key, entries, body.tried)
 
-        async def append(store: AggregateStore) -> Landing | Refusal:
+        async def append(store: AggregateStore) -> AppendResult | EventRejection:
             user_id = UserId(self._id("user", user))
-            send = partial(land, store.log, client_id=client_id, user_id=user_id, timeout_s=WRITE_S)
+            send = partial(
+                append_run, store.log, client_id=client_id, user_id=user_id, timeout_s=WRITE_S
+            )
             if named.kind is None:
-                found: Landing | Refusal = await send(run)
+                found: AppendResult | EventRejection = await send(run)
             else:
                 found = await _append_applicable(store, named.kind, named.id, run, client_id, send)
-            if isinstance(found, InLog) and found.version is None:
+            if isinstance(found, Committed) and found.version is None:
                 return found._replace(version=(await store.log.details(run.key)).version)
             return found
 
         match await self._log.run(append):
-            case Refusal() as inapplicable:
-                return _told(body, InLog(0, 0), inapplicable)
-            case InLog() as found:
-                return _told(body, found, refused if found.upto == run.last else None)
-            case NotTaken(code, reason):
-                return _told(body, InLog(0, 0), Refusal(run.first, f"log-{code}", reason))
-            case NotShown():
-                return _told(body, InLog(0, 0), Refusal(run.first, "unclear", CANNOT_TELL))
+            case EventRejection() as inapplicable:
+                return _write_response(body, Committed(0, 0), inapplicable)
+            case Committed() as found:
+                return _write_response(body, found, rejected if found.upto == run.last else None)
+            case RunRejected(code, reason):
+                return _write_response(
+                    body, Committed(0, 0), EventRejection(run.first, f"log-{code}", reason)
+                )
+            case NotVisible():
+                return _write_response(
+                    body,
+                    Committed(0, 0),
+                    EventRejection(run.first, "outcome_unknown", UNKNOWN_OUTCOME_REASON),
+                )
             case Regressed(highest_seq):
-                return _told(body, InLog(0, 0), None, regressed=highest_seq)
+                return _write_response(body, Committed(0, 0), None, regressed=highest_seq)
 
     async def _allowed(
-        self, caller: Any, body: SentEvents, named: Named, client_id: ClientId
-    ) -> tuple[tuple[QueuedEvent, ...], Refusal | None]:
+        self, caller: Any, body: SentEvents, named: ResolvedName, client_id: ClientId
+    ) -> tuple[tuple[QueuedEvent, ...], EventRejection | None]:
         """Return the events before the first rejected one.
 
         An event already in the log is never rejected.
@@ -209,11 +227,11 @@ class Gateway:
                     check_arguments(named.kind, sent.type, bytes(sent.data))
                 if self._check is not None:
                     await _value(self._check(caller, body.name, sent.type, _data(sent)))
-            except Rejected as no:
-                if no.retryable:
+            except Rejected as error:
+                if error.retryable:
                     raise
                 if not (entry.is_attempted and await self._is_in_log(named.key, entry, client_id)):
-                    return tuple(entries), Refusal(sent.seq, no.code, no.detail)
+                    return tuple(entries), EventRejection(sent.seq, error.code, error.detail)
             entries.append(entry)
         return tuple(entries), None
 
@@ -226,7 +244,7 @@ class Gateway:
 
     async def _recover(self, caller: Any, body: QueuedNumbers) -> Response:
         """Return the repair plan for a queue that was restored or copied."""
-        named = await self._named(caller, body.user, body.name)
+        named = await self._resolve_name(caller, body.user, body.name)
         if named is None:
             raise Rejected("not-allowed", f"This user may not access {body.name!r}.", status=404)
         key, client_id = named.key, self._client_id(caller, body.device)
@@ -248,7 +266,8 @@ class Gateway:
                 "highest": repair.highest_seq,
                 "landed": repair.synced,
                 "renumber": repair.renumber,
-                "refused": stuck and Refusal(stuck, "unclear", CANNOT_TELL)._asdict(),
+                "rejected": stuck
+                and EventRejection(stuck, "outcome_unknown", UNKNOWN_OUTCOME_REASON)._asdict(),
             }
         )
 
@@ -259,8 +278,8 @@ class Gateway:
         names, after = query.getlist("name"), query.getlist("after")
         if last := request.headers.get("last-event-id"):
             after = last.split(".")
-        copies = [copy for copy in map(Copy.of, after) if copy]
-        if not len(names) == len(after) == len(copies) or not 1 <= len(names) <= NAMES_MAX:
+        positions = [position for position in map(ClientPosition.of, after) if position]
+        if not len(names) == len(after) == len(positions) or not 1 <= len(names) <= NAMES_MAX:
             raise _bad_request(
                 f"Pass between 1 and {NAMES_MAX} pairs of the parameters name and after."
             )
@@ -272,16 +291,18 @@ class Gateway:
                 retryable=True,
             )
         wanted = []
-        for name, copy in zip(names, copies, strict=True):
-            named = await self._named(caller, query.get("user", _identity(caller)), name)
-            wanted.append(Followed(name, named and named.key, copy))
+        for name, position in zip(names, positions, strict=True):
+            named = await self._resolve_name(caller, query.get("user", _identity(caller)), name)
+            wanted.append(Subscription(name, named and named.key, position))
         user_id = UserId(self._id("user", _identity(caller)))
         known_log = query.get("log", "")
-        return Streamed(tell(self._ask, self._follower, wanted, user_id, known_log=known_log))
+        return EventStreamResponse(
+            stream_changes(self._ask, self._follower, wanted, user_id, known_log=known_log)
+        )
 
     # --- identities and names ---
 
-    async def _named(self, caller: Any, claimed: str, name: str) -> Named | None:
+    async def _resolve_name(self, caller: Any, claimed: str, name: str) -> ResolvedName | None:
         user = _identity(caller)
         if claimed != user:
             raise _bad_request(
@@ -291,11 +312,11 @@ class Gateway:
         if found is None or found is False:
             return None
         if isinstance(found, Aggregate):
-            return Named(
+            return ResolvedName(
                 self._names.aggregate(found._name, str(found.id)), type(found), str(found.id)
             )
         if isinstance(found, str):
-            return Named(self._names.aggregate(_KIND_OF_TEXTS, found), None)
+            return ResolvedName(self._names.aggregate(_UNTYPED_KIND, found), None)
         raise ConfigurationError(
             f"The key function of landed.browser_sync() returned {found!r}. It must return "
             "an aggregate, a string, or None to deny access."
@@ -318,8 +339,8 @@ async def _append_applicable(
     id: str,
     run: Run,
     client_id: ClientId,
-    send: Callable[..., Awaitable[Landing]],
-) -> Landing | Refusal:
+    send: Callable[..., Awaitable[AppendResult]],
+) -> AppendResult | EventRejection:
     """Append the leading events whose methods succeed on the current state.
 
     An event whose method raises would make the aggregate unreadable. It is rejected once it is the
@@ -335,7 +356,7 @@ async def _append_applicable(
                     return await send(run._replace(entries=run.entries[:1]))
                 _LOGGER.warning("Rejected a browser's event of %s", kind.__name__, exc_info=error)
                 detail = f"The event cannot be applied to the current state of {kind.__name__}."
-                return Refusal(seq, "event_not_applicable", detail)
+                return EventRejection(seq, "event_not_applicable", detail)
             with suppress(VersionConflictError):
                 found = await send(run._replace(entries=applicable), expected_version=state.version)
                 await store.remember_kind(kind)
@@ -365,7 +386,7 @@ def _identity(caller: Any) -> str:
     return name_of(caller)
 
 
-def _entry(sent: SentEvent, named: Named, *, is_tried: bool) -> QueuedEvent:
+def _entry(sent: SentEvent, named: ResolvedName, *, is_tried: bool) -> QueuedEvent:
     value = msgspec.json.encode({sent.type: sent.data})
     if named.kind is not None:
         value = add_aggregate_id(value, named.id)
@@ -412,31 +433,35 @@ def _bad_request(detail: str) -> Rejected:
     return Rejected("bad-request", detail, status=400)
 
 
-async def _answered(answer: Awaitable[Response]) -> Response:
+async def _translate_errors(pending_response: Awaitable[Response]) -> Response:
     try:
-        return await answer
+        return await pending_response
     except (ConfigurationError, Rejected):
         raise
     except LandedError as e:
         raise Rejected("try-again", str(e), status=503, retryable=True) from e
 
 
-async def _on_refused(_request: Request, error: Exception) -> Response:
+async def _render_rejection(_request: Request, error: Exception) -> Response:
     assert isinstance(error, Rejected)
     status = 503 if error.retryable else error.status
     return Response(error.document(), status, error.headers, PROBLEM_TYPE)
 
 
-def _told(
-    body: SentEvents, found: InLog, refusal: Refusal | None, *, regressed: int | None = None
+def _write_response(
+    body: SentEvents,
+    found: Committed,
+    rejection: EventRejection | None,
+    *,
+    regressed: int | None = None,
 ) -> Response:
     document: dict[str, Any] = {
         "device": body.device,
         "landed": found.upto,
         "version": found.version,
     }
-    if refusal is not None:
-        document["refused"] = refusal._asdict()
+    if rejection is not None:
+        document["rejected"] = rejection._asdict()
     if regressed is not None:
         document["regressed"] = regressed
     return _json(document)

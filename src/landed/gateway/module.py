@@ -23,7 +23,7 @@ class _File(NamedTuple):
     etag: str
 
 
-def answer(request: Request, name: str) -> Response:
+def serve_file(request: Request, name: str) -> Response:
     """Return one of the client's files, or 304 if the browser's cached copy is current."""
     file = _files().get(name)
     if file is None:

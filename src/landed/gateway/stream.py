@@ -12,21 +12,21 @@ from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
 from landed.aggregates.aggregate import split_event
-from landed.gateway.follower import AskLog, Follower
+from landed.gateway.follower import Follower, RunOnLog
 from landed.log.errors import AggregateMissingError, TrimmedError
 from landed.log.rules import Batch, Details, FeedKind, Page, Read, ReadFilters
 from landed.shared.errors import LandedError
 from landed.shared.ids import AggregateKey, UserId
 
-__all__ = ["AskLog", "Followed", "Follower", "Streamed", "tell"]
+__all__ = ["EventStreamResponse", "Follower", "RunOnLog", "Subscription", "stream_changes"]
 
-SILENCE_S: Final = 15.0
+HEARTBEAT_S: Final = 15.0
 """A heartbeat is sent after this many idle seconds."""
 STREAM_S: Final = 600.0
 """Maximum stream duration. The client then reconnects, which rechecks the user's access."""
 
 
-class Copy(NamedTuple):
+class ClientPosition(NamedTuple):
     """The range of an aggregate's history that a client has.
 
     It is encoded as ``after-at-first``, for example ``17-1766260800000-1``. Omitted trailing fields
@@ -47,25 +47,30 @@ class Copy(NamedTuple):
         return "-".join(map(str, self))
 
     @classmethod
-    def of(cls, text: str) -> Copy | None:
+    def of(cls, text: str) -> ClientPosition | None:
         """Parse the encoded form. Return None if it is invalid."""
-        return cls(*map(int, text.split("-"))) if _COPY.fullmatch(text) else None
+        return cls(*map(int, text.split("-"))) if _POSITION.fullmatch(text) else None
 
 
-_COPY: Final = re.compile(r"[0-9]{1,15}(-[0-9]{1,15}){0,2}")
+_POSITION: Final = re.compile(r"[0-9]{1,15}(-[0-9]{1,15}){0,2}")
 
 
-class Followed(NamedTuple):
+class Subscription(NamedTuple):
     """A client's subscription to one name."""
 
     name: str
     key: AggregateKey | None
     """None if the user may not access it."""
-    copy: Copy
+    position: ClientPosition
 
 
-async def tell(
-    ask: AskLog, follower: Follower, wanted: list[Followed], user_id: UserId, *, known_log: str
+async def stream_changes(
+    ask: RunOnLog,
+    follower: Follower,
+    wanted: list[Subscription],
+    user_id: UserId,
+    *,
+    known_log: str,
 ) -> AsyncGenerator[bytes, None]:
     """Yield the missed events, a ``live`` message, and then new events.
 
@@ -77,41 +82,41 @@ async def tell(
     this_log = f"{info.log_id}.{info.restore_epoch}"
     # Versions from another log, or from before a restore, are not valid here.
     is_other = known_log not in ("", this_log)
-    telling = _Telling(ask, wanted, user_id)
-    yield telling.message("log", {"log": this_log})
+    state = _StreamState(ask, wanted, user_id)
+    yield state.message("log", {"log": this_log})
     for name, key, _ in wanted:
         if key is None:
-            yield telling.message("barred", {"name": name})
+            yield state.message("forbidden", {"name": name})
         elif is_other:
-            yield telling.reset(name, 0)
+            yield state.reset(name, 0)
     with follower.reading({key for _, key, _ in wanted if key is not None}) as reader:
         is_live = False
-        while not follower.is_over and now() < ends_at:
+        while not follower.is_stopping and now() < ends_at:
             try:
-                async for message in telling.news(reader.take()):
+                async for message in state.encode_changes(reader.take()):
                     yield message
             except LandedError:
                 return  # the client reconnects from its last position
             if not is_live:
                 is_live = True
-                yield telling.message("live", {})
+                yield state.message("live", {})
             try:
-                async with asyncio.timeout(SILENCE_S):
+                async with asyncio.timeout(HEARTBEAT_S):
                     await reader.arrived.wait()
             except TimeoutError:
                 is_live = False
 
 
-class _Telling:
+class _StreamState:
     """Tracks one client's positions and encodes its messages."""
 
-    def __init__(self, ask: AskLog, wanted: list[Followed], user_id: UserId) -> None:
+    def __init__(self, ask: RunOnLog, wanted: list[Subscription], user_id: UserId) -> None:
         self._ask = ask
         self._user_id = user_id
-        self._copies = {name: copy for name, _, copy in wanted}
+        self._positions = {name: position for name, _, position in wanted}
         self._keys = {name: key for name, key, _ in wanted if key is not None}
 
-    async def news(self, entries: list[Any] | None) -> AsyncIterator[bytes]:
+    async def encode_changes(self, entries: list[Any] | None) -> AsyncIterator[bytes]:
         """Yield messages for feed entries.
 
         None means that entries were missed, so the log is read.
@@ -123,7 +128,7 @@ class _Telling:
             return
         for entry in entries:
             for name in [name for name, key in self._keys.items() if key == entry.key]:
-                after = self._copies[name].after
+                after = self._positions[name].after
                 is_known = entry.kind is FeedKind.WRITTEN and entry.version <= after
                 if entry.batch is not None and entry.version == after + 1:
                     yield self._batch(name, entry.batch)
@@ -133,32 +138,32 @@ class _Telling:
 
     async def _missed(self, name: str) -> AsyncIterator[bytes]:
         """Yield messages for everything between the client's position and the end of the log."""
-        key, copy = self._keys[name], self._copies[name]
+        key, position = self._keys[name], self._positions[name]
         try:
             details: Details = await self._ask(lambda log: log.details(key))
-            if copy.after and (details.is_deleted or not await self._has(key, copy)):
+            if position.after and (details.is_deleted or not await self._has(key, position)):
                 yield self.reset(name, 0)
             if details.is_deleted:
                 return
-            copy = self._copies[name]
-            if details.first_version > (copy.first or copy.after + 1):
+            position = self._positions[name]
+            if details.first_version > (position.first or position.after + 1):
                 yield self.reset(name, details.first_version - 1)
-            following: int | None = self._copies[name].after + 1
+            following: int | None = self._positions[name].after + 1
             while following is not None and following <= details.version:
                 page = await self._read(key, ReadFilters(following))
                 for batch in page.batches:
                     yield self._batch(name, batch)
                 following = page.next_version
         except AggregateMissingError:
-            if self._copies[name].after:
+            if self._positions[name].after:
                 yield self.reset(name, 0)
         except TrimmedError:
             pass  # trimmed during the read, which the feed will report
 
-    async def _has(self, key: AggregateKey, copy: Copy) -> bool:
+    async def _has(self, key: AggregateKey, position: ClientPosition) -> bool:
         """Return True if the log has the client's last version, or has trimmed it."""
-        at = copy.at or None
-        same = ReadFilters(copy.after, copy.after, min_server_ms=at, max_server_ms=at)
+        at = position.at or None
+        same = ReadFilters(position.after, position.after, min_server_ms=at, max_server_ms=at)
         try:
             return bool((await self._read(key, same)).batches)
         except TrimmedError:
@@ -169,35 +174,35 @@ class _Telling:
 
     def reset(self, name: str, after: int) -> bytes:
         """Return a message that makes the client discard its events and restart after a version."""
-        self._copies[name] = Copy(after, first=after + 1)
+        self._positions[name] = ClientPosition(after, first=after + 1)
         return self.message("reset", {"name": name, "after": after})
 
     def _batch(self, name: str, batch: Batch) -> bytes:
-        first = self._copies[name].first or batch.version
-        self._copies[name] = Copy(batch.version, batch.server_ms, first)
+        first = self._positions[name].first or batch.version
+        self._positions[name] = ClientPosition(batch.version, batch.server_ms, first)
         seen: set[object] = set()
         events = []
         for event in batch.events:
-            type, data = _told(event.value)
+            type, data = _decode_event(event.value)
             # The events of one server-side request share an id, but clients need unique ids.
             is_own_id = event.event_id is not None and event.event_id not in seen
             seen.add(event.event_id)
             id = str(event.event_id) if is_own_id else f"{batch.version}.{event.event_seq}"
             ms = event.event_ms or batch.server_ms
             events.append({"id": id, "type": type, "ms": ms, "data": data})
-        told = {"name": name, "version": batch.version, "at": batch.server_ms}
+        header = {"name": name, "version": batch.version, "at": batch.server_ms}
         is_mine = batch.user_id == self._user_id
-        return self.message("batch", {**told, "isMine": is_mine, "events": events})
+        return self.message("batch", {**header, "isMine": is_mine, "events": events})
 
     def message(self, kind: str, data: object) -> bytes:
         """Encode one server-sent event. Its id holds the client's positions."""
-        copies = ".".join(map(str, self._copies.values()))
+        positions = ".".join(map(str, self._positions.values()))
         # A line break is only whitespace in JSON, but would end the data field.
         text = msgspec.json.encode(data).replace(b"\n", b" ").replace(b"\r", b" ")
-        return f"event: {kind}\nid: {copies}\ndata: ".encode() + text + b"\n\n"
+        return f"event: {kind}\nid: {positions}\ndata: ".encode() + text + b"\n\n"
 
 
-def _told(value: bytes) -> tuple[str, object]:
+def _decode_event(value: bytes) -> tuple[str, object]:
     """Return an event's name and arguments, or ``("", None)`` for an event in another format."""
     try:
         name, data, _ = split_event(value)
@@ -206,7 +211,7 @@ def _told(value: bytes) -> tuple[str, object]:
     return name, data
 
 
-class Streamed(Response):
+class EventStreamResponse(Response):
     """A server-sent events response that ends when the client disconnects."""
 
     def __init__(self, messages: AsyncGenerator[bytes, None]) -> None:
@@ -220,7 +225,7 @@ class Streamed(Response):
     async def __call__(self, _scope: Scope, receive: Receive, send: Send) -> None:
         """Send messages until the stream ends or the client disconnects."""
 
-        async def tell_all() -> None:
+        async def send_all() -> None:
             await send({"type": "http.response.start", "status": 200, "headers": self.raw_headers})
             async for message in self._messages:
                 await send({"type": "http.response.body", "body": message, "more_body": True})
@@ -230,7 +235,7 @@ class Streamed(Response):
             while (await receive())["type"] != "http.disconnect":
                 pass
 
-        tasks = [asyncio.create_task(tell_all()), asyncio.create_task(until_left())]
+        tasks = [asyncio.create_task(send_all()), asyncio.create_task(until_left())]
         try:
             await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         finally:

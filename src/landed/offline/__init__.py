@@ -8,27 +8,27 @@ from landed.offline.outbox import (
     Sequence,
     SequencedWriter,
     Written,
+    allocate_sequence,
     from_row,
     from_stream,
     from_upstream,
-    number_with_data,
 )
 from landed.offline.queue import AsyncQueue, DeviceQueue
 from landed.offline.recovery.plan import Recovered
 from landed.offline.restart_check import WorkerFunction, assert_restart_stable
 from landed.offline.sending.sender import SendingPolicy, Synced
 from landed.offline.status import status_of
-from landed.offline.transaction import Saving
+from landed.offline.transaction import QueueTransaction
 
 __all__ = [
     "AsyncQueue",
     "Blocked",
     "DeviceQueue",
     "QueueLimits",
+    "QueueTransaction",
     "QueuedEvent",
     "Recovered",
     "Saved",
-    "Saving",
     "SendingPolicy",
     "Sequence",
     "SequencedWriter",
@@ -36,10 +36,10 @@ __all__ = [
     "Synced",
     "WorkerFunction",
     "Written",
+    "allocate_sequence",
     "assert_restart_stable",
     "from_row",
     "from_stream",
     "from_upstream",
-    "number_with_data",
     "status_of",
 ]

@@ -25,7 +25,7 @@ class BlockedEvent(NamedTuple):
     event: QueuedEvent
 
 
-def blocked_in(path: Path) -> list[BlockedEvent]:
+def list_blocked_events(path: Path) -> list[BlockedEvent]:
     """Return the blocked events of a queue that another process may own.
 
     Raises:
@@ -41,7 +41,7 @@ def blocked_in(path: Path) -> list[BlockedEvent]:
 
 
 @contextmanager
-def opened_beside(path: Path) -> Iterator[QueueStore]:
+def open_unlocked(path: Path) -> Iterator[QueueStore]:
     """Open a queue without taking ownership, to unblock or abandon an event.
 
     The owner sees the change in its next transaction. Do not save or send events through this

@@ -10,7 +10,7 @@ from landed.log.rules import Event
 from landed.shared.errors import ConfigurationError
 from landed.shared.ids import AggregateKey, ClientId, EventId
 
-CANNOT_TELL: Final = (
+UNKNOWN_OUTCOME_REASON: Final = (
     "The event was sent, but the log does not show whether it was committed. Abandon it, "
     "and save it again if it is missing."
 )
@@ -32,7 +32,7 @@ class QueueLimits:
     """Maximum number of events per request. They share one disk flush on each side."""
     run_bytes_max: int = 1 * MIB
     """Maximum payload bytes per request. A larger event is sent alone."""
-    synced_kept: int = 1_000
+    synced_events_max: int = 1_000
     """Number of synced events to retain. When it is exceeded, all synced events are deleted."""
 
     def __post_init__(self) -> None:
@@ -101,7 +101,7 @@ class Run(NamedTuple):
         return self.entries[-1].client_seq
 
 
-class SettledNumbers(NamedTuple):
+class ConfirmedRun(NamedTuple):
     """The leading events of a run that are confirmed to be in the log, up to sequence ``upto``."""
 
     run: Run

@@ -27,7 +27,7 @@ class QueueFile(OwnedByProcess):
         self.limits = limits
         self._sql = connection
         self._name = name
-        self._turn = threading.RLock()
+        self._mutex = threading.RLock()
         self._is_closed = False
         self._lock: FileLock | None = None
         self._files: OpenFiles | None = None
@@ -37,7 +37,7 @@ class QueueFile(OwnedByProcess):
         """Close the file. Does nothing if it is already closed, or in a forked child."""
         if self.is_inherited:
             return
-        with self._turn:
+        with self._mutex:
             if self._is_closed:
                 return
             self._is_closed = True
@@ -62,7 +62,7 @@ class QueueFile(OwnedByProcess):
     def _transaction(self) -> Iterator[sqlite3.Connection]:
         """Run a transaction that takes the write lock first, so its reads stay current."""
         self.raise_if_inherited("this queue")  # first, because the lock may be held across a fork
-        with self._turn:
+        with self._mutex:
             if self._is_closed:
                 raise QueueError(f"Cannot use {self._name} because it is closed.")
             sql = self._sql

@@ -19,7 +19,7 @@ from landed.offline.sending.taken_numbers import owners_of
 from landed.shared.errors import ConfigurationError, OutcomeUnknownError
 from landed.shared.ids import AggregateKey, ClientId
 
-_MADE_HERE: Final = object()
+_FACTORY_TOKEN: Final = object()
 
 
 class Sequence:
@@ -30,8 +30,8 @@ class Sequence:
 
     __slots__ = ("number", "origin")
 
-    def __init__(self, number: Any, origin: str, made_here: object = None) -> None:
-        if made_here is not _MADE_HERE:
+    def __init__(self, number: Any, origin: str, token: object = None) -> None:
+        if token is not _FACTORY_TOKEN:
             raise TypeError(
                 "Sequence cannot be created directly. Use from_stream, from_upstream or "
                 "from_row, whose values survive a restart."
@@ -68,8 +68,8 @@ async def from_stream(log: Log, key: AggregateKey, *, client_id: UUID, event_id:
     )
     for number, owner in owners.items():
         if owner == event_id:
-            return Sequence(number, "stream", _MADE_HERE)
-    return Sequence(max(owners, default=0) + 1, "stream", _MADE_HERE)
+            return Sequence(number, "stream", _FACTORY_TOKEN)
+    return Sequence(max(owners, default=0) + 1, "stream", _FACTORY_TOKEN)
 
 
 def from_upstream(upstream_id: int) -> Sequence:
@@ -81,10 +81,10 @@ def from_upstream(upstream_id: int) -> Sequence:
     Raises:
         ConfigurationError: The value is not an integer of 1 or greater.
     """
-    return Sequence(upstream_id, "upstream", _MADE_HERE)
+    return Sequence(upstream_id, "upstream", _FACTORY_TOKEN)
 
 
-def number_with_data(sql: sqlite3.Connection, writer: str = "log") -> int:
+def allocate_sequence(sql: sqlite3.Connection, writer: str = "log") -> int:
     """Allocate the next sequence in the transaction that saves your data.
 
     Store the returned number in the data's row, and read it with ``from_row``. The counter is in
@@ -111,12 +111,12 @@ def number_with_data(sql: sqlite3.Connection, writer: str = "log") -> int:
 
 
 def from_row(row: DatabaseRow, column: str = "client_seq") -> Sequence:
-    """Return the sequence that ``number_with_data`` allocated, from the row that stores it.
+    """Return the sequence that ``allocate_sequence`` allocated, from the row that stores it.
 
     Raises:
         ConfigurationError: The column does not hold an integer of 1 or greater.
     """
-    return Sequence(row[column], f"row column {column}", _MADE_HERE)
+    return Sequence(row[column], f"row column {column}", _FACTORY_TOKEN)
 
 
 class Written(NamedTuple):

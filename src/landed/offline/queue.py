@@ -15,7 +15,7 @@ from landed.log.client.log import Log, for_decisions
 from landed.offline.entries import QueuedEvent, QueueLimits, Saved, Status
 from landed.offline.sending.sender import Sender, SendingPolicy, Synced
 from landed.offline.store import QueueStore
-from landed.offline.transaction import Saving
+from landed.offline.transaction import QueueTransaction
 from landed.shared.clock import Clock, SystemClock
 from landed.shared.ids import AggregateKey, ClientId
 from landed.shared.instrumentation import EventCallback, ignore_event
@@ -46,7 +46,7 @@ class AsyncQueue:
         self._is_closed = False
         self._one_sender = asyncio.Lock()
         self._connected = asyncio.Event()
-        self._has_news = asyncio.Event()
+        self._has_work = asyncio.Event()
 
     @classmethod
     async def open(
@@ -81,12 +81,12 @@ class AsyncQueue:
         self, key: AggregateKey, type_major: int, value: bytes, **options: Any
     ) -> Saved:
         """Save one event. See ``DeviceQueue.enqueue``."""
-        return await self.save(lambda saving: saving.enqueue(key, type_major, value, **options))
+        return await self.save(lambda tx: tx.enqueue(key, type_major, value, **options))
 
-    async def save(self, work: Callable[[Saving], T]) -> T:
+    async def save(self, work: Callable[[QueueTransaction], T]) -> T:
         """Run ``work`` in one transaction and return its result. See ``DeviceQueue.save``."""
-        result = await self._do(lambda: self._store.save(work))
-        self._has_news.set()
+        result = await self._in_thread(lambda: self._store.save(work))
+        self._has_work.set()
         return result
 
     async def sync(self, log: Log, *, timeout_s: float | None = None) -> Synced:
@@ -114,55 +114,55 @@ class AsyncQueue:
             left=status.queued,
             blocked=status.blocked,
             is_in_time=not timeout.expired(),
-            last_trouble=drain.trouble,
+            last_error=drain.last_error,
             recovered=drain.recovered,
         )
 
-    async def keep_syncing(self, log: Log) -> None:
+    async def sync_forever(self, log: Log) -> None:
         """Sync now and after every save, until cancelled. Raises the same errors as ``sync``."""
         while True:
-            self._has_news.clear()
+            self._has_work.clear()
             await self.sync(log)
-            await self._has_news.wait()
+            await self._has_work.wait()
 
     def connected(self) -> None:
         """Signal that the network is back, so that a sync in backoff retries immediately."""
         self._connected.set()
-        self._has_news.set()
+        self._has_work.set()
 
     async def pending(
         self, key: AggregateKey | None = None
     ) -> tuple[tuple[AggregateKey, QueuedEvent], ...]:
         """Return the queued events in order, for example to display them after the log's events."""
-        return await self._do(lambda: self._store.pending(key))
+        return await self._in_thread(lambda: self._store.pending(key))
 
     async def status(self) -> Status:
         """Return the counts of queued, synced and abandoned events, and the blocked aggregates."""
-        return await self._do(self._store.status)
+        return await self._in_thread(self._store.status)
 
     async def abandon(self, client_seq: int, reason: str) -> None:
         """Permanently skip a queued event. See ``DeviceQueue.abandon``."""
-        await self._do(lambda: self._store.abandon(client_seq, reason))
-        self._has_news.set()
+        await self._in_thread(lambda: self._store.abandon(client_seq, reason))
+        self._has_work.set()
 
     async def unblock(self, key: AggregateKey) -> bool:
         """Resume sending a blocked aggregate. Return False if it was not blocked."""
-        is_free = await self._do(lambda: self._store.unblock(key))
-        self._has_news.set()
+        is_free = await self._in_thread(lambda: self._store.unblock(key))
+        self._has_work.set()
         return is_free
 
     async def prune(self) -> int:
         """Delete synced events from the file and return their number."""
-        return await self._do(self._store.prune)
+        return await self._in_thread(self._store.prune)
 
     async def close(self) -> None:
         """Close the file. Does nothing if it is already closed."""
         if not self._is_closed and not self._store.is_inherited:
             self._is_closed = True
-            await self._do(self._store.close)
-            self.let_go()
+            await self._in_thread(self._store.close)
+            self.stop_thread()
 
-    def let_go(self) -> None:
+    def stop_thread(self) -> None:
         """Stop the worker thread without closing the store, which another queue object owns."""
         self._thread.shutdown(wait=False)
 
@@ -177,7 +177,7 @@ class AsyncQueue:
     ) -> None:
         await self.close()
 
-    def _do(self, work: Callable[[], T]) -> Awaitable[T]:
+    def _in_thread(self, work: Callable[[], T]) -> Awaitable[T]:
         self._store.raise_if_inherited("this queue")  # the thread does not survive a fork
         return asyncio.get_running_loop().run_in_executor(self._thread, work)
 
@@ -185,7 +185,7 @@ class AsyncQueue:
         return Sender(
             self._store,
             for_decisions(log),
-            in_thread=self._do,
+            in_thread=self._in_thread,
             policy=self._policy,
             rng=self._rng,
             note=self._note,
@@ -244,9 +244,9 @@ class DeviceQueue:
             RequestTooLargeError, MalformedWriteError: The event is invalid. Nothing was saved.
             StorageError: The file could not be written.
         """
-        return self.save(lambda saving: saving.enqueue(key, type_major, value, **options))
+        return self.save(lambda tx: tx.enqueue(key, type_major, value, **options))
 
-    def save(self, work: Callable[[Saving], T]) -> T:
+    def save(self, work: Callable[[QueueTransaction], T]) -> T:
         """Run ``work`` in one transaction and return its result.
 
         Use it to save several events, or to update your own tables with them. ``work`` must be
@@ -281,7 +281,7 @@ class DeviceQueue:
                 async with await open_log() as log:
                     return await run(queue, log)
             finally:
-                queue.let_go()
+                queue.stop_thread()
 
         self._store.raise_if_inherited("this queue")
         with self._one_sender:

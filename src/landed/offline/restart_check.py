@@ -46,15 +46,15 @@ class _KillingLog:
 
         async def call(*arguments: Any, **options: Any) -> Any:
             self._step()
-            answer = await method(*arguments, **options)
+            response = await method(*arguments, **options)
             self._step()
-            return answer
+            return response
 
         return call
 
 
 async def assert_restart_stable(
-    make_world: Callable[[], Callable[[], WorkerFunction]],
+    make_state: Callable[[], Callable[[], WorkerFunction]],
     *,
     identify: Callable[[Event], object] | None = None,
 ) -> int:
@@ -75,11 +75,11 @@ async def assert_restart_stable(
         AssertionError: An event was written twice or not at all.
     """
     identify = identify or (lambda event: event.value)
-    expected = await _run_and_audit(make_world, identify, None)
+    expected = await _run_and_audit(make_state, identify, None)
     assert expected is not None
     assert expected, "The worker sent nothing. Add pending events to its initial state."
     for steps in range(_STEPS_MAX):
-        found = await _run_and_audit(make_world, identify, steps)
+        found = await _run_and_audit(make_state, identify, steps)
         if found is None:
             return steps
         doubled = {name: numbers for name, numbers in found.items() if len(numbers) > 1}
@@ -92,14 +92,14 @@ async def assert_restart_stable(
 
 
 async def _run_and_audit(
-    make_world: Callable[[], Callable[[], WorkerFunction]],
+    make_state: Callable[[], Callable[[], WorkerFunction]],
     identify: Callable[[Event], object],
     steps: int | None,
 ) -> dict[object, list[int]] | None:
     """Return each event's sequences after a crash and restart, or None if no crash occurred."""
     log = EmbeddedLog(await open_memory(limits=Limits(), clock=SystemClock()))
     async with log:
-        start = make_world()
+        start = make_state()
         if steps is not None:
             killing: Any = _KillingLog(log, steps)
             with suppress(Killed):

@@ -30,7 +30,7 @@ _TABLES: Final = (
         client_id BLOB NOT NULL,
         pruned_seq INTEGER NOT NULL DEFAULT 0,
         synced INTEGER NOT NULL DEFAULT 0,
-        has_met_copy INTEGER NOT NULL DEFAULT 0
+        copy_detected INTEGER NOT NULL DEFAULT 0
     )""",
     # A dedicated counter that never decreases (rule Q2). A row id or MAX + 1 could be reused after
     # a deletion.

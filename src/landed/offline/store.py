@@ -11,7 +11,7 @@ from uuid import UUID, uuid4
 
 from landed.log.errors import MalformedWriteError, RequestTooLargeError
 from landed.log.storage.sqlite.lock import FileLock
-from landed.offline.entries import QueuedEvent, QueueLimits, Run, Saved, SettledNumbers, Status
+from landed.offline.entries import ConfirmedRun, QueuedEvent, QueueLimits, Run, Saved, Status
 from landed.offline.errors import (
     EventIdReusedError,
     QueueError,
@@ -22,7 +22,7 @@ from landed.offline.recovery.apply import apply_repair
 from landed.offline.recovery.plan import AggregateRepair, Recovered
 from landed.offline.schema import ABANDONED, QUEUED, SYNCED, configured, connect_file, prepare
 from landed.offline.status import COLUMNS, entry_of, status_in
-from landed.offline.transaction import Saving
+from landed.offline.transaction import QueueTransaction
 from landed.shared.clock import Clock
 from landed.shared.errors import ConfigurationError
 from landed.shared.ids import AggregateKey, ClientId
@@ -107,7 +107,7 @@ class QueueStore(QueueFile):
 
     # --- saving -------------------------------------------------------------------------------
 
-    def save(self, work: Callable[[Saving], T]) -> T:
+    def save(self, work: Callable[[QueueTransaction], T]) -> T:
         """Run ``work`` in a transaction, and return its result once the commit is durable.
 
         Raises:
@@ -121,11 +121,11 @@ class QueueStore(QueueFile):
                 "save() needs a synchronous function. Define it without `async`."
             )
         with self._transaction() as sql:
-            saving = Saving(sql, self.clock, self._put)
+            tx = QueueTransaction(sql, self.clock, self._put)
             try:
-                result = work(saving)
+                result = work(tx)
             finally:
-                saving.end()
+                tx.end()
             if not sql.in_transaction:
                 raise QueueError(
                     "The function passed to save() executed COMMIT or ROLLBACK. Return to "
@@ -214,15 +214,15 @@ class QueueStore(QueueFile):
 
     # --- sending ------------------------------------------------------------------------------
 
-    def take(self, settled: SettledNumbers | None, *, after: int, events_max: int) -> Run | None:
+    def take(self, confirmed: ConfirmedRun | None, *, after: int, events_max: int) -> Run | None:
         """Mark confirmed events as synced, and return the next run after marking it as attempted.
 
         Both changes share one disk flush. Aggregates are served round-robin, starting after the row
         id ``after``.
         """
         with self._transaction() as sql:
-            if settled is not None:
-                self._settle(sql, settled)
+            if confirmed is not None:
+                self._mark_synced(sql, confirmed)
             row = None
             for start in (after, 0):
                 row = (
@@ -267,29 +267,29 @@ class QueueStore(QueueFile):
             entries.append(entry)
         return tuple(entries)
 
-    def settle(self, settled: SettledNumbers) -> None:
+    def mark_synced(self, confirmed: ConfirmedRun) -> None:
         """Mark the confirmed events of a run as synced."""
         with self._transaction() as sql:
-            self._settle(sql, settled)
+            self._mark_synced(sql, confirmed)
 
-    def _settle(self, sql: sqlite3.Connection, settled: SettledNumbers) -> None:
-        run = settled.run
+    def _mark_synced(self, sql: sqlite3.Connection, confirmed: ConfirmedRun) -> None:
+        run = confirmed.run
         count = sql.execute(
             "UPDATE events SET state = ? WHERE aggregate = ? AND state = 0 AND client_seq <= ?",
-            (SYNCED, run.aggregate, settled.upto),
+            (SYNCED, run.aggregate, confirmed.upto),
         ).rowcount
         sql.execute(
             "UPDATE aggregates SET queued = queued - ? WHERE id = ?", (count, run.aggregate)
         )
-        if settled.upto < run.last:
+        if confirmed.upto < run.last:
             self._restore_attempted(sql, run)
         (kept,) = sql.execute(
             "UPDATE device SET synced = synced + ? RETURNING synced", (count,)
         ).fetchone()
-        if kept > self.limits.synced_kept:
+        if kept > self.limits.synced_events_max:
             self._prune(sql)
 
-    def refused(self, run: Run) -> None:
+    def record_rejection(self, run: Run) -> None:
         """Record that the log rejected a run. Events on their first attempt count as never sent."""
         with self._transaction() as sql:
             self._restore_attempted(sql, run)
@@ -373,7 +373,7 @@ class QueueStore(QueueFile):
         own = ClientId(uuid4())
         with self._transaction() as sql:
             is_new = sql.execute(
-                "UPDATE device SET client_id = ?, has_met_copy = 0 WHERE has_met_copy "
+                "UPDATE device SET client_id = ?, copy_detected = 0 WHERE copy_detected "
                 "AND NOT EXISTS (SELECT 1 FROM aggregates WHERE queued > 0)",
                 (own.bytes,),
             ).rowcount

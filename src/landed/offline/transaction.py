@@ -19,7 +19,7 @@ The flag is true if its id may already be queued.
 """
 
 
-class Saving:
+class QueueTransaction:
     """A transaction that queues events and updates your own tables atomically."""
 
     def __init__(self, sql: sqlite3.Connection, clock: Clock, put: Put) -> None:

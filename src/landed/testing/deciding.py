@@ -19,10 +19,10 @@ from uuid import UUID
 
 import msgspec
 
-from landed.aggregates.aggregate import Aggregate, at_version, copy_of, fold, news_of
+from landed.aggregates.aggregate import Aggregate, at_version, copy_of, fold, get_pending_events
 from landed.aggregates.deciding import AggregateStore, Decide, Decision, Outcome, Request
-from landed.aggregates.program_log import ProgramLog
-from landed.decisions import DecidingFunction, declare_deciding
+from landed.aggregates.program_log import ApplicationLog
+from landed.decisions import AggregateFunction, build_aggregate_function
 from landed.idempotency.key_store import KeyStore
 from landed.idempotency.once import json_answer, refusal_answer
 from landed.log.client.embedded import EmbeddedLog
@@ -100,7 +100,7 @@ class Call(NamedTuple):
     """One request."""
 
     number: int
-    function: DecidingFunction
+    function: AggregateFunction
     arguments: dict[str, Any]
 
     def __str__(self) -> str:
@@ -143,9 +143,11 @@ class _Noting:
         async def noted(states: Mapping[str, Any]) -> Decision:
             before = {_name(state): state.version for state in states.values()}
             decision = await decide(states)
-            is_changing = not decision.is_refusal
-            changed = [_name(one) for one in states.values() if is_changing and news_of(one)]
-            kept = Kept(decision.answer, before, tuple(changed))
+            is_changing = not decision.is_rejection
+            changed = [
+                _name(one) for one in states.values() if is_changing and get_pending_events(one)
+            ]
+            kept = Kept(decision.response, before, tuple(changed))
             return decision._replace(answer=msgspec.msgpack.encode(kept))
 
         answer, is_replayed = await self._store.decide_once(request, noted)
@@ -215,8 +217,8 @@ def simulate(
 def _calls(
     functions: Sequence[Callable[..., Any]], draw: Mapping[str, Draw], rng: Random
 ) -> list[Call]:
-    keys, log = KeyStore(PROGRAM, None), ProgramLog(PROGRAM, "memory:")
-    declared = [declare_deciding(keys, log, unwrap(one), {}) for one in functions]
+    keys, log = KeyStore(PROGRAM, None), ApplicationLog(PROGRAM, "memory:")
+    declared = [build_aggregate_function(keys, log, unwrap(one), {}) for one in functions]
     calls = []
     for number in range(REQUESTS):
         function = rng.choice(declared)
@@ -295,7 +297,7 @@ async def _ask(call: Call, store: AggregateStore, run: Run) -> bool:
     asked = call.function.direct_request(str(call.number), call.arguments)
     noting: Any = _Noting(store, call.number, run)
     try:
-        await call.function.act(noting, asked, call.arguments, json_answer, refusal_of)
+        await call.function.execute(noting, asked, call.arguments, json_answer, refusal_of)
     except Rejected as refused:
         if refused.code != "try-again":
             raise

@@ -244,7 +244,7 @@ async def check_command(rng: Random, release: Release, features: list[Feature], 
 def snapshots_used(monkeypatch: pytest.MonkeyPatch) -> Counter[bool]:
     """Take a snapshot every second version, and count the loads that found one."""
     monkeypatch.setattr(Snapshots, "every", 2)
-    monkeypatch.setattr(Snapshots, "looked_for_after", 1)
+    monkeypatch.setattr(Snapshots, "lookup_after", 1)
     used: Counter[bool] = Counter()
     load = Snapshots.load
 

@@ -288,7 +288,7 @@ class Browser:
         async with httpx.AsyncClient(transport=transport, base_url="http://tests") as http:
             body["events"] = self.events[first_seq - 1 :]
             response = (await http.post("/landed/offline/events", json=body)).raise_for_status()
-        return response.json()["landed"], response.json().get("refused", {}).get("code")
+        return response.json()["landed"], response.json().get("rejected", {}).get("code")
 
 
 async def test_a_browsers_event_whose_method_raises_is_rejected(url):

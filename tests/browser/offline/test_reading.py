@@ -225,17 +225,17 @@ def test_of_an_event_that_may_have_been_deleted_with_its_aggregate_nobody_knows(
 
     ann.context.route("**/offline/events", lose)
     tab.save("milk")
-    until(lambda: tab.status()["trouble"] and lost)
+    until(lambda: tab.status()["lastError"] and lost)
     shop.ask("/delete", {}, name=name)
     ben = device("ben").tab(name)
     ben.save("anew")
     ben.is_sent()
     ann.offline(False)
     tab.retry()
-    until(lambda: tab.status()["trouble"] == "asking again whether it is refused")
+    until(lambda: tab.status()["lastError"] == "confirming a rejection")
     page.clock.fast_forward(16_000)
-    (refused,) = until(lambda: tab.status()["refused"])
-    assert (refused["code"], refused["event"]["data"]) == ("unclear", {"what": "milk"})
+    (refused,) = until(lambda: tab.status()["rejected"])
+    assert (refused["code"], refused["event"]["data"]) == ("outcome_unknown", {"what": "milk"})
     assert shop.has(name) == ["anew"]
     tab.save("milk again")
     assert tab.page.evaluate("(seq) => queue.drop(seq)", refused["seq"]) is True

@@ -79,11 +79,11 @@ def test_a_refusal_waits_until_no_slow_replica_can_write_the_event_any_more(repl
     first, second = replicas
     second.ask("/rules", {"forbidden": ["gin"]})  # it runs the newer program
     tab, late = begin("gin")
-    until(lambda: tab.status()["trouble"] == "asking again whether it is refused")
-    assert tab.status()["refused"] == []
+    until(lambda: tab.status()["lastError"] == "confirming a rejection")
+    assert tab.status()["rejected"] == []
     first.ask("/rules", {"slow": []})
     assert late.result()["landed"] == 1
     tab.page.clock.fast_forward(16_000)
     tab.is_sent()
-    assert tab.status()["refused"] == []
+    assert tab.status()["rejected"] == []
     assert second.has(name) == ["gin"]

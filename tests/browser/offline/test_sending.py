@@ -68,9 +68,9 @@ def test_the_answer_of_a_stranger_changes_nothing(shop, device, name, answer):
     tab = ann.tab(name)
     ann.context.route("**/offline/events", lambda route: route.fulfill(**answer))
     tab.save("milk")
-    until(lambda: tab.status()["trouble"])
+    until(lambda: tab.status()["lastError"])
     assert tab.status()["waiting"] == 1
-    assert tab.status()["refused"] == []
+    assert tab.status()["rejected"] == []
     ann.context.unroute("**/offline/events")
     tab.retry()
     tab.is_sent()
@@ -85,7 +85,7 @@ def test_a_refused_event_stops_its_name_alone_until_the_page_decides(shop, devic
         "(name) => queue.saveAll(['milk', 'wine', 'bread'].map((what) => ({ name, type: 'added', data: { what } })))",
         name,
     )
-    refused = until(lambda: tab.status()["refused"])[0]
+    refused = until(lambda: tab.status()["rejected"])[0]
     assert refused["code"] == "not_sold"
     assert refused["event"]["data"] == {"what": "wine"}
     assert shop.has(name) == ["milk"]
@@ -104,8 +104,8 @@ def test_the_page_s_own_code_decides_what_is_refused(shop, device, name):
         """async () => {
           const { openQueue } = await import("/landed/offline/queue.js");
           window.asked = [];
-          const onRefused = ({ code, event }) => { asked.push([code, event.data.what]); return "drop"; };
-          window.queue = await openQueue({ user: "ann", onRefused });
+          const onRejected = ({ code, event }) => { asked.push([code, event.data.what]); return "drop"; };
+          window.queue = await openQueue({ user: "ann", onRejected });
         }"""
     )
     page.evaluate(
@@ -132,7 +132,7 @@ def test_an_event_that_landed_is_never_called_refused(shop, device, name):
     ann.context.route("**/offline/events", lose)
     tab.save("gin")
     tab.is_sent()
-    assert tab.status()["refused"] == []
+    assert tab.status()["rejected"] == []
     assert shop.has(name) == ["gin"]
 
 
@@ -141,7 +141,7 @@ def test_a_name_that_is_not_for_the_user_is_refused_and_the_others_go_on(shop, d
     shop.ask("/rules", {"barred": [f"{name}2"]})
     tab = device().tab(name)
     tab.save("x", name=f"{name}2")
-    assert until(lambda: tab.status()["refused"])[0]["code"] == "not-allowed"
+    assert until(lambda: tab.status()["rejected"])[0]["code"] == "not-allowed"
     tab.save("milk")
     until(lambda: shop.has(name) == ["milk"])
 
@@ -151,7 +151,7 @@ def test_a_name_that_cannot_be_written_now_rests_and_the_others_go_on(shop, devi
     shop.ask("/rules", {"busy": [f"{name}2"]})
     tab = device().tab(name)
     tab.save("x", name=f"{name}2")
-    until(lambda: tab.status()["trouble"])
+    until(lambda: tab.status()["lastError"])
     tab.save("milk", "bread")
     until(lambda: shop.has(name) == ["milk", "bread"])
     assert tab.status()["waiting"] == 1
@@ -170,7 +170,7 @@ def test_what_one_user_saved_never_lands_as_another_s(shop, device, name):
     ann.login("ben")  # in another tab, say
     ann.offline(False)
     tab.retry()
-    until(lambda: (tab.status()["trouble"] or "").startswith("signed in as 'ben'"))
+    until(lambda: (tab.status()["lastError"] or "").startswith("You are signed in as 'ben'"))
     assert shop.has(name) == []
     tab.page.close()
     tab = ann.tab(name)
@@ -258,7 +258,7 @@ def test_a_page_saves_what_the_program_s_class_knows(shop, device, name):
     tab.page.evaluate(save, [stock, {"count": 12}])
     until(lambda: shop.ask("/stock", name=stock) == 12)
     tab.page.evaluate(save, [stock, {"count": "many"}])
-    assert until(lambda: tab.status()["refused"])[0]["code"] == "bad-event"
+    assert until(lambda: tab.status()["rejected"])[0]["code"] == "bad-event"
 
 
 def test_what_no_server_would_take_is_refused_before_it_is_saved(device, name):

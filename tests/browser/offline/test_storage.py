@@ -53,7 +53,7 @@ def test_what_a_browser_cleared_is_counted_as_lost(shop, device, name):
     tab = ann.tab(name)
     assert tab.status()["lost"] == 2
     assert ann.tab(name).status()["lost"] == 2  # in each tab, until it was shown
-    tab.page.evaluate("queue.acceptLoss()")
+    tab.page.evaluate("queue.acknowledgeLoss()")
     assert tab.status()["lost"] == 0
 
 
@@ -128,7 +128,7 @@ def test_a_private_window_works_while_it_is_open_and_says_that_it_keeps_nothing(
     tab = device().tab(name)  # such a context is what a private window is
     tab.save("milk")
     tab.is_sent()
-    assert tab.status()["isKept"] is False
+    assert tab.status()["isPersistent"] is False
     assert shop.has(name) == ["milk"]
 
 
@@ -161,9 +161,9 @@ def test_a_logout_leaves_nothing_or_says_what_waits(device, name):
     tab = ann.tab(name)
     ann.offline()
     tab.save("milk")
-    assert "not sent" in tab.page.evaluate("queue.forget().catch(({ message }) => message)")
+    assert "not sent" in tab.page.evaluate("queue.clear().catch(({ message }) => message)")
     ann.offline(False)
     tab.retry()
     tab.is_sent()
-    tab.page.evaluate("queue.forget()")
+    tab.page.evaluate("queue.clear()")
     assert tab.page.evaluate("indexedDB.databases()") == []

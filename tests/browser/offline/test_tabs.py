@@ -36,7 +36,7 @@ def test_a_tab_that_was_cut_off_when_another_took_over_follows_again_after_it(sh
     one = ann.tab(name)
     one.page.route("**/offline/events", lambda route: route.abort())
     one.save("milk")
-    until(lambda: one.status()["trouble"])
+    until(lambda: one.status()["lastError"])
     two = ann.tab(name)
     two.is_sent()
     two.shows("milk")

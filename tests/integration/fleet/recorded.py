@@ -209,4 +209,4 @@ def _problem_of(code: str, applied: Applied, detail: str) -> Told:
         case "INSUFFICIENT_FUNDS":
             return CommandRejected(Reject(code, detail), ())
         case _:
-            return Fault(FaultKind.REFUSED, applied, f"{code}: {detail}")
+            return Fault(FaultKind.REJECTED, applied, f"{code}: {detail}")

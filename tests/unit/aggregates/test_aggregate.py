@@ -14,7 +14,7 @@ from pydantic import BaseModel
 import landed
 import landed.log
 from landed.aggregates import Aggregate, event, is_key_record
-from landed.aggregates.aggregate import fold, news_of
+from landed.aggregates.aggregate import fold, get_pending_events
 from landed.aggregates.code_digest import compute_code_digest
 from landed.aggregates.deciding import AggregateStore, Decision, Request
 from landed.aggregates.snapshots import Snapshots
@@ -52,7 +52,7 @@ async def open_log() -> EmbeddedLog:
 async def take(store: AggregateStore, key: str, cents: int, *, card: str = "x", kind=Card):
     async def decide(cards):
         if cards["card"].cents < cents:
-            return Decision(b"too little", is_refusal=True)
+            return Decision(b"too little", is_rejection=True)
         cards["card"].redeemed(cents)
         return Decision(b"%d left" % cards["card"].cents)
 
@@ -164,7 +164,7 @@ def test_an_event_whose_arguments_cannot_be_stored_is_told_when_it_is_declared()
 
     with pytest.raises(ConfigurationError, match="Add one, for example `cents: int = 0`"):
         Empty.check()
-    with pytest.raises(ConfigurationError, match="both called 'gone'"):
+    with pytest.raises(ConfigurationError, match="same event name 'gone'"):
 
         class _Twice(Aggregate):
             @event(name="gone")
@@ -190,7 +190,7 @@ class Order(Aggregate):
 def test_an_event_takes_models_of_pydantic():
     order, again = Order("o"), Order("o")
     order.placed(Wish(item="tea"))
-    for stored in news_of(order):
+    for stored in get_pending_events(order):
         fold(again, stored)
     assert again.wishes == order.wishes == [Wish(item="tea")]
 
@@ -220,7 +220,7 @@ def meter(factor: int) -> type[Aggregate]:
 async def test_a_long_history_is_not_read_from_its_start(monkeypatch):
     """Guards against a restart after which a busy aggregate takes seconds, and a state of other rules."""
     monkeypatch.setattr(Snapshots, "every", 10)
-    monkeypatch.setattr(Snapshots, "looked_for_after", 3)
+    monkeypatch.setattr(Snapshots, "lookup_after", 3)
     log = await open_log()
     kind = meter(1)
 
@@ -349,7 +349,7 @@ async def test_a_write_that_an_old_state_makes_too_large_does_not_hide_the_first
             return Decision(key.encode())
 
         request = Request("scope", key, bytes(32), {"draft": (Draft, "1")})
-        return (await store.decide_once(request, decide)).answer
+        return (await store.decide_once(request, decide)).response
 
     async with await open_log() as log:
         ahead, behind = AggregateStore("drafts", log), AggregateStore("drafts", log)

@@ -16,7 +16,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from starlette.testclient import TestClient
 
 from landed import Aggregate, Landed, Rejected, event
-from landed.decisions import declare_deciding, log_beside
+from landed.decisions import build_aggregate_function, default_log_url
 from landed.shared.errors import ConfigurationError
 from landed.shared.postgres.dsn import parse_dsn, without_password
 
@@ -126,7 +126,7 @@ def test_what_cannot_work_is_refused_where_it_is_declared(landed):
 def test_aggregates_live_in_the_database_that_the_program_named(url, place):
     """Guards against an address that has to be written twice, and another database than was meant."""
     make = create_async_engine if "asyncpg" in url else create_engine
-    shown, password = without_password(log_beside(make(url)))
+    shown, password = without_password(default_log_url(make(url)))
     dsn = parse_dsn(shown, password=password)
     assert {*place.split(), "user=me", "dbname=x", "sslmode=require", "password=p@s/s"} < {
         *dsn.conninfo.split()
@@ -137,7 +137,7 @@ def test_aggregates_live_in_the_database_that_the_program_named(url, place):
 def test_the_log_gets_the_connect_args_of_asyncpg_in_the_terms_of_libpq():
     arguments = {"ssl": True, "server_settings": {"role": "the shop"}, "statement_cache_size": 0}
     engine = create_async_engine("postgresql+asyncpg://me@db/x", connect_args=arguments)
-    found = conninfo_to_dict(parse_dsn(log_beside(engine)).conninfo)
+    found = conninfo_to_dict(parse_dsn(default_log_url(engine)).conninfo)
     assert (found["sslmode"], found["options"]) == ("verify-full", r"-c role=the\ shop")
 
 
@@ -231,9 +231,9 @@ def test_a_function_without_the_decorator_is_read_once(landed, monkeypatch):
 
     def counting(*of, **more):
         read.append(of)
-        return declare_deciding(*of, **more)
+        return build_aggregate_function(*of, **more)
 
-    monkeypatch.setattr("landed.app.declare_deciding", counting)
+    monkeypatch.setattr("landed.app.build_aggregate_function", counting)
 
     def add(card: Card) -> None:
         card.added(1)

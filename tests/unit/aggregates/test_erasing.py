@@ -35,7 +35,7 @@ def test_an_aggregate_is_erased_with_its_states_and_answers_and_is_not_brought_b
 ) -> None:
     """Guards against a person who is still told of by a kept state or answer, or comes back with a retry."""
     monkeypatch.setattr(Snapshots, "every", 2)
-    monkeypatch.setattr(Snapshots, "looked_for_after", 1)
+    monkeypatch.setattr(Snapshots, "lookup_after", 1)
     url = f"sqlite:///{tmp_path}/log.sqlite"
 
     def move(customer: Customer, email: str) -> Customer:

@@ -49,7 +49,7 @@ def test_sync_sends_what_is_queued_and_says_how_far_it_came(store, tmp_path, cap
     assert run(["log", "queue", "sync", str(store), "--log", log, "--json"]) == 0
     fields = json.loads(capsys.readouterr().out)
     assert fields == {
-        "landed": 3, "left": 0, "blocked": [], "in_time": True, "last_trouble": None,
+        "landed": 3, "left": 0, "blocked": [], "in_time": True, "last_error": None,
         "recovered": {"synced": [], "renumbered": [], "stuck": []},
     }  # fmt: skip
     assert run(["log", "queue", "sync", str(store), "--log", log]) == 0

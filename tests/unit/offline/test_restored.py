@@ -6,10 +6,15 @@ import pytest
 
 from landed.log.errors import TrimmedError
 from landed.log.rules import ANY, Event, Trim, Write
-from landed.offline.entries import QueuedEvent, Run, SettledNumbers
+from landed.offline.entries import ConfirmedRun, QueuedEvent, Run
 from landed.offline.outbox import SequencedWriter, from_stream, from_upstream
 from landed.offline.recovery.plan import plan_repair
-from landed.offline.sending.taken_numbers import Contradiction, NotShown, Regressed, judge_taken
+from landed.offline.sending.taken_numbers import (
+    Contradiction,
+    NotVisible,
+    Regressed,
+    classify_taken,
+)
 from landed.shared.errors import OutcomeUnknownError
 from landed.shared.ids import EventId
 from tests.stories.faulty import LoseAnswer, LoseRequest
@@ -25,22 +30,22 @@ def run(*seqs: int, attempted_seq: int) -> Run:
 
 
 def test_a_number_above_anything_sent_is_never_taken_for_ours():
-    assert judge_taken(run(6, attempted_seq=5), 6, {}) == Regressed(6, "")
-    assert judge_taken(run(6, attempted_seq=6), 8, {}) == Regressed(8, "")
+    assert classify_taken(run(6, attempted_seq=5), 6, {}) == Regressed(6, "")
+    assert classify_taken(run(6, attempted_seq=6), 8, {}) == Regressed(8, "")
 
 
 def test_a_number_that_was_sent_and_holds_another_event_is_not_ours():
-    verdict = judge_taken(run(6, 7, attempted_seq=7), 7, {6: EventId(UUID(int=6)), 7: None})
+    verdict = classify_taken(run(6, 7, attempted_seq=7), 7, {6: EventId(UUID(int=6)), 7: None})
     assert isinstance(verdict, Regressed)
 
 
 def test_only_what_the_log_shows_is_ours_and_what_left_before_it():
     """Guards against taking silence for a yes."""
     sent = run(1, 2, 3, attempted_seq=2)
-    assert judge_taken(sent, 2, {}) == NotShown()
-    assert judge_taken(sent, 2, {1: EventId(UUID(int=1))}) == SettledNumbers(sent, 1)
-    assert judge_taken(sent, 2, {2: EventId(UUID(int=2))}) == SettledNumbers(sent, 2)
-    assert judge_taken(run(4, attempted_seq=9), 3, {}) == Contradiction(3)
+    assert classify_taken(sent, 2, {}) == NotVisible()
+    assert classify_taken(sent, 2, {1: EventId(UUID(int=1))}) == ConfirmedRun(sent, 1)
+    assert classify_taken(sent, 2, {2: EventId(UUID(int=2))}) == ConfirmedRun(sent, 2)
+    assert classify_taken(run(4, attempted_seq=9), 3, {}) == Contradiction(3)
 
 
 async def restored(device: Device, log) -> None:

@@ -270,7 +270,7 @@ async def test_an_event_that_ends_its_connection_does_not_hold_up_those_before_i
         synced = await device.queue.sync(log, timeout_s=10)
         assert await landed(log) == [(1, "1"), (2, "2")]
         assert (synced.landed, synced.left) == (2, 2)
-        assert f"event 3 of {NOTES}, sent alone with 5 bytes" in synced.last_trouble
+        assert f"event 3 of {NOTES}, sent alone with 5 bytes" in synced.last_error
 
 
 async def test_a_failed_read_of_the_log_marks_nothing_and_is_repeated():
@@ -285,7 +285,7 @@ async def test_a_failed_read_of_the_log_marks_nothing_and_is_repeated():
 
 async def test_what_is_saved_while_a_sync_runs_for_ever_is_sent_as_well():
     async with world() as (device, log):
-        syncing = asyncio.create_task(device.queue.keep_syncing(log))
+        syncing = asyncio.create_task(device.queue.sync_forever(log))
         for value in "abc":
             await device.put(value)
             await asyncio.sleep(1)

@@ -10,11 +10,11 @@ from landed.log.rules import ANY, Event, Write
 from landed.offline import (
     Sequence,
     SequencedWriter,
+    allocate_sequence,
     assert_restart_stable,
     from_row,
     from_stream,
     from_upstream,
-    number_with_data,
 )
 from landed.offline.errors import SequenceOrderError
 from landed.shared.errors import ConfigurationError, OutcomeUnknownError
@@ -40,7 +40,7 @@ def outbox() -> sqlite3.Connection:
         with sql:
             sql.execute("INSERT INTO outbox (value) VALUES (?)", (value,))
             sql.execute(
-                "UPDATE outbox SET client_seq = ? WHERE value = ?", (number_with_data(sql), value)
+                "UPDATE outbox SET client_seq = ? WHERE value = ?", (allocate_sequence(sql), value)
             )
     return sql
 
@@ -48,7 +48,7 @@ def outbox() -> sqlite3.Connection:
 def world_of(sequence_of):
     """An outbox worker that numbers rows as told; every call of what it returns is a new process."""
 
-    def make_world():
+    def make_state():
         sql = outbox()
 
         def start():
@@ -69,7 +69,7 @@ def world_of(sequence_of):
 
         return start
 
-    return make_world
+    return make_state
 
 
 async def by_stream(log, row, memory):
@@ -92,7 +92,7 @@ async def test_the_three_right_sources_are_restart_stable(right):
 async def test_a_counter_in_memory_is_found_out():
     """Deliberately wrong, and even so it takes a detour: the number must pose as an upstream's."""
 
-    def make_world():
+    def make_state():
         sql = outbox()
 
         def start():
@@ -123,7 +123,7 @@ async def test_a_counter_in_memory_is_found_out():
         return start
 
     with pytest.raises(AssertionError, match="several sequences"):
-        await assert_restart_stable(make_world)
+        await assert_restart_stable(make_state)
 
 
 async def test_a_worker_that_loses_events_or_sends_nothing_is_found_out():
@@ -176,18 +176,18 @@ async def test_the_writer_takes_no_bare_number():
 def test_number_and_data_are_one_transaction_or_nothing():
     sql = sqlite3.connect(":memory:")
     with pytest.raises(ConfigurationError, match="Begin the transaction first"):
-        number_with_data(sql)
+        allocate_sequence(sql)
     sql.execute("CREATE TABLE data (number INTEGER)")
     for expected in (1, 2):
         with sql:
             sql.execute("INSERT INTO data VALUES (0)")
-            assert number_with_data(sql) == expected
+            assert allocate_sequence(sql) == expected
     sql.execute("INSERT INTO data VALUES (0)")
-    number_with_data(sql)
+    allocate_sequence(sql)
     sql.rollback()
     with sql:
         sql.execute("INSERT INTO data VALUES (0)")
-        assert number_with_data(sql) == 3, "rolled back with its data, so never used"
+        assert allocate_sequence(sql) == 3, "rolled back with its data, so never used"
 
 
 async def test_a_lost_answer_is_found_to_be_ours_and_another_event_is_no_success():

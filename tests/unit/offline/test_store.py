@@ -82,7 +82,7 @@ async def test_after_pruning_everything_a_new_number_is_above_all_earlier_ones()
 
 
 async def test_synced_events_go_by_themselves_beyond_the_kept_ones():
-    async with world(limits=QueueLimits(synced_kept=4, run_events_max=2)) as (device, log):
+    async with world(limits=QueueLimits(synced_events_max=4, run_events_max=2)) as (device, log):
         await device.put(*"abcdefghij")
         await device.queue.sync(log)
         status = await device.queue.status()

@@ -86,11 +86,11 @@ class CatchUpReader(Generic[S]):
 
 
 async def catch_up(
-    reader: CatchUpReader[S], view: View[S], event_id: EventId | None, *, is_doubted: bool
+    reader: CatchUpReader[S], view: View[S], event_id: EventId | None, *, verify_missing: bool
 ) -> View[S] | CannotFold:
     """Fold an aggregate's new events into a view, and store the result in the projection.
 
-    Stops early if the request is found. The view's ``own_answer`` is then set, regardless of the
+    Stops early if the request is found. The view's ``own_result`` is then set, regardless of the
     event's age.
 
     Args:
@@ -104,11 +104,11 @@ async def catch_up(
         LandedError: A read or the projection failed.
     """
     for _ in range(_RESTARTS_MAX):
-        caught_up = await _fold_to_end(reader, view, event_id, is_doubted=is_doubted)
+        caught_up = await _fold_to_end(reader, view, event_id, verify_missing=verify_missing)
         if caught_up is not None:
             return caught_up
         (view,) = await reader.projection.load((view.key,), event_id, reader.domain)
-        if view.own_answer is not None:
+        if view.own_result is not None:
             return view
     raise ReadFailedError(
         f"Aggregate {view.key} was evicted from the projection {_RESTARTS_MAX} times during one "
@@ -117,7 +117,7 @@ async def catch_up(
 
 
 async def _fold_to_end(
-    reader: CatchUpReader[S], view: View[S], event_id: EventId | None, *, is_doubted: bool
+    reader: CatchUpReader[S], view: View[S], event_id: EventId | None, *, verify_missing: bool
 ) -> View[S] | CannotFold | None:
     """Fold all remaining pages. Return None if the projection evicted the aggregate meanwhile."""
     while True:
@@ -126,7 +126,7 @@ async def _fold_to_end(
             filters = _tuple_new(ReadFilters, (base + 1, *_NO_MORE_FILTERS))
             page = await reader.page(_tuple_new(Read, (view.key, filters)))
         except AggregateMissingError:
-            return await _when_missing(reader, view, is_doubted=is_doubted)
+            return await _when_missing(reader, view, verify_missing=verify_missing)
         except TrimmedError as trimmed:
             restart = await _restart(reader, view, trimmed)
             if isinstance(restart, CannotFold):
@@ -151,7 +151,7 @@ async def _fold_to_end(
         if not await _persist(reader, folded, base):
             return None
         view = folded.view
-        if page.next_version is None or view.own_answer is not None:
+        if page.next_version is None or view.own_result is not None:
             return view
         if page.next_version != view.version + 1:
             raise ReadFailedError(
@@ -169,10 +169,10 @@ async def _persist(reader: CatchUpReader[S], folded: Folded[S], base: int) -> bo
     try:
         is_taken = await reader.projection.advance(step)
     except StorageError:
-        if folded.view.own_answer is None:
+        if folded.view.own_result is None:
             raise
         return True
-    return is_taken or folded.view.own_answer is not None
+    return is_taken or folded.view.own_result is not None
 
 
 async def _restart(
@@ -200,13 +200,13 @@ async def _restart(
 
 
 async def _when_missing(
-    reader: CatchUpReader[S], view: View[S], *, is_doubted: bool
+    reader: CatchUpReader[S], view: View[S], *, verify_missing: bool
 ) -> View[S] | CannotFold:
     """Interpret "not found".
 
     It means a new aggregate at version 0, and a failure otherwise (rule S12).
     """
-    if view.version == 0 and not is_doubted:
+    if view.version == 0 and not verify_missing:
         return view
     try:
         details = await reader.details(view.key)
@@ -224,9 +224,9 @@ async def _when_missing(
     )
 
 
-def is_other_wish(answer_fingerprint: bytes | None, fingerprint: bytes) -> bool:
+def is_different_command(stored_fingerprint: bytes | None, fingerprint: bytes) -> bool:
     """Return True if the stored request with this key is a different command (rule S2).
 
     If the domain provides no fingerprint for an event, the event matches any command.
     """
-    return answer_fingerprint is not None and answer_fingerprint != fingerprint
+    return stored_fingerprint is not None and stored_fingerprint != fingerprint

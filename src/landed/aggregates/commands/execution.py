@@ -9,11 +9,11 @@ from typing import Generic, TypeVar
 from landed.aggregates.commands.catch_up import CannotFold, CatchUpReader
 from landed.aggregates.commands.command import Command, Reject
 from landed.aggregates.commands.identity import ServiceIdentity
-from landed.aggregates.commands.moves import Attempt, Saw, after_read, can_land
+from landed.aggregates.commands.moves import Attempt, StepResult, after_read, can_commit
 from landed.aggregates.commands.outcomes import Done, ResponseSource
 from landed.aggregates.commands.retry_policy import RetryPolicy
-from landed.aggregates.commands.turns import NO_TURN, Turn, Turns
-from landed.aggregates.projections.interface import Projection, RecordedAnswer, View
+from landed.aggregates.commands.turns import NO_LOCKS, AggregateLocks, HeldLocks
+from landed.aggregates.projections.interface import Projection, RecordedResult, View
 from landed.log.errors import SequenceTakenError
 from landed.log.rules import Write
 from landed.shared.errors import LandedError
@@ -36,7 +36,7 @@ class KnownLog:
     def __init__(self) -> None:
         self.is_known = False
 
-    async def ask(self, reader: CatchUpReader[S], projection: Projection[S]) -> None:
+    async def verify(self, reader: CatchUpReader[S], projection: Projection[S]) -> None:
         """Read the log's identity, and reset the projection if it was built from another log.
 
         A server that does not report an identity is accepted.
@@ -47,10 +47,10 @@ class KnownLog:
         try:
             info = await reader.info()
         except LandedError as error:
-            if after_read(error) is Saw.READ_FAILED:
+            if after_read(error) is StepResult.READ_FAILED:
                 raise
         else:
-            await projection.meet(log_id=info.log_id, restore_epoch=info.restore_epoch)
+            await projection.bind_log(log_id=info.log_id, restore_epoch=info.restore_epoch)
         self.is_known = True
 
 
@@ -61,24 +61,24 @@ class Execution(Generic[S, R]):
     """
 
     attempts: int = 1
-    is_last_look: bool = False
+    is_final_check: bool = False
     """No attempts remain, but one may have committed, so one more catch-up is needed."""
     is_deriving: bool = True
     """Whether the next sequence is derived from the views. Otherwise the last one is reused."""
-    is_doubted: bool = False
+    verify_missing: bool = False
     """Whether to check if "not found" at version 0 means that the aggregate was deleted."""
     was_missing: bool = False
     has_scanned: bool = False
-    may_rest: bool = True
+    may_skip_read: bool = True
     """Whether the attempt may use the projection's states without reading the log."""
     is_fresh: bool = False
     """The log was read for this call."""
 
-    answers: list[RecordedAnswer[S] | None]
+    recorded_results: list[RecordedResult[S] | None]
     """The results found so far, in the order of the targets."""
-    landed_at: Mapping[int, int] = MappingProxyType({})
+    committed_at: Mapping[int, int] = MappingProxyType({})
     """The version of this request's batch, by target index, where a lookup returned it."""
-    is_landed: bool = False
+    is_committed: bool = False
     """Whether the request is proven to be committed, by this call or an earlier one."""
 
     attempt: Attempt = Attempt((), ())
@@ -94,15 +94,15 @@ class Execution(Generic[S, R]):
     versions: tuple[int, ...] = ()
     """The committed versions in the order of the targets, or empty if the server omits them."""
 
-    last_sent: Saw | None = None
-    obstacle: Saw = Saw.NOT_SENT
+    last_sent: StepResult | None = None
+    last_failure: StepResult = StepResult.NOT_SENT
     retry_after_s: float = 0.0
     taken: SequenceTakenError | None = None
     rejection: Reject | None = None
     broken: CannotFold | None = None
     detail: str = ""
 
-    turn: Turn = NO_TURN
+    held_locks: HeldLocks = NO_LOCKS
 
     def __init__(
         self,
@@ -112,7 +112,7 @@ class Execution(Generic[S, R]):
         identity: ServiceIdentity,
         policy: RetryPolicy,
         known_log: KnownLog,
-        turns: Turns,
+        locks: AggregateLocks,
         note: EventCallback,
     ) -> None:
         self.command = command
@@ -121,7 +121,7 @@ class Execution(Generic[S, R]):
         self.identity = identity
         self.policy = policy
         self.known_log = known_log
-        self.turns = turns
+        self.locks = locks
         self.note = note
         self.views: tuple[View[S], ...] = ()
         """The views from this attempt's catch-up, in the order of the targets."""
@@ -132,21 +132,21 @@ class Execution(Generic[S, R]):
         return self.reader.projection
 
     @property
-    def may_land(self) -> bool:
+    def may_commit(self) -> bool:
         """Whether an attempt, or a delayed duplicate of one, may still commit."""
-        return bool(self.unknown) or any(can_land(one, self.views) for one in self.rejected)
+        return bool(self.unknown) or any(can_commit(one, self.views) for one in self.rejected)
 
     @property
-    def is_in_doubt(self) -> bool:
+    def is_outcome_unknown(self) -> bool:
         """Whether an attempt may still commit, or the last write was rejected as "in flight"."""
-        return self.may_land or self.last_sent is Saw.IN_FLIGHT
+        return self.may_commit or self.last_sent is StepResult.IN_FLIGHT
 
     def done(self, how: ResponseSource) -> Done[R]:
         """Build the ``Done`` outcome from the results of all targets."""
         respond = self.command.respond
         results, versions = [], []
-        for key, answered in zip(self.command.targets, self.answers, strict=True):
-            assert answered is not None
-            results.append(respond(key, answered.state, answered.version))
-            versions.append(answered.version)
+        for key, recorded in zip(self.command.targets, self.recorded_results, strict=True):
+            assert recorded is not None
+            results.append(respond(key, recorded.state, recorded.version))
+            versions.append(recorded.version)
         return Done(tuple(results), tuple(versions), how, self.attempts)

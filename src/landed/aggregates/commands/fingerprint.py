@@ -14,10 +14,10 @@ FINGERPRINT_VERSION: Final = 1
 class _ReadableDigest(bytes):
     """A digest whose ``repr`` shows the hashed text, for error messages."""
 
-    words: str
+    text: str
 
     def __repr__(self) -> str:
-        return repr(self.words)
+        return repr(self.text)
 
 
 def fingerprint(operation: str, *parts: tuple[str, UUID | int | str]) -> bytes:
@@ -44,5 +44,5 @@ def fingerprint(operation: str, *parts: tuple[str, UUID | int | str]) -> bytes:
 @lru_cache(maxsize=256)  # computed twice per command: for the request and for its event
 def _digest(canonical: str) -> _ReadableDigest:
     digest = _ReadableDigest(sha256(canonical.encode()).digest())
-    digest.words = canonical
+    digest.text = canonical
     return digest

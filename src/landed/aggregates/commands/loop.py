@@ -15,13 +15,13 @@ from landed.aggregates.commands.command import Command
 from landed.aggregates.commands.execution import Execution, KnownLog
 from landed.aggregates.commands.identity import ServiceIdentity
 from landed.aggregates.commands.moves import (
-    MOVES,
-    At,
+    TRANSITIONS,
     End,
     NextSequence,
-    Saw,
+    Step,
+    StepResult,
     after_read,
-    when_giving_up,
+    choose_final_state,
 )
 from landed.aggregates.commands.outcomes import (
     Applied,
@@ -38,7 +38,7 @@ from landed.aggregates.commands.outcomes import (
 )
 from landed.aggregates.commands.retry_policy import RetryPolicy
 from landed.aggregates.commands.steps import STEPS
-from landed.aggregates.commands.turns import Turns
+from landed.aggregates.commands.turns import AggregateLocks
 from landed.aggregates.projections import MemoryProjection, OwnWrites
 from landed.aggregates.projections.interface import Domain, Projection
 from landed.log.client.log import Log, for_decisions
@@ -50,9 +50,9 @@ S = TypeVar("S")
 R = TypeVar("R")
 
 _KEEP: Final = NextSequence.KEEP
-_ENTER: Final = At.ENTER
-_RECORD: Final = At.RECORD
-_BACK_OFF: Final = At.BACK_OFF
+_ENTER: Final = Step.ENTER
+_RECORD: Final = Step.RECORD
+_BACK_OFF: Final = Step.BACK_OFF
 _FRESH: Final = ResponseSource.FRESH
 # These aliases exist because an enum member lookup costs as much as a step.
 
@@ -92,7 +92,7 @@ class SafeLoop(Generic[S]):
         self._rng = rng or random.Random()  # noqa: S311  # jitter is not security-sensitive
         self._note = note
         self._known_log = KnownLog()
-        self._turns = Turns()
+        self._locks = AggregateLocks()
         self._ours = OwnWrites(identity.client_id, identity.own, self.policy.life_ms)
 
     async def execute(self, command: Command[S, R], /) -> CommandOutcome[R, S]:
@@ -115,33 +115,33 @@ class SafeLoop(Generic[S]):
             identity=self.identity,
             policy=self.policy,
             known_log=self._known_log,
-            turns=self._turns,
+            locks=self._locks,
             note=self._note,
         )
         at = _ENTER
         try:
             while True:
-                saw = await STEPS[at](call)
-                sequence, then, back_to, otherwise = MOVES[at, saw]
+                result = await STEPS[at](call)
+                sequence, then, back_to, otherwise = TRANSITIONS[at, result]
                 if sequence is not _KEEP:
                     call.is_deriving = sequence is NextSequence.DERIVE
                 if then is _BACK_OFF:
                     assert back_to is not None
                     assert otherwise is not None
-                    call.obstacle = saw
+                    call.last_failure = result
                     then = back_to if await self._back_off(call, back_to) else otherwise
                 if isinstance(then, End):
                     outcome = _end(call, then, at)
                     self._note(
                         "loop.ended",
-                        {"event_id": call.event_id, "at": at, "saw": saw, "end": outcome},
+                        {"event_id": call.event_id, "at": at, "result": result, "end": outcome},
                     )
                     return outcome
                 at = then
         finally:
-            self._turns.end(call.turn)
+            self._locks.release(call.held_locks)
 
-    async def look(
+    async def read_state(
         self, key: AggregateKey, *, at_least: int | None = None
     ) -> StateAt[S] | Unavailable | Fault:
         """Read the current state of an aggregate.
@@ -160,15 +160,15 @@ class SafeLoop(Generic[S]):
             if at_least is not None and view.version >= at_least:
                 return StateAt(view.state, view.version)
             if not self._known_log.is_known:
-                await self._known_log.ask(reader, self._projection)
+                await self._known_log.verify(reader, self._projection)
                 (view,) = await self._projection.load((key,), None, self._domain)
             # Verify "not found", so that a deleted aggregate is not returned as an empty one.
-            caught_up = await catch_up(reader, view, None, is_doubted=True)
+            caught_up = await catch_up(reader, view, None, verify_missing=True)
         except LandedError as error:
             self._known_log.is_known = False
-            if after_read(error) is Saw.READ_FAILED:
+            if after_read(error) is StepResult.READ_FAILED:
                 return Unavailable(str(error))
-            return Fault(FaultKind.REFUSED, Applied.NOT_APPLIED, str(error))
+            return Fault(FaultKind.REJECTED, Applied.NOT_APPLIED, str(error))
         if isinstance(caught_up, CannotFold):
             return Fault(caught_up.kind, Applied.NOT_APPLIED, caught_up.detail, caught_up.code)
         return StateAt(caught_up.state, caught_up.version)
@@ -185,7 +185,7 @@ class SafeLoop(Generic[S]):
             self.policy.attempt_timeout_s,
         )
 
-    async def _back_off(self, call: Execution[S, R], back_to: At) -> bool:
+    async def _back_off(self, call: Execution[S, R], back_to: Step) -> bool:
         """Sleep before the next attempt. Return False if no attempts or no time remain.
 
         The call holds no connection or transaction while it sleeps. It keeps its aggregate locks,
@@ -194,8 +194,8 @@ class SafeLoop(Generic[S]):
         policy, reader = self.policy, call.reader
         left_s = reader.deadline_at - reader.now()
         is_over = call.attempts >= policy.attempts_max
-        is_worth_a_look = call.may_land and back_to is At.CATCH_UP and not call.is_last_look
-        if left_s <= 0 or (is_over and not is_worth_a_look):
+        needs_final_check = call.may_commit and back_to is Step.CATCH_UP and not call.is_final_check
+        if left_s <= 0 or (is_over and not needs_final_check):
             return False
         ceiling_s = min(policy.backoff_max_s, policy.backoff_first_s * 2 ** (call.attempts - 1))
         pause_s = max(self._rng.uniform(0, ceiling_s), call.retry_after_s)
@@ -203,28 +203,34 @@ class SafeLoop(Generic[S]):
         pause_s = min(pause_s, left_s / 2)
         self._note(
             "loop.backed_off",
-            {"event_id": call.event_id, "saw": call.obstacle, "pause_s": pause_s},
+            {"event_id": call.event_id, "result": call.last_failure, "pause_s": pause_s},
         )
         call.retry_after_s = 0.0
         await asyncio.sleep(pause_s)
         if is_over:
-            call.is_last_look = True
+            call.is_final_check = True
         else:
             call.attempts += 1
         return True
 
 
-def _end(call: Execution[S, R], end: End, at: At) -> CommandOutcome[R, S]:
+def _end(call: Execution[S, R], end: End, at: Step) -> CommandOutcome[R, S]:
     """Build the outcome for a terminal state."""
     attempts = call.attempts
     match end:
         case End.DONE:
             if at is _RECORD:
                 return call.done(_FRESH)
-            is_exact = all(answered is None or answered.is_exact for answered in call.answers)
+            is_exact = all(
+                recorded is None or recorded.is_exact for recorded in call.recorded_results
+            )
             return call.done(ResponseSource.ORIGINAL if is_exact else ResponseSource.REBUILT)
         case End.GIVE_UP:
-            return _end(call, when_giving_up(call.obstacle, is_in_doubt=call.is_in_doubt), at)
+            return _end(
+                call,
+                choose_final_state(call.last_failure, is_outcome_unknown=call.is_outcome_unknown),
+                at,
+            )
         case End.REJECTED:
             assert call.rejection is not None
             return CommandRejected(
@@ -247,9 +253,9 @@ def _end(call: Execution[S, R], end: End, at: At) -> CommandOutcome[R, S]:
 
 
 def _applied(call: Execution[S, R]) -> Applied:
-    if call.is_landed:
+    if call.is_committed:
         return Applied.APPLIED
     # The other faults come from reading a durable change beyond the attempt's expected version.
-    is_unread = call.broken is not None and call.broken.kind is FaultKind.REFUSED
-    is_unknown = call.may_land if is_unread else bool(call.unknown)
+    is_unread = call.broken is not None and call.broken.kind is FaultKind.REJECTED
+    is_unknown = call.may_commit if is_unread else bool(call.unknown)
     return Applied.UNKNOWN if is_unknown else Applied.NOT_APPLIED

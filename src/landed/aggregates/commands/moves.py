@@ -1,6 +1,6 @@
 """The transition table of the safe write loop.
 
-``SafeLoop`` only follows ``MOVES``, and ``docs/reference/moves.md`` is generated from it. The
+``SafeLoop`` only follows ``TRANSITIONS``, and ``docs/reference/moves.md`` is generated from it. The
 functions here classify responses into step results. Outside the log itself, only they compare
 versions and sequences.
 """
@@ -24,13 +24,13 @@ from landed.log.errors import (
 from landed.shared.errors import LandedError, Outcome, RetryAction, StorageError
 
 
-class At(StrEnum):
+class Step(StrEnum):
     """A step of the write loop."""
 
     ENTER = "enter"
     CATCH_UP = "catch up"
     """Fold the new events of every target, and search them for the request."""
-    JUDGE = "judge"
+    EVALUATE = "evaluate"
     """Determine whether attempts with an unknown outcome can still commit."""
     DECIDE = "decide"
     """Run the business rules."""
@@ -39,12 +39,12 @@ class At(StrEnum):
     """Store the result and advance the projection atomically."""
     VERIFY = "verify"
     """Look up which event holds the contested client sequence."""
-    SETTLE = "settle"
+    RESOLVE = "resolve"
     """Find or rebuild the result of a committed request."""
     BACK_OFF = "back off"
 
 
-class Saw(StrEnum):
+class StepResult(StrEnum):
     """The result of a step."""
 
     WELL_FORMED = "well formed"
@@ -55,20 +55,20 @@ class Saw(StrEnum):
     OTHER_WRITER = "hit, unknown client id"
     NO_HIT = "no hit"
     READ_FAILED = "read or projection failed"
-    BROKEN = "closed, regressed, trimmed, undecodable or refused"
+    BROKEN = "closed, regressed, trimmed, undecodable or rejected"
     CLEAR = "nothing unknown"
-    LIVE = "one may still land"
-    DEAD = "none can land any more"
-    LAST_LOOK = "attempts are over"
-    OURS = "ours"
-    SIBLING = "a sibling's"
+    LIVE = "an attempt may still commit"
+    DEAD = "no attempt can still commit"
+    FINAL_CHECK = "no attempts remain"
+    OWN_EVENT = "held by this request"
+    OTHER_REQUEST = "held by another request"
     UNWRITTEN = "unwritten on every part"
     ACCEPTED = "accepted"
     REJECTED = "rejected"
-    REJECTED_IN_DOUBT = "rejected, one may still land"
-    LANDED = "landed"
+    REJECTED_WHILE_UNKNOWN = "rejected, an attempt may still commit"
+    COMMITTED = "committed"
     CONFLICT = "conflict"
-    REGRESSED = "conflict, version below ours"
+    REGRESSED = "conflict, version below the expected one"
     UNKNOWN = "unknown"
     IN_FLIGHT = "in flight"
     TAKEN = "taken"
@@ -76,13 +76,13 @@ class Saw(StrEnum):
     BUSY = "busy, or failed before accepting"
     MISSING = "missing or closed, for the first time"
     CLOSED = "missing or closed again"
-    REFUSED = "refused for good"
-    OUT_OF_TIME = "time is over"
-    KEPT = "kept, or the projection failed"
-    ASTRAY = "not at the next version"
-    ANSWERED = "every answer found or rebuilt"
+    WRITE_REJECTED = "permanently rejected"
+    OUT_OF_TIME = "deadline passed"
+    RECORDED = "recorded, or the projection failed"
+    WRONG_VERSION = "not at the next version"
+    RESOLVED = "every result found or rebuilt"
     BEHIND = "not readable yet, or the projection failed"
-    STALE = "refused on states that the log was not read for"
+    STALE = "rejected on possibly stale states"
 
 
 class NextSequence(StrEnum):
@@ -108,94 +108,98 @@ class End(StrEnum):
     CONFLICTED = "Conflicted"
     UNAVAILABLE = "Unavailable"
     GIVE_UP = "give up"
-    """Unresolved, Conflicted or Unavailable, as chosen by ``when_giving_up``."""
+    """Unresolved, Conflicted or Unavailable, as chosen by ``choose_final_state``."""
 
 
-class Rule(NamedTuple):
+class Transition(NamedTuple):
     """One row of the table: how to choose the sequence, and the next step."""
 
     sequence: NextSequence
-    then: At | End
-    back_to: At | None = None
+    then: Step | End
+    back_to: Step | None = None
     """The step that follows the backoff. None unless ``then`` is BACK_OFF."""
     otherwise: End | None = None
     """The terminal state if no attempts or no time remain for a backoff."""
 
 
 def _back_off(
-    sequence: NextSequence, *, back_to: At = At.CATCH_UP, otherwise: End = End.GIVE_UP
-) -> Rule:
-    return Rule(sequence, At.BACK_OFF, back_to, otherwise)
+    sequence: NextSequence, *, back_to: Step = Step.CATCH_UP, otherwise: End = End.GIVE_UP
+) -> Transition:
+    return Transition(sequence, Step.BACK_OFF, back_to, otherwise)
 
 
 _KEEP, _HOLD, _DERIVE = NextSequence.KEEP, NextSequence.HOLD, NextSequence.DERIVE
 
-MOVES: Final[dict[tuple[At, Saw], Rule]] = {
-    (At.ENTER, Saw.WELL_FORMED): Rule(_DERIVE, At.CATCH_UP),
-    (At.ENTER, Saw.MALFORMED): Rule(_KEEP, End.REJECTED),
-    (At.ENTER, Saw.OUT_OF_TIME): Rule(_KEEP, End.UNAVAILABLE),
+TRANSITIONS: Final[dict[tuple[Step, StepResult], Transition]] = {
+    (Step.ENTER, StepResult.WELL_FORMED): Transition(_DERIVE, Step.CATCH_UP),
+    (Step.ENTER, StepResult.MALFORMED): Transition(_KEEP, End.REJECTED),
+    (Step.ENTER, StepResult.OUT_OF_TIME): Transition(_KEEP, End.UNAVAILABLE),
     # A hit takes precedence. The retry of a committed withdrawal that emptied the account must get
     # its original result instead of "insufficient funds".
-    (At.CATCH_UP, Saw.HIT): Rule(_KEEP, End.DONE),
-    (At.CATCH_UP, Saw.PARTIAL_HIT): Rule(_KEEP, At.SETTLE),
-    (At.CATCH_UP, Saw.OTHER_FINGERPRINT): Rule(_KEEP, End.KEY_REUSED),
-    (At.CATCH_UP, Saw.OTHER_WRITER): Rule(_KEEP, End.UNRESOLVED),
-    (At.CATCH_UP, Saw.NO_HIT): Rule(_KEEP, At.JUDGE),
-    (At.CATCH_UP, Saw.READ_FAILED): _back_off(_KEEP),
-    (At.CATCH_UP, Saw.BROKEN): Rule(_KEEP, End.FAULT),
+    (Step.CATCH_UP, StepResult.HIT): Transition(_KEEP, End.DONE),
+    (Step.CATCH_UP, StepResult.PARTIAL_HIT): Transition(_KEEP, Step.RESOLVE),
+    (Step.CATCH_UP, StepResult.OTHER_FINGERPRINT): Transition(_KEEP, End.KEY_REUSED),
+    (Step.CATCH_UP, StepResult.OTHER_WRITER): Transition(_KEEP, End.UNRESOLVED),
+    (Step.CATCH_UP, StepResult.NO_HIT): Transition(_KEEP, Step.EVALUATE),
+    (Step.CATCH_UP, StepResult.READ_FAILED): _back_off(_KEEP),
+    (Step.CATCH_UP, StepResult.BROKEN): Transition(_KEEP, End.FAULT),
     # Never derive a new sequence before the unknown attempts are evaluated (rule S16).
-    (At.JUDGE, Saw.CLEAR): Rule(_KEEP, At.DECIDE),
-    (At.JUDGE, Saw.LIVE): Rule(_KEEP, At.DECIDE),
-    (At.JUDGE, Saw.DEAD): Rule(_DERIVE, At.DECIDE),
-    (At.JUDGE, Saw.OURS): Rule(_KEEP, At.SETTLE),
-    (At.JUDGE, Saw.OTHER_FINGERPRINT): Rule(_KEEP, End.KEY_REUSED),
-    (At.JUDGE, Saw.UNWRITTEN): Rule(_KEEP, End.UNRESOLVED),
-    (At.JUDGE, Saw.READ_FAILED): _back_off(_KEEP),
-    (At.JUDGE, Saw.BROKEN): Rule(_KEEP, End.FAULT),
-    (At.JUDGE, Saw.LAST_LOOK): Rule(_KEEP, End.GIVE_UP),
-    (At.DECIDE, Saw.ACCEPTED): Rule(_KEEP, At.SEND),
-    (At.DECIDE, Saw.REJECTED): Rule(_KEEP, End.REJECTED),
-    (At.DECIDE, Saw.REJECTED_IN_DOUBT): Rule(_KEEP, End.UNRESOLVED),
-    (At.DECIDE, Saw.STALE): Rule(_DERIVE, At.CATCH_UP),
-    (At.SEND, Saw.LANDED): Rule(_KEEP, At.RECORD),
-    (At.SEND, Saw.CONFLICT): _back_off(_DERIVE),
-    (At.SEND, Saw.STALE): Rule(_DERIVE, At.CATCH_UP),
-    (At.SEND, Saw.REGRESSED): Rule(_KEEP, End.FAULT),
-    (At.SEND, Saw.UNKNOWN): _back_off(_HOLD),
-    (At.SEND, Saw.IN_FLIGHT): _back_off(_HOLD),
-    (At.SEND, Saw.TAKEN): Rule(_HOLD, At.VERIFY),
-    (At.SEND, Saw.NOT_SENT): _back_off(_HOLD),
-    (At.SEND, Saw.BUSY): _back_off(_HOLD),
-    (At.SEND, Saw.MISSING): Rule(_HOLD, At.CATCH_UP),
-    (At.SEND, Saw.CLOSED): Rule(_KEEP, End.FAULT),
-    (At.SEND, Saw.REFUSED): Rule(_KEEP, End.FAULT),
-    (At.SEND, Saw.OUT_OF_TIME): Rule(_KEEP, End.GIVE_UP),
-    (At.RECORD, Saw.KEPT): Rule(_KEEP, End.DONE),
-    (At.RECORD, Saw.ASTRAY): Rule(_KEEP, End.FAULT),
-    (At.VERIFY, Saw.OURS): Rule(_KEEP, At.SETTLE),
-    (At.VERIFY, Saw.OTHER_FINGERPRINT): Rule(_KEEP, End.KEY_REUSED),
-    (At.VERIFY, Saw.SIBLING): _back_off(_DERIVE),
-    (At.VERIFY, Saw.UNWRITTEN): Rule(_KEEP, End.UNRESOLVED),
-    (At.VERIFY, Saw.READ_FAILED): _back_off(_HOLD, back_to=At.VERIFY, otherwise=End.UNRESOLVED),
-    (At.VERIFY, Saw.BROKEN): Rule(_KEEP, End.FAULT),
-    (At.SETTLE, Saw.ANSWERED): Rule(_KEEP, End.DONE),
-    (At.SETTLE, Saw.OTHER_FINGERPRINT): Rule(_KEEP, End.KEY_REUSED),
-    (At.SETTLE, Saw.BROKEN): Rule(_KEEP, End.FAULT),
-    (At.SETTLE, Saw.BEHIND): _back_off(_KEEP, back_to=At.SETTLE, otherwise=End.UNRESOLVED_APPLIED),
+    (Step.EVALUATE, StepResult.CLEAR): Transition(_KEEP, Step.DECIDE),
+    (Step.EVALUATE, StepResult.LIVE): Transition(_KEEP, Step.DECIDE),
+    (Step.EVALUATE, StepResult.DEAD): Transition(_DERIVE, Step.DECIDE),
+    (Step.EVALUATE, StepResult.OWN_EVENT): Transition(_KEEP, Step.RESOLVE),
+    (Step.EVALUATE, StepResult.OTHER_FINGERPRINT): Transition(_KEEP, End.KEY_REUSED),
+    (Step.EVALUATE, StepResult.UNWRITTEN): Transition(_KEEP, End.UNRESOLVED),
+    (Step.EVALUATE, StepResult.READ_FAILED): _back_off(_KEEP),
+    (Step.EVALUATE, StepResult.BROKEN): Transition(_KEEP, End.FAULT),
+    (Step.EVALUATE, StepResult.FINAL_CHECK): Transition(_KEEP, End.GIVE_UP),
+    (Step.DECIDE, StepResult.ACCEPTED): Transition(_KEEP, Step.SEND),
+    (Step.DECIDE, StepResult.REJECTED): Transition(_KEEP, End.REJECTED),
+    (Step.DECIDE, StepResult.REJECTED_WHILE_UNKNOWN): Transition(_KEEP, End.UNRESOLVED),
+    (Step.DECIDE, StepResult.STALE): Transition(_DERIVE, Step.CATCH_UP),
+    (Step.SEND, StepResult.COMMITTED): Transition(_KEEP, Step.RECORD),
+    (Step.SEND, StepResult.CONFLICT): _back_off(_DERIVE),
+    (Step.SEND, StepResult.STALE): Transition(_DERIVE, Step.CATCH_UP),
+    (Step.SEND, StepResult.REGRESSED): Transition(_KEEP, End.FAULT),
+    (Step.SEND, StepResult.UNKNOWN): _back_off(_HOLD),
+    (Step.SEND, StepResult.IN_FLIGHT): _back_off(_HOLD),
+    (Step.SEND, StepResult.TAKEN): Transition(_HOLD, Step.VERIFY),
+    (Step.SEND, StepResult.NOT_SENT): _back_off(_HOLD),
+    (Step.SEND, StepResult.BUSY): _back_off(_HOLD),
+    (Step.SEND, StepResult.MISSING): Transition(_HOLD, Step.CATCH_UP),
+    (Step.SEND, StepResult.CLOSED): Transition(_KEEP, End.FAULT),
+    (Step.SEND, StepResult.WRITE_REJECTED): Transition(_KEEP, End.FAULT),
+    (Step.SEND, StepResult.OUT_OF_TIME): Transition(_KEEP, End.GIVE_UP),
+    (Step.RECORD, StepResult.RECORDED): Transition(_KEEP, End.DONE),
+    (Step.RECORD, StepResult.WRONG_VERSION): Transition(_KEEP, End.FAULT),
+    (Step.VERIFY, StepResult.OWN_EVENT): Transition(_KEEP, Step.RESOLVE),
+    (Step.VERIFY, StepResult.OTHER_FINGERPRINT): Transition(_KEEP, End.KEY_REUSED),
+    (Step.VERIFY, StepResult.OTHER_REQUEST): _back_off(_DERIVE),
+    (Step.VERIFY, StepResult.UNWRITTEN): Transition(_KEEP, End.UNRESOLVED),
+    (Step.VERIFY, StepResult.READ_FAILED): _back_off(
+        _HOLD, back_to=Step.VERIFY, otherwise=End.UNRESOLVED
+    ),
+    (Step.VERIFY, StepResult.BROKEN): Transition(_KEEP, End.FAULT),
+    (Step.RESOLVE, StepResult.RESOLVED): Transition(_KEEP, End.DONE),
+    (Step.RESOLVE, StepResult.OTHER_FINGERPRINT): Transition(_KEEP, End.KEY_REUSED),
+    (Step.RESOLVE, StepResult.BROKEN): Transition(_KEEP, End.FAULT),
+    (Step.RESOLVE, StepResult.BEHIND): _back_off(
+        _KEEP, back_to=Step.RESOLVE, otherwise=End.UNRESOLVED_APPLIED
+    ),
 }
 """The transition for every possible result of every step."""
 
 
-def when_giving_up(obstacle: Saw, *, is_in_doubt: bool) -> End:
+def choose_final_state(last_failure: StepResult, *, is_outcome_unknown: bool) -> End:
     """Return the terminal state for a call that has no attempts or no time left (rule S18).
 
     Args:
         obstacle: The result of the last failed read or write.
         is_in_doubt: Whether an attempt, or a delayed duplicate of one, may still commit.
     """
-    if is_in_doubt:
+    if is_outcome_unknown:
         return End.UNRESOLVED
-    if obstacle in (Saw.NOT_SENT, Saw.BUSY, Saw.READ_FAILED):
+    if last_failure in (StepResult.NOT_SENT, StepResult.BUSY, StepResult.READ_FAILED):
         return End.UNAVAILABLE
     return End.CONFLICTED
 
@@ -209,15 +213,17 @@ class Attempt(NamedTuple):
     """The expected version of each part, from that attempt's own catch-up (rule S9)."""
 
 
-class Weighed(StrEnum):
+class AttemptStatus(StrEnum):
     """What the visible events prove about an attempt with an unknown outcome."""
 
     LIVE = "live"
     DEAD = "dead"
-    ASK_OWNER = "ask owner"
+    CONTESTED = "contested"
 
 
-def weigh(attempt: Attempt, views: Seq[View[Any]]) -> tuple[Weighed, tuple[int, ...]]:
+def classify_attempt(
+    attempt: Attempt, views: Seq[View[Any]]
+) -> tuple[AttemptStatus, tuple[int, ...]]:
     """Classify an attempt with an unknown outcome, after a catch-up that did not find it.
 
     The attempt can only commit at its expected version plus one. If the service's visible sequence
@@ -225,17 +231,17 @@ def weigh(attempt: Attempt, views: Seq[View[Any]]) -> tuple[Weighed, tuple[int, 
     beyond the expected version proves that another write took the position.
 
     Returns:
-        The status and, for ASK_OWNER, the indexes of the parts to look up.
+        The status and, for CONTESTED, the indexes of the parts to look up.
     """
     contested = tuple(
         index for index, view in enumerate(views) if view.client_seq >= attempt.client_seqs[index]
     )
     if contested:
-        return Weighed.ASK_OWNER, contested
-    return (Weighed.LIVE if can_land(attempt, views) else Weighed.DEAD), ()
+        return AttemptStatus.CONTESTED, contested
+    return (AttemptStatus.LIVE if can_commit(attempt, views) else AttemptStatus.DEAD), ()
 
 
-def can_land(attempt: Attempt, views: Seq[View[Any]]) -> bool:
+def can_commit(attempt: Attempt, views: Seq[View[Any]]) -> bool:
     """Return True unless a read has shown a version above one of the attempt's expected versions."""
     return all(view.version <= guard for view, guard in zip(views, attempt.guards, strict=True))
 
@@ -258,7 +264,7 @@ def is_behind(view: View[Any], version: int) -> bool:
     return view.version < version
 
 
-def is_doubtful(error: VersionConflictError, views: Seq[View[Any]]) -> bool:
+def suggests_deletion(error: VersionConflictError, views: Seq[View[Any]]) -> bool:
     """Return True if a conflict reports a version above 0 although a target appeared not to exist.
 
     The aggregate was then either written since the read, or deleted.
@@ -266,7 +272,7 @@ def is_doubtful(error: VersionConflictError, views: Seq[View[Any]]) -> bool:
     return error.actual != 0 and any(view.version == 0 for view in views)
 
 
-def after_write(error: LandedError) -> Saw:
+def after_write(error: LandedError) -> StepResult:
     """Classify the error of a write.
 
     An error with an unknown outcome is never treated as a rejection.
@@ -278,29 +284,29 @@ def after_write(error: LandedError) -> Saw:
                 and error.expected is not None
                 and error.actual < error.expected
             )
-            return Saw.REGRESSED if is_below else Saw.CONFLICT
+            return StepResult.REGRESSED if is_below else StepResult.CONFLICT
         case SequenceTakenError():
-            return Saw.TAKEN
+            return StepResult.TAKEN
         case SequenceInFlightError():
-            return Saw.IN_FLIGHT
+            return StepResult.IN_FLIGHT
         case AggregateMissingError() | AggregateClosedError():
-            return Saw.MISSING
+            return StepResult.MISSING
         case StorageError():
-            return Saw.BUSY if error.is_outcome_known else Saw.UNKNOWN
+            return StepResult.BUSY if error.is_outcome_known else StepResult.UNKNOWN
         case NotLeaderError() | PoolUnavailableError():
-            return Saw.NOT_SENT
+            return StepResult.NOT_SENT
         case _:
             pass
     if error.outcome is Outcome.UNKNOWN:
-        return Saw.UNKNOWN
+        return StepResult.UNKNOWN
     if error.move is RetryAction.GIVE_UP:
-        return Saw.REFUSED
-    return Saw.NOT_SENT if error.outcome is Outcome.NOT_SENT else Saw.BUSY
+        return StepResult.WRITE_REJECTED
+    return StepResult.NOT_SENT if error.outcome is Outcome.NOT_SENT else StepResult.BUSY
 
 
-def after_read(error: LandedError) -> Saw:
+def after_read(error: LandedError) -> StepResult:
     """Classify the error of a read as transient (READ_FAILED) or permanent (BROKEN)."""
     is_transient = error.outcome is Outcome.UNKNOWN or error.move is not RetryAction.GIVE_UP
     if is_transient or isinstance(error, StorageError | PoolUnavailableError):
-        return Saw.READ_FAILED
-    return Saw.BROKEN
+        return StepResult.READ_FAILED
+    return StepResult.BROKEN

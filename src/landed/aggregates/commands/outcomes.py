@@ -170,7 +170,7 @@ class FaultKind(StrEnum):
     """Events were trimmed before they were folded, and no snapshot replaces them."""
     UNDECODABLE = "event_undecodable"
     """The domain cannot decode a stored event."""
-    REFUSED = "write_refused"
+    REJECTED = "write_rejected"
     """The log permanently rejected the request. ``Fault.code`` gives the reason."""
 
 

@@ -48,7 +48,7 @@ class Unwritten:
 Owner = OwnEvent | ForeignEvent | Unwritten
 
 
-async def who_owns(
+async def find_owner(
     read_page: ReadPage,
     key: AggregateKey,
     *,
@@ -70,7 +70,7 @@ async def who_owns(
     )
     is_written = False
 
-    def look(batch: Batch) -> OwnEvent | None:
+    def match_batch(batch: Batch) -> OwnEvent | None:
         nonlocal is_written
         if batch.client_id != client_id:
             return None
@@ -82,7 +82,7 @@ async def who_owns(
                 return OwnEvent(batch.version, fingerprint_in(batch.events, event_id, key, domain))
         return None
 
-    ours = await _first(read_page, Read(key, filters), look)
+    ours = await _first(read_page, Read(key, filters), match_batch)
     if ours is not None:
         return ours
     return ForeignEvent() if is_written else Unwritten()
@@ -107,17 +107,19 @@ async def find_request(
     only_id = next(iter(client_ids)) if len(client_ids) == 1 else None  # a read filters by one id
     filters = ReadFilters(include_client=only_id, min_server_ms=max(0, since_ms - SCAN_SLACK_MS))
 
-    def look(batch: Batch) -> OwnEvent | None:
+    def match_batch(batch: Batch) -> OwnEvent | None:
         if batch.client_id in client_ids and any(
             event.event_id == event_id for event in batch.events
         ):
             return OwnEvent(batch.version, fingerprint_in(batch.events, event_id, key, domain))
         return None
 
-    return await _first(read_page, Read(key, filters), look)
+    return await _first(read_page, Read(key, filters), match_batch)
 
 
-async def _first(read_page: ReadPage, read: Read, look: Callable[[Batch], T | None]) -> T | None:
+async def _first(
+    read_page: ReadPage, read: Read, match_batch: Callable[[Batch], T | None]
+) -> T | None:
     """Return the first match in the pages of a read, or None if no visible batch matches.
 
     After a trim, the read restarts from the first remaining version. It restarts only once, so that
@@ -136,7 +138,7 @@ async def _first(read_page: ReadPage, read: Read, look: Callable[[Batch], T | No
             read = _from(read, trimmed.first_version)
             continue
         for batch in page.batches:
-            found = look(batch)
+            found = match_batch(batch)
             if found is not None:
                 return found
         if page.next_version is None:

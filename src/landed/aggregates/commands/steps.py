@@ -9,25 +9,25 @@ from collections.abc import Awaitable, Callable
 from collections.abc import Sequence as Seq
 from typing import Any, Final, TypeVar
 
-from landed.aggregates.commands.catch_up import CannotFold, catch_up, is_other_wish
+from landed.aggregates.commands.catch_up import CannotFold, catch_up, is_different_command
 from landed.aggregates.commands.command import Accept, Reject
 from landed.aggregates.commands.execution import Execution
 from landed.aggregates.commands.failures import read_failed, write_failed
 from landed.aggregates.commands.moves import (
-    At,
     Attempt,
-    Saw,
-    Weighed,
-    can_land,
+    AttemptStatus,
+    Step,
+    StepResult,
+    can_commit,
+    classify_attempt,
     is_behind,
     next_seq,
     next_versions,
-    weigh,
 )
 from landed.aggregates.commands.outcomes import FaultKind
-from landed.aggregates.commands.ownership import ForeignEvent, OwnEvent, find_request, who_owns
+from landed.aggregates.commands.ownership import ForeignEvent, OwnEvent, find_owner, find_request
 from landed.aggregates.projections.fold import fingerprint_in
-from landed.aggregates.projections.interface import Advance, AnswerToKeep, RecordedAnswer
+from landed.aggregates.projections.interface import Advance, RecordedResult, ResultEntry
 from landed.log.errors import AggregateMissingError
 from landed.log.rules import Event, Part, Write
 from landed.shared.errors import LandedError, StorageError
@@ -37,23 +37,28 @@ S = TypeVar("S")
 R = TypeVar("R")
 
 # These aliases exist because an enum member lookup costs as much as a step.
-_WELL_FORMED: Final = Saw.WELL_FORMED
-_NO_HIT: Final = Saw.NO_HIT
-_CLEAR: Final = Saw.CLEAR
-_ACCEPTED: Final = Saw.ACCEPTED
-_LANDED: Final = Saw.LANDED
-_KEPT: Final = Saw.KEPT
+_WELL_FORMED: Final = StepResult.WELL_FORMED
+_NO_HIT: Final = StepResult.NO_HIT
+_CLEAR: Final = StepResult.CLEAR
+_ACCEPTED: Final = StepResult.ACCEPTED
+_COMMITTED: Final = StepResult.COMMITTED
+_RECORDED: Final = StepResult.RECORDED
 
-_MAY_BE_STALE: Final = (Saw.CONFLICT, Saw.TAKEN, Saw.MISSING, Saw.REFUSED)
+_MAY_BE_STALE: Final = (
+    StepResult.CONFLICT,
+    StepResult.TAKEN,
+    StepResult.MISSING,
+    StepResult.WRITE_REJECTED,
+)
 """Rejections that a write based on stale states can cause."""
-_REVERSIBLE: Final = (Saw.CONFLICT, Saw.IN_FLIGHT, Saw.MISSING)
+_REVERSIBLE: Final = (StepResult.CONFLICT, StepResult.IN_FLIGHT, StepResult.MISSING)
 """Rejections that may be caused by a write that is not durable yet (rule S18)."""
 
 _tuple_new = tuple.__new__
 """Builds named tuples on the hot path, at a third of the constructor's cost."""
 
 
-async def enter(call: Execution[S, R]) -> Saw:
+async def enter(call: Execution[S, R]) -> StepResult:
     """Validate the command and acquire the locks on its targets."""
     command = call.command
     call.rejection = command.malformed
@@ -63,44 +68,46 @@ async def enter(call: Execution[S, R]) -> Saw:
             "same_target", "The targets of a command must be distinct aggregates."
         )
     if call.rejection is not None:
-        return Saw.MALFORMED
-    if call.turns.take_free(targets):
-        call.turn = targets
+        return StepResult.MALFORMED
+    if call.locks.try_acquire(targets):
+        call.held_locks = targets
         return _WELL_FORMED
     left_s = call.reader.deadline_at - call.reader.now()
-    turn = await call.turns.take(targets, timeout_s=left_s)
-    if turn is None:
+    held_locks = await call.locks.acquire(targets, timeout_s=left_s)
+    if held_locks is None:
         call.detail = "The deadline passed while waiting for other commands on the same aggregates."
-        return Saw.OUT_OF_TIME
-    call.turn = turn
+        return StepResult.OUT_OF_TIME
+    call.held_locks = held_locks
     return _WELL_FORMED
 
 
-async def catch_up_all(call: Execution[S, R]) -> Saw:
+async def catch_up_all(call: Execution[S, R]) -> StepResult:
     """Catch up on every target, checking before and after whether the request is already committed."""
     reader, targets = call.reader, call.command.targets
     call.broken = None
     try:
         call.views = await reader.projection.load(targets, call.event_id, reader.domain)
-        saw = _recognise(call)
-        if saw is not _NO_HIT:
-            return saw
+        result = _recognize(call)
+        if result is not _NO_HIT:
+            return result
         if not call.known_log.is_known:
-            await call.known_log.ask(reader, reader.projection)
+            await call.known_log.verify(reader, reader.projection)
             # Another call may have folded the request meanwhile, so check before reading past it.
             call.views = await reader.projection.load(targets, call.event_id, reader.domain)
-            saw = _recognise(call)
-            if saw is not _NO_HIT:
-                return saw
-        if call.may_rest:
+            result = _recognize(call)
+            if result is not _NO_HIT:
+                return result
+        if call.may_skip_read:
             # Skip the read. If a newer event exists, including this request's own, the expected
             # version makes the log reject the write, and the next attempt reads it.
-            call.may_rest = False
+            call.may_skip_read = False
             if call.policy.scan_horizon_s is None and all(view.version for view in call.views):
-                return _look_for_other_writer(call)
+                return _check_other_writer(call)
         call.is_fresh = True
         for index, view in enumerate(call.views):
-            caught_up = await catch_up(reader, view, call.event_id, is_doubted=call.is_doubted)
+            caught_up = await catch_up(
+                reader, view, call.event_id, verify_missing=call.verify_missing
+            )
             if caught_up is view:
                 # There are no new events, and this view was already checked.
                 continue
@@ -109,58 +116,58 @@ async def catch_up_all(call: Execution[S, R]) -> Saw:
                 call.broken = caught_up
                 continue
             call.views = (*call.views[:index], caught_up, *call.views[index + 1 :])
-            if caught_up.own_answer is not None:
-                return _recognise(call)
+            if caught_up.own_result is not None:
+                return _recognize(call)
         if call.broken is not None:
-            return Saw.BROKEN
+            return StepResult.BROKEN
         if call.policy.scan_horizon_s is not None and not call.has_scanned:
-            saw = await _scan(call, call.policy.scan_horizon_s)
-            if saw is not _NO_HIT:
-                return saw
+            result = await _scan(call, call.policy.scan_horizon_s)
+            if result is not _NO_HIT:
+                return result
     except LandedError as error:
         return read_failed(call, error)
-    return _look_for_other_writer(call)
+    return _check_other_writer(call)
 
 
-async def judge(call: Execution[S, R]) -> Saw:
+async def evaluate(call: Execution[S, R]) -> StepResult:
     """Determine whether each attempt with an unknown outcome can still commit."""
     if call.rejected:
-        call.rejected = tuple([one for one in call.rejected if can_land(one, call.views)])
+        call.rejected = tuple([one for one in call.rejected if can_commit(one, call.views)])
     if not call.unknown:
-        return Saw.LAST_LOOK if call.is_last_look else _CLEAR
+        return StepResult.FINAL_CHECK if call.is_final_check else _CLEAR
     live = []
     for attempt in call.unknown:
-        weighed, parts = weigh(attempt, call.views)
-        if weighed is Weighed.LIVE:
+        status, parts = classify_attempt(attempt, call.views)
+        if status is AttemptStatus.LIVE:
             live.append(attempt)
-        elif weighed is Weighed.ASK_OWNER:
-            saw = await _ask_owners(call, attempt, parts)
-            if saw is not Saw.SIBLING:
-                return saw
+        elif status is AttemptStatus.CONTESTED:
+            result = await _find_owners(call, attempt, parts)
+            if result is not StepResult.OTHER_REQUEST:
+                return result
     call.unknown = tuple(live)
-    if call.is_last_look:
-        return Saw.LAST_LOOK
-    return Saw.LIVE if live else Saw.DEAD
+    if call.is_final_check:
+        return StepResult.FINAL_CHECK
+    return StepResult.LIVE if live else StepResult.DEAD
 
 
-async def decide(call: Execution[S, R]) -> Saw:
+async def decide(call: Execution[S, R]) -> StepResult:
     """Run the command's business rules and build the write."""
     try:
         return _decide(call)
     except Exception:
         if call.is_fresh:
             raise
-        return Saw.STALE  # a stale state may lack something that the request refers to
+        return StepResult.STALE  # a stale state may lack something that the request refers to
 
 
-def _decide(call: Execution[S, R]) -> Saw:
+def _decide(call: Execution[S, R]) -> StepResult:
     command, views = call.command, call.views
     decision = command.decide(tuple([view.state for view in views]))
     if isinstance(decision, Reject):
         if not call.is_fresh:
-            return Saw.STALE
+            return StepResult.STALE
         call.rejection = decision
-        return Saw.REJECTED_IN_DOUBT if call.may_land else Saw.REJECTED
+        return StepResult.REJECTED_WHILE_UNKNOWN if call.may_commit else StepResult.REJECTED
     _check_shape(decision, len(views))
     if call.is_deriving:
         client_seqs = tuple([next_seq(view) for view in views])
@@ -189,31 +196,31 @@ def _decide(call: Execution[S, R]) -> Saw:
     return _ACCEPTED
 
 
-async def send(call: Execution[S, R]) -> Saw:
+async def send(call: Execution[S, R]) -> StepResult:
     """Send the write once, without retrying."""
     assert call.write is not None
     timeout_s = call.reader.timeout_s()
     if timeout_s <= 0:
-        return Saw.OUT_OF_TIME
+        return StepResult.OUT_OF_TIME
     try:
-        landed = await call.reader.log.write(call.write, timeout_s=timeout_s)
+        written = await call.reader.log.write(call.write, timeout_s=timeout_s)
     except LandedError as error:
         call.last_sent = write_failed(call, error)
-        saw = call.last_sent
-        if not call.is_fresh and saw in _MAY_BE_STALE:
-            saw = Saw.STALE
-        elif saw is Saw.REGRESSED:
-            saw = await _why_below(call)
-        is_reversible = saw is Saw.CONFLICT or call.last_sent in _REVERSIBLE
+        result = call.last_sent
+        if not call.is_fresh and result in _MAY_BE_STALE:
+            result = StepResult.STALE
+        elif result is StepResult.REGRESSED:
+            result = await _classify_lower_version(call)
+        is_reversible = result is StepResult.CONFLICT or call.last_sent in _REVERSIBLE
         if is_reversible and call.attempt not in call.rejected:
             call.rejected = (*call.rejected, call.attempt)
-        return saw
-    call.versions = landed.versions
-    call.is_landed = True
-    return _LANDED
+        return result
+    call.versions = written.versions
+    call.is_committed = True
+    return _COMMITTED
 
 
-async def record(call: Execution[S, R]) -> Saw:
+async def record(call: Execution[S, R]) -> StepResult:
     """Store the result and advance the projection, atomically for all targets.
 
     A projection failure does not affect the caller. The event is in the log, and the next catch-up
@@ -226,11 +233,11 @@ async def record(call: Execution[S, R]) -> Saw:
     steps: list[Advance[S]] = []
     for index, part in enumerate(call.write.parts):
         state, version = call.next_states[index], versions[index]
-        answered: RecordedAnswer[S] = _tuple_new(
-            RecordedAnswer, (state, version, fingerprint, True, None)
+        recorded: RecordedResult[S] = _tuple_new(
+            RecordedResult, (state, version, fingerprint, True, None)
         )
-        call.answers[index] = answered
-        entry = _tuple_new(AnswerToKeep, (call.event_id, answered, life_ms))
+        call.recorded_results[index] = recorded
+        entry = _tuple_new(ResultEntry, (call.event_id, recorded, life_ms))
         base, newest_ms = call.attempt.guards[index], call.views[index].newest_ms
         client_seq = part.events[-1].client_seq
         step = (part.key, base, state, version, client_seq, newest_ms, (entry,))
@@ -246,100 +253,102 @@ async def record(call: Execution[S, R]) -> Saw:
             FaultKind.REGRESSED,
             (f"The write was committed at versions {versions} instead of the expected {expected}."),
         )
-        return Saw.ASTRAY
-    return _KEPT
+        return StepResult.WRONG_VERSION
+    return _RECORDED
 
 
-async def verify(call: Execution[S, R]) -> Saw:
+async def verify(call: Execution[S, R]) -> StepResult:
     """Look up which events hold the client sequences of the rejected attempt (rule S20)."""
-    saw = await _ask_owners(call, call.attempt, tuple(range(len(call.attempt.client_seqs))))
-    if saw is Saw.UNWRITTEN:
+    result = await _find_owners(call, call.attempt, tuple(range(len(call.attempt.client_seqs))))
+    if result is StepResult.UNWRITTEN:
         await _raise_floors(call)
-    return saw
+    return result
 
 
-async def settle(call: Execution[S, R]) -> Saw:
+async def resolve(call: Execution[S, R]) -> StepResult:
     """Find or rebuild the result of a request that is known to be committed.
 
     Each target without a result is caught up again, because its view may predate the commit.
     """
-    call.is_landed = True
+    call.is_committed = True
     reader = call.reader
     try:
         for index, key in enumerate(call.command.targets):
-            if call.answers[index] is not None:
+            if call.recorded_results[index] is not None:
                 continue
             (view,) = await reader.projection.load((key,), call.event_id, reader.domain)
-            if view.own_answer is None:
+            if view.own_result is None:
                 # The aggregate is known to have been written, so always verify "not found".
-                caught_up = await catch_up(reader, view, call.event_id, is_doubted=True)
+                caught_up = await catch_up(reader, view, call.event_id, verify_missing=True)
                 if isinstance(caught_up, CannotFold):
                     call.broken = caught_up
-                    return Saw.BROKEN
+                    return StepResult.BROKEN
                 view = caught_up
-            answered = view.own_answer
-            if answered is None:
-                version = call.landed_at.get(index, 1)
+            recorded = view.own_result
+            if recorded is None:
+                version = call.committed_at.get(index, 1)
                 if is_behind(view, version):
                     call.detail = (
                         f"Version {version} of aggregate {key} is committed but not readable yet."
                     )
-                    return Saw.BEHIND
-                answered = RecordedAnswer(view.state, view.version, None, is_exact=False)
-            elif is_other_wish(answered.fingerprint, call.command.fingerprint):
-                return Saw.OTHER_FINGERPRINT
-            call.answers[index] = answered
+                    return StepResult.BEHIND
+                recorded = RecordedResult(view.state, view.version, None, is_exact=False)
+            elif is_different_command(recorded.fingerprint, call.command.fingerprint):
+                return StepResult.OTHER_FINGERPRINT
+            call.recorded_results[index] = recorded
     except LandedError as error:
-        saw = read_failed(call, error)
-        return Saw.BEHIND if saw is Saw.READ_FAILED else saw
-    return Saw.ANSWERED
+        result = read_failed(call, error)
+        return StepResult.BEHIND if result is StepResult.READ_FAILED else result
+    return StepResult.RESOLVED
 
 
-STEPS: Final[dict[At, Callable[[Execution[Any, Any]], Awaitable[Saw]]]] = {
-    At.ENTER: enter,
-    At.CATCH_UP: catch_up_all,
-    At.JUDGE: judge,
-    At.DECIDE: decide,
-    At.SEND: send,
-    At.RECORD: record,
-    At.VERIFY: verify,
-    At.SETTLE: settle,
+STEPS: Final[dict[Step, Callable[[Execution[Any, Any]], Awaitable[StepResult]]]] = {
+    Step.ENTER: enter,
+    Step.CATCH_UP: catch_up_all,
+    Step.EVALUATE: evaluate,
+    Step.DECIDE: decide,
+    Step.SEND: send,
+    Step.RECORD: record,
+    Step.VERIFY: verify,
+    Step.RESOLVE: resolve,
 }
 
 
-def _recognise(call: Execution[S, R]) -> Saw:
+def _recognize(call: Execution[S, R]) -> StepResult:
     """Check whether the views hold this request's result, for all targets or for some."""
-    call.answers = [view.own_answer for view in call.views]
-    if call.answers.count(None) == len(call.answers):
+    call.recorded_results = [view.own_result for view in call.views]
+    if call.recorded_results.count(None) == len(call.recorded_results):
         return _NO_HIT
-    known = [answered for answered in call.answers if answered is not None]
-    if any(is_other_wish(answered.fingerprint, call.command.fingerprint) for answered in known):
-        return Saw.OTHER_FINGERPRINT
-    return Saw.HIT if len(known) == len(call.answers) else Saw.PARTIAL_HIT
+    known = [recorded for recorded in call.recorded_results if recorded is not None]
+    if any(
+        is_different_command(recorded.fingerprint, call.command.fingerprint) for recorded in known
+    ):
+        return StepResult.OTHER_FINGERPRINT
+    return StepResult.HIT if len(known) == len(call.recorded_results) else StepResult.PARTIAL_HIT
 
 
-def _look_for_other_writer(call: Execution[S, R]) -> Saw:
+def _check_other_writer(call: Execution[S, R]) -> StepResult:
     """Check whether this request was written under a client id that is not configured.
 
     Another service may use the same key for a different command. An identical command was more
     likely written by a replica of this service that already has a new client id.
     """
     for view in call.views:
-        answered = view.answered
-        if answered is None or answered.other_writer is None:
+        recorded = view.recorded
+        if recorded is None or recorded.other_writer is None:
             continue
-        if not is_other_wish(answered.fingerprint, call.command.fingerprint):
+        if not is_different_command(recorded.fingerprint, call.command.fingerprint):
             call.detail = (
                 "This request is in the log under the unknown client id "
-                f"{answered.other_writer}. If the id belongs to this service, add it to "
+                f"{recorded.other_writer}. If the id belongs to this service, add it to "
                 "other_client_ids on every replica before any replica writes under it. If "
                 "it belongs to another service, use a new idempotency key."
             )
-            return Saw.OTHER_WRITER
+            return StepResult.OTHER_WRITER
     return _NO_HIT
 
 
-async def _scan(call: Execution[S, R], horizon_s: float) -> Saw:
+async def _scan(call: Execution[S, R], horizon_s: float) -> StepResult:
     """Scan the log for a request whose stored result has expired."""
     reader = call.reader
     views = list(call.views)
@@ -359,11 +368,11 @@ async def _scan(call: Execution[S, R], horizon_s: float) -> Saw:
         if is_behind(view, found.version):
             # It was committed after this attempt's catch-up, so the view is too old.
             call.has_scanned = True
-            call.landed_at = {**call.landed_at, index: found.version}
-            is_other = is_other_wish(found.fingerprint, call.command.fingerprint)
-            return Saw.OTHER_FINGERPRINT if is_other else Saw.PARTIAL_HIT
-        answered = RecordedAnswer(view.state, view.version, found.fingerprint, is_exact=False)
-        entry = AnswerToKeep(call.event_id, answered, call.policy.life_ms)
+            call.committed_at = {**call.committed_at, index: found.version}
+            is_other = is_different_command(found.fingerprint, call.command.fingerprint)
+            return StepResult.OTHER_FINGERPRINT if is_other else StepResult.PARTIAL_HIT
+        recorded = RecordedResult(view.state, view.version, found.fingerprint, is_exact=False)
+        entry = ResultEntry(call.event_id, recorded, call.policy.life_ms)
         await reader.projection.advance(
             Advance(
                 view.key,
@@ -375,13 +384,15 @@ async def _scan(call: Execution[S, R], horizon_s: float) -> Saw:
                 (entry,),
             )
         )
-        views[index] = view._replace(answered=answered)
+        views[index] = view._replace(recorded=recorded)
     call.has_scanned = True
     call.views = tuple(views)
-    return _recognise(call)
+    return _recognize(call)
 
 
-async def _ask_owners(call: Execution[S, R], attempt: Attempt, parts: tuple[int, ...]) -> Saw:
+async def _find_owners(
+    call: Execution[S, R], attempt: Attempt, parts: tuple[int, ...]
+) -> StepResult:
     """Look up the owner of each part's sequence.
 
     One event of this request proves that the whole write committed. One event of another request
@@ -390,7 +401,7 @@ async def _ask_owners(call: Execution[S, R], attempt: Attempt, parts: tuple[int,
     is_sibling = False
     try:
         for index in parts:
-            owner = await who_owns(
+            owner = await find_owner(
                 call.reader.page,
                 call.command.targets[index],
                 client_seq=attempt.client_seqs[index],
@@ -399,20 +410,23 @@ async def _ask_owners(call: Execution[S, R], attempt: Attempt, parts: tuple[int,
                 domain=call.reader.domain,
             )
             if isinstance(owner, OwnEvent):
-                call.note("loop.asked_owner", {"event_id": call.event_id, "owner": "ours"})
-                call.landed_at = {**call.landed_at, index: owner.version}
-                if is_other_wish(owner.fingerprint, call.command.fingerprint):
-                    return Saw.OTHER_FINGERPRINT
-                return Saw.OURS
+                call.note(
+                    "loop.asked_owner",
+                    {"event_id": call.event_id, "owner": StepResult.OWN_EVENT.value},
+                )
+                call.committed_at = {**call.committed_at, index: owner.version}
+                if is_different_command(owner.fingerprint, call.command.fingerprint):
+                    return StepResult.OTHER_FINGERPRINT
+                return StepResult.OWN_EVENT
             is_sibling = is_sibling or isinstance(owner, ForeignEvent)
     except LandedError as error:
         return read_failed(call, error)
-    saw = Saw.SIBLING if is_sibling else Saw.UNWRITTEN
-    call.note("loop.asked_owner", {"event_id": call.event_id, "owner": saw.value})
-    return saw
+    result = StepResult.OTHER_REQUEST if is_sibling else StepResult.UNWRITTEN
+    call.note("loop.asked_owner", {"event_id": call.event_id, "owner": result.value})
+    return result
 
 
-async def _why_below(call: Execution[S, R]) -> Saw:
+async def _classify_lower_version(call: Execution[S, R]) -> StepResult:
     """Classify a conflict whose actual version is below the expected one.
 
     Some servers report a deleted aggregate as version 0.
@@ -423,15 +437,17 @@ async def _why_below(call: Execution[S, R]) -> Saw:
         try:
             details = await call.reader.details(view.key)
         except AggregateMissingError:
-            return Saw.REGRESSED
+            return StepResult.REGRESSED
         except LandedError:
-            return Saw.CONFLICT  # nothing was written, and the next catch-up reports the cause
+            return (
+                StepResult.CONFLICT
+            )  # nothing was written, and the next catch-up reports the cause
         if details.is_deleted:
             call.broken = CannotFold(FaultKind.CLOSED, f"Aggregate {view.key} is deleted.")
-            return Saw.CLOSED
+            return StepResult.CLOSED
         if details.version < view.version:
-            return Saw.REGRESSED
-    return Saw.CONFLICT  # a delete that was accepted and is not visible yet
+            return StepResult.REGRESSED
+    return StepResult.CONFLICT  # a delete that was accepted and is not visible yet
 
 
 async def _raise_floors(call: Execution[S, R]) -> None:
@@ -465,11 +481,11 @@ def _check_fingerprint(call: Execution[S, R], events: Seq[Event], key: Aggregate
     Otherwise this process would recognize a retry, but replicas that read the events from the log
     would reject it as a reused key.
     """
-    domain, wished = call.reader.domain, call.command.fingerprint
-    told = fingerprint_in(events, call.event_id, key, domain)
-    if told is not None and told != wished:
+    domain, expected = call.reader.domain, call.command.fingerprint
+    derived = fingerprint_in(events, call.event_id, key, domain)
+    if derived is not None and derived != expected:
         raise ValueError(
-            f"The write was not sent. The command's fingerprint is {wished!r}, but "
-            f"{type(domain).__name__}.fingerprint_of returns {told!r} for its event. Build "
+            f"The write was not sent. The command's fingerprint is {expected!r}, but "
+            f"{type(domain).__name__}.fingerprint_of returns {derived!r} for its event. Build "
             "both from the same operation and parts, in the same order."
         )

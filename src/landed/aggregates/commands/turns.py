@@ -13,13 +13,13 @@ from typing import Final
 
 from landed.shared.ids import AggregateKey
 
-Turn = Sequence[AggregateKey]
+HeldLocks = Sequence[AggregateKey]
 """The aggregates whose locks a command holds."""
 
-NO_TURN: Final[Turn] = ()
+NO_LOCKS: Final[HeldLocks] = ()
 
 
-class Turns:
+class AggregateLocks:
     """First-in, first-out locks, one for each aggregate that is in use."""
 
     def __init__(self) -> None:
@@ -29,7 +29,7 @@ class Turns:
         None means locked without waiters.
         """
 
-    def take_free(self, keys: Sequence[AggregateKey]) -> bool:
+    def try_acquire(self, keys: Sequence[AggregateKey]) -> bool:
         """Acquire all the locks if they are all free, and return whether they were acquired."""
         waiting = self._waiting
         for key in keys:
@@ -39,33 +39,33 @@ class Turns:
             waiting[key.packed] = None
         return True
 
-    async def take(self, keys: Iterable[AggregateKey], *, timeout_s: float) -> Turn | None:
+    async def acquire(self, keys: Iterable[AggregateKey], *, timeout_s: float) -> HeldLocks | None:
         """Acquire the locks on all aggregates, in key order to prevent deadlocks.
 
         Returns:
             The keys to release afterwards, or None on timeout, in which case no lock is held.
         """
         wanted = sorted(set(keys))
-        if self.take_free(wanted):
+        if self.try_acquire(wanted):
             return wanted
         held: list[AggregateKey] = []
         try:
             async with asyncio.timeout(timeout_s):
                 for key in wanted:
-                    if not self.take_free((key,)):
+                    if not self.try_acquire((key,)):
                         await self._wait(key)
                     held.append(key)
         except TimeoutError:
-            self.end(held)
+            self.release(held)
             return None
         except asyncio.CancelledError:
-            self.end(held)
+            self.release(held)
             raise
         return held
 
-    def end(self, turn: Turn) -> None:
+    def release(self, held_locks: HeldLocks) -> None:
         """Release the locks and wake the next waiter of each."""
-        for key in turn:
+        for key in held_locks:
             queue = self._waiting[key.packed]
             while queue:
                 following = queue.popleft()
@@ -85,5 +85,5 @@ class Turns:
             await following
         except asyncio.CancelledError:
             if not following.cancelled():  # the lock was granted just before the cancellation
-                self.end((key,))
+                self.release((key,))
             raise

@@ -9,10 +9,10 @@ from landed.aggregates.projections.fold import (
 )
 from landed.aggregates.projections.interface import (
     Advance,
-    AnswerToKeep,
     Domain,
     Projection,
-    RecordedAnswer,
+    RecordedResult,
+    ResultEntry,
     SnapshotDomain,
     View,
 )
@@ -21,13 +21,13 @@ from landed.aggregates.projections.memory import AGGREGATES_MAX, MemoryProjectio
 __all__ = [
     "AGGREGATES_MAX",
     "Advance",
-    "AnswerToKeep",
     "Domain",
     "Folded",
     "MemoryProjection",
     "OwnWrites",
     "Projection",
-    "RecordedAnswer",
+    "RecordedResult",
+    "ResultEntry",
     "SnapshotDomain",
     "VersionGap",
     "View",

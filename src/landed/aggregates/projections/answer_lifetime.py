@@ -8,15 +8,15 @@ from __future__ import annotations
 
 from typing import Generic, NamedTuple, TypeVar
 
-from landed.aggregates.projections.interface import RecordedAnswer
+from landed.aggregates.projections.interface import RecordedResult
 
 S = TypeVar("S")
 
 
-class ExpiringAnswer(NamedTuple, Generic[S]):
+class ExpiringResult(NamedTuple, Generic[S]):
     """A stored result and its expiry time on the projection's monotonic clock."""
 
-    answered: RecordedAnswer[S]
+    recorded: RecordedResult[S]
     expires_at_ms: float
 
 
@@ -30,13 +30,13 @@ def life_left_ms(*, batch_ms: int, newest_ms: int, life_ms: float) -> float:
     return life_ms - max(0, newest_ms - batch_ms)
 
 
-def merge(known: ExpiringAnswer[S], fresh: ExpiringAnswer[S]) -> ExpiringAnswer[S]:
+def merge(known: ExpiringResult[S], fresh: ExpiringResult[S]) -> ExpiringResult[S]:
     """Combine two results of one request into the preferred one, with the later expiry (rule S28)."""
     expires_at_ms = max(known.expires_at_ms, fresh.expires_at_ms)
-    return ExpiringAnswer(better(known.answered, fresh.answered), expires_at_ms)
+    return ExpiringResult(choose_result(known.recorded, fresh.recorded), expires_at_ms)
 
 
-def better(known: RecordedAnswer[S], fresh: RecordedAnswer[S]) -> RecordedAnswer[S]:
+def choose_result(known: RecordedResult[S], fresh: RecordedResult[S]) -> RecordedResult[S]:
     """Choose between two results of one request. Prefer this service's, then the higher version."""
     is_better = (fresh.other_writer is None, fresh.version) > (
         known.other_writer is None,

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Generic, NamedTuple, TypeVar
 
-from landed.aggregates.projections.answer_lifetime import better, life_left_ms
+from landed.aggregates.projections.answer_lifetime import choose_result, life_left_ms
 from landed.aggregates.projections.interface import (
     Advance,
-    AnswerToKeep,
     Domain,
-    RecordedAnswer,
+    RecordedResult,
+    ResultEntry,
     SnapshotDomain,
     View,
 )
@@ -72,43 +72,43 @@ def fold_page(
     """
     state, version, client_seq = view.state, view.version, view.client_seq
     newest_ms = max([view.newest_ms, *(batch.server_ms for batch in batches)])
-    entries: dict[EventId, AnswerToKeep[S]] = {}
-    found: RecordedAnswer[S] | None = None
+    entries: dict[EventId, ResultEntry[S]] = {}
+    found: RecordedResult[S] | None = None
     for batch in batches:
         if batch.version != version + 1:
             return VersionGap(version + 1, batch.version)
         version = batch.version
         life_ms = life_left_ms(batch_ms=batch.server_ms, newest_ms=newest_ms, life_ms=ours.life_ms)
         is_own = batch.client_id in ours.all_ids
-        is_answer = life_ms > 0 or (is_own and _has(batch, event_id))
+        has_result = life_ms > 0 or (is_own and _has(batch, event_id))
         states: dict[EventId, S] = {}
         for event in batch.events:
             state = domain.fold(state, event, view.key)
-            if is_answer and event.event_id is not None:
+            if has_result and event.event_id is not None:
                 states[event.event_id] = state
         if batch.client_id == ours.client_id:
             client_seq = max(client_seq, *(event.client_seq for event in batch.events))
-        for answered_id, after in states.items():
-            told = fingerprint_in(batch.events, answered_id, view.key, domain)
-            answered = RecordedAnswer(
+        for request_id, after in states.items():
+            derived = fingerprint_in(batch.events, request_id, view.key, domain)
+            recorded = RecordedResult(
                 after,
                 version,
-                told and bytes(told),
+                derived and bytes(derived),
                 other_writer=None if is_own else batch.client_id,
             )
-            if answered_id in entries:
-                answered = better(entries[answered_id].answered, answered)
+            if request_id in entries:
+                recorded = choose_result(entries[request_id].recorded, recorded)
             if life_ms > 0:
-                entries[answered_id] = AnswerToKeep(answered_id, answered, life_ms)
-            if answered_id == event_id:
-                found = answered if found is None else better(found, answered)
+                entries[request_id] = ResultEntry(request_id, recorded, life_ms)
+            if request_id == event_id:
+                found = recorded if found is None else choose_result(found, recorded)
     step = Advance(
         view.key, view.version, state, version, client_seq, newest_ms, tuple(entries.values())
     )
     if found is None:
-        found = view.answered
-    elif view.answered is not None:
-        found = better(view.answered, found)
+        found = view.recorded
+    elif view.recorded is not None:
+        found = choose_result(view.recorded, found)
     after_page = View(view.key, state, version, client_seq, view.client_seq_floor, newest_ms, found)
     return Folded(step, after_page)
 

@@ -51,7 +51,7 @@ class SnapshotDomain(Protocol):
         """Return True if applying only this event to the initial state yields the complete state."""
 
 
-class RecordedAnswer(NamedTuple, Generic[S]):
+class RecordedResult(NamedTuple, Generic[S]):
     """The result of a request on one aggregate, stored so that retries receive the same result."""
 
     state: S
@@ -78,21 +78,21 @@ class View(NamedTuple, Generic[S]):
     """The highest sequence that the log reported as taken, or 0."""
     newest_ms: int
     """The newest folded server time, as Unix time in milliseconds, or 0."""
-    answered: RecordedAnswer[S] | None
+    recorded: RecordedResult[S] | None
     """The unexpired result for the requested event id, from this service or another writer."""
 
     @property
-    def own_answer(self) -> RecordedAnswer[S] | None:
+    def own_result(self) -> RecordedResult[S] | None:
         """The stored result, if this service wrote the request."""
-        answered = self.answered
-        return None if answered is None or answered.other_writer is not None else answered
+        recorded = self.recorded
+        return None if recorded is None or recorded.other_writer is not None else recorded
 
 
-class AnswerToKeep(NamedTuple, Generic[S]):
+class ResultEntry(NamedTuple, Generic[S]):
     """A result to store, with its time to live."""
 
     event_id: EventId
-    answered: RecordedAnswer[S]
+    recorded: RecordedResult[S]
     life_ms: float
     """Time to live in milliseconds, measured on the projection's clock."""
 
@@ -107,7 +107,7 @@ class Advance(NamedTuple, Generic[S]):
     version: int
     client_seq: int
     newest_ms: int
-    entries: tuple[AnswerToKeep[S], ...]
+    entries: tuple[ResultEntry[S], ...]
 
 
 class Projection(Protocol[S]):
@@ -144,7 +144,7 @@ class Projection(Protocol[S]):
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
         """Record that all client sequences up to this one are taken."""
 
-    async def meet(self, *, log_id: UUID, restore_epoch: int) -> None:
+    async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
         """Bind the projection to a log, and stop using any data that came from a different log.
 
         Raises:

@@ -10,8 +10,8 @@ from collections.abc import Iterable, Sequence
 from typing import Final, Generic, TypeVar
 from uuid import UUID
 
-from landed.aggregates.projections.answer_lifetime import ExpiringAnswer, merge
-from landed.aggregates.projections.interface import Advance, AnswerToKeep, Domain, View
+from landed.aggregates.projections.answer_lifetime import ExpiringResult, merge
+from landed.aggregates.projections.interface import Advance, Domain, ResultEntry, View
 from landed.shared.clock import Clock, SystemClock
 from landed.shared.ids import AggregateKey, EventId
 
@@ -30,10 +30,10 @@ class _Aggregate(Generic[S]):
     """The cursor and the results of one aggregate. They are always evicted together."""
 
     __slots__ = (
-        "answers",
         "client_seq",
         "client_seq_floor",
         "newest_ms",
+        "recorded_results",
         "state",
         "sweep_at",
         "version",
@@ -46,19 +46,21 @@ class _Aggregate(Generic[S]):
         self.client_seq = 0
         self.client_seq_floor = 0
         self.newest_ms = 0
-        self.answers: dict[int, ExpiringAnswer[S]] = {}
+        self.recorded_results: dict[int, ExpiringResult[S]] = {}
         """Keyed by the event id as an integer, which hashes faster than a UUID."""
         self.sweep_at = _SWEEP_MIN
 
-    def keep(self, entries: Iterable[AnswerToKeep[S]], now_ms: float) -> None:
+    def store_results(self, entries: Iterable[ResultEntry[S]], now_ms: float) -> None:
         """Store results, and sweep expired ones whenever their number has doubled."""
-        for event_id, answered, life_ms in entries:
-            known = self.answers.get(event_id.int)
-            kept = _tuple_new(ExpiringAnswer, (answered, now_ms + life_ms))
-            self.answers[event_id.int] = kept if known is None else merge(known, kept)
-        if len(self.answers) >= self.sweep_at:
-            self.answers = {i: k for i, k in self.answers.items() if k.expires_at_ms > now_ms}
-            self.sweep_at = max(_SWEEP_MIN, 2 * len(self.answers))
+        for event_id, recorded, life_ms in entries:
+            known = self.recorded_results.get(event_id.int)
+            kept = _tuple_new(ExpiringResult, (recorded, now_ms + life_ms))
+            self.recorded_results[event_id.int] = kept if known is None else merge(known, kept)
+        if len(self.recorded_results) >= self.sweep_at:
+            self.recorded_results = {
+                i: k for i, k in self.recorded_results.items() if k.expires_at_ms > now_ms
+            }
+            self.sweep_at = max(_SWEEP_MIN, 2 * len(self.recorded_results))
 
     def move(self, step: Advance[S]) -> None:
         self.state = step.state
@@ -102,7 +104,7 @@ class MemoryProjection(Generic[S]):
             aggregate = self._admit(step)
         elif aggregate.version < step.base:
             return False
-        aggregate.keep(step.entries, self._clock.monotonic_ms())
+        aggregate.store_results(step.entries, self._clock.monotonic_ms())
         if step.version > aggregate.version:
             aggregate.move(step)
         return True
@@ -117,7 +119,7 @@ class MemoryProjection(Generic[S]):
                     # The aggregate was evicted. Folding it from the start will restore this result.
                     continue
                 aggregate = self._admit(step)
-            aggregate.keep(step.entries, now_ms)
+            aggregate.store_results(step.entries, now_ms)
             if aggregate.version == step.base and step.version == step.base + 1:
                 aggregate.move(step)
 
@@ -127,7 +129,7 @@ class MemoryProjection(Generic[S]):
         if aggregate is not None:
             aggregate.client_seq_floor = max(aggregate.client_seq_floor, client_seq)
 
-    async def meet(self, *, log_id: UUID, restore_epoch: int) -> None:
+    async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
         """Bind the projection to a log, and clear it if the log has changed."""
         if self._log is not None and self._log != (log_id, restore_epoch):
             self._aggregates.clear()
@@ -138,7 +140,7 @@ class MemoryProjection(Generic[S]):
         if aggregate is None:
             return View(key, domain.initial(key), 0, 0, 0, 0, None)
         self._aggregates.move_to_end(key.packed)
-        kept = None if event_id is None else aggregate.answers.get(event_id.int)
+        kept = None if event_id is None else aggregate.recorded_results.get(event_id.int)
         if kept is not None and kept.expires_at_ms <= self._clock.monotonic_ms():
             kept = None
         view = (
@@ -148,7 +150,7 @@ class MemoryProjection(Generic[S]):
             aggregate.client_seq,
             aggregate.client_seq_floor,
             aggregate.newest_ms,
-            None if kept is None else kept.answered,
+            None if kept is None else kept.recorded,
         )
         return _tuple_new(View, view)
 

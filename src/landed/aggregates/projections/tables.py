@@ -46,7 +46,7 @@ PAUSE_S: Final = 0.5
 Apply = Callable[[Connection, FeedEntry], None]
 
 
-class LogIdentified(Protocol):
+class LogIdentity(Protocol):
     """The identity of a log."""
 
     @property
@@ -58,13 +58,13 @@ class LogIdentified(Protocol):
         """A number that changes when the log is restored from a backup."""
 
 
-class Feeding(Protocol):
+class FeedSource(Protocol):
     """The subset of ``Log`` that a ``TableProjection`` uses."""
 
     async def feed(self, read: FeedRead, *, timeout_s: float | None = None) -> FeedPage:
         """Return the changes after a position."""
 
-    async def info(self, *, timeout_s: float | None = None) -> LogIdentified:
+    async def info(self, *, timeout_s: float | None = None) -> LogIdentity:
         """Return the log's identity."""
 
 
@@ -98,7 +98,7 @@ class TableProjection:
 
     def __init__(
         self,
-        log: Feeding,
+        log: FeedSource,
         engine: Engine,
         apply: Apply,
         *,
@@ -163,17 +163,17 @@ class TableProjection:
             FeedRead(after, self._page, int(wait_s * 1000)), timeout_s=wait_s + 10.0
         )
         if page.next_after != after:
-            moved = await asyncio.to_thread(self._take, page, after)
+            moved = await asyncio.to_thread(self._apply_page, page, after)
             if moved:
                 self._note("tables.moved", {"name": self._name, "position": page.next_after})
             return moved and page.is_at_end
         return page.is_at_end
 
-    def start_over(self, connection: Connection) -> None:
+    def reset_cursor(self, connection: Connection) -> None:
         """Delete the cursor. Call this in the transaction that empties your tables."""
         connection.execute(self._cursors.delete().where(self._cursors.c.name == self._name))
 
-    def _begin(self, info: LogIdentified) -> int:
+    def _begin(self, info: LogIdentity) -> int:
         """Return the stored position, after checking that the tables were built from this log."""
         cursors, log_id = self._cursors, str(info.log_id)
         row = select(cursors).where(cursors.c.name == self._name)
@@ -197,11 +197,11 @@ class TableProjection:
                 f"The tables of {self._name!r} were built from log {found.log_id} (restore "
                 f"epoch {found.restore_epoch}), but this is log {log_id} (restore epoch "
                 f"{info.restore_epoch}). They may contain changes that this log lacks. Empty "
-                "them and call start_over() in one transaction."
+                "them and call reset_cursor() in one transaction."
             )
         return int(found.position)
 
-    def _take(self, page: FeedPage, after: int) -> bool:
+    def _apply_page(self, page: FeedPage, after: int) -> bool:
         """Apply a page in one transaction.
 
         The cursor is updated first, which locks out other processes.
@@ -219,13 +219,13 @@ class TableProjection:
                 for entry in page.entries:
                     self._apply(connection, entry)
         except DBAPIError as e:
-            if not _may_pass(e):
+            if not _is_transient(e):
                 raise  # a bug in ``apply``, which a retry would hide
             raise _failed(e) from e
         return True
 
 
-def _may_pass(error: DBAPIError) -> bool:
+def _is_transient(error: DBAPIError) -> bool:
     """Return True if the error is transient and not caused by the statement."""
     if error.connection_invalidated:
         return True

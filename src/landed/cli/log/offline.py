@@ -85,13 +85,13 @@ def sync(
         )
         lines += [f"number {old} is {new} now" for old, new in synced.recovered.renumbered]
     if not synced.is_in_time:
-        lines.append(f"timed out; last error: {synced.last_trouble or 'none'}")
+        lines.append(f"timed out; last error: {synced.last_error or 'none'}")
     document = {
         "landed": synced.landed,
         "left": synced.left,
         "blocked": [_blocked_fields(one) for one in synced.blocked],
         "in_time": synced.is_in_time,
-        "last_trouble": synced.last_trouble,
+        "last_error": synced.last_error,
         "recovered": synced.recovered._asdict(),
     }
     return Answer(document, lines, is_good=not synced.left)

@@ -1,9 +1,9 @@
 // @ts-check
-// Saved now, landed once: a queue of events in the browser. Start here; store.js is what is kept, sync.js what is sent.
+// The public API of the browser's offline event queue. store.js persists events, and sync.js sends and receives them.
 
 import { Store } from "./store.js";
 import { Sync } from "./sync.js";
-import { takeTurns } from "./tabs.js";
+import { runAsLeader } from "./tabs.js";
 
 const EVENT_CHARACTERS_MAX = 128 * 1024;
 const STATUS_MS = 100;
@@ -11,69 +11,69 @@ const STATUS_MS = 100;
 /**
  * @typedef {object} Event
  * @property {string} id
- * @property {string} type what happened, as it was saved
+ * @property {string} type The event name.
  * @property {any} data
- * @property {number} ms when, by the clock of the device that saved it
- * @property {boolean} isMine this user saved it, here or elsewhere
- * @property {boolean} isWaiting only this device has it yet
+ * @property {number} ms When it was saved, as Unix time on the saving device's clock.
+ * @property {boolean} isMine True if this user saved it, on any device.
+ * @property {boolean} isWaiting True if the server has not confirmed it yet.
  */
 /**
  * @typedef {object} Status
- * @property {number} waiting events that the log was not seen to hold yet
- * @property {number | null} sinceMs when the oldest of them was saved
- * @property {string | null} trouble why the last try failed
- * @property {boolean} isLive what is shown is what the log says now
- * @property {boolean} isKept the browser promised not to clear this storage by itself
- * @property {number} lost events that waited when the browser cleared this storage; they may have landed or not
- * @property {{name: string, seq: number, code: string, detail: string, event: {id: string, type: string, ms: number, data: any}}[]} refused
+ * @property {number} waiting The number of events that the server has not confirmed yet.
+ * @property {number | null} sinceMs When the oldest of them was saved, as Unix time.
+ * @property {string | null} lastError Why the last attempt failed.
+ * @property {boolean} isLive True if the stream is connected and up to date.
+ * @property {boolean} isPersistent True if the browser granted persistent storage.
+ * @property {number} lost The number of events that were pending when the browser cleared the storage. Their outcome is unknown.
+ * @property {{name: string, seq: number, code: string, detail: string, event: {id: string, type: string, ms: number, data: any}}[]} rejected
  */
 /** @typedef {{name: string, type: string, data?: any, id?: string, ms?: number}} New */
 
-/** Nothing was saved: too large, no room, or no storage. */
+/** Nothing was saved, because an event is invalid or the storage is full or unavailable. */
 export class NotSavedError extends Error {}
 
 /**
  * Opens the queue of one user on this device.
  * @param {object} [options]
- * @param {string | number} [options.user] who is logged in, as the server's `caller` names them; nothing where it says "anonymous"
- * @param {string} [options.url] the gateway; where this module came from unless said
- * @param {typeof globalThis.fetch} [options.fetch] to add a token, or credentials for another origin
- * @param {(refusal: Status["refused"][number]) => "drop" | void | Promise<"drop" | void>} [options.onRefused] a definite no; it stands still until it is dropped or allowed
- * @param {(what: {name: string, landed: number[], renumbered: number[], refused: object | null}) => void} [options.onRecovered] this device was restored or copied, and is put right
+ * @param {string | number} [options.user] The current user, as the server's `caller` identifies them. Omit it with `caller="anonymous"`.
+ * @param {string} [options.url] The gateway's URL. Defaults to the directory that this module was loaded from.
+ * @param {typeof globalThis.fetch} [options.fetch] A replacement for `fetch`, for example to add a token.
+ * @param {(rejection: Status["rejected"][number]) => "drop" | void | Promise<"drop" | void>} [options.onRejected] Called for a permanent rejection. The name is blocked until you drop the event or call `resume`.
+ * @param {(recovery: {name: string, landed: number[], renumbered: number[], rejected: object | null}) => void} [options.onRecovered] Called after the queue of a restored or copied device was repaired.
  */
-export async function openQueue({ user = "anonymous", url = new URL(".", import.meta.url).href, fetch = globalThis.fetch.bind(globalThis), onRefused, onRecovered } = {}) {
-  if (!globalThis.isSecureContext) throw new NotSavedError("a queue needs https, or localhost");
-  const queue = new Queue(String(user), url, fetch, { onRefused, onRecovered });
+export async function openQueue({ user = "anonymous", url = new URL(".", import.meta.url).href, fetch = globalThis.fetch.bind(globalThis), onRejected, onRecovered } = {}) {
+  if (!globalThis.isSecureContext) throw new NotSavedError("The queue requires a secure context. Serve the page over HTTPS or from localhost.");
+  const queue = new Queue(String(user), url, fetch, { onRejected, onRecovered });
   await queue.start();
   return queue;
 }
 
 /**
- * Lets this page open without a network: a service worker keeps it and what it loads. For an app that has one
- * of its own this is not needed. It answers for the page's folder and below.
+ * Makes this page load offline, by caching it and its resources with a service worker. The worker controls the
+ * page's directory and its subdirectories. Do not call this if your application has its own service worker.
  */
-export async function keepPage() {
+export async function cachePage() {
   const scope = new URL(".", location.href).pathname;
   const loaded = /** @type {PerformanceResourceTiming[]} */ (performance.getEntriesByType("resource"));
   const parts = loaded.filter(({ initiatorType, name }) => !/fetch|xml|beacon/.test(initiatorType) && name.startsWith(location.origin));
   const pages = await caches.open("landed-pages");
   await Promise.allSettled([
-    navigator.serviceWorker.register(new URL("keep-page.js", import.meta.url), { scope }),
-    ...[location.href, ...parts.map(({ name }) => name)].map((url) => pages.add(url)), // what fails is kept from before
+    navigator.serviceWorker.register(new URL("service-worker.js", import.meta.url), { scope }),
+    ...[location.href, ...parts.map(({ name }) => name)].map((url) => pages.add(url)), // a failure keeps the cached version
   ]);
 }
 
-/** What no gateway would take is refused now: saved, it would wait for ever. @param {import("./store.js").New} event */
-function refuse({ name, type, id, ms, data }) {
+/** Throws for an event that the gateway would never accept, which would block the queue. @param {import("./store.js").New} event */
+function validate({ name, type, id, ms, data }) {
   const isText = (/** @type {any} */ text) => typeof text === "string" && text.length > 0 && text.length <= 200 && text.isWellFormed?.() !== false;
-  if (!isText(name) || !isText(type)) throw new NotSavedError("name and type are texts of 1 to 200 characters");
-  if (!/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(id)) throw new NotSavedError("id is a UUID: crypto.randomUUID()");
-  if (!Number.isSafeInteger(ms) || ms < 0) throw new NotSavedError("ms is a whole number: Date.now()");
-  if (!(JSON.stringify(data)?.length <= EVENT_CHARACTERS_MAX)) throw new NotSavedError(`data is JSON of at most ${EVENT_CHARACTERS_MAX} characters`);
+  if (!isText(name) || !isText(type)) throw new NotSavedError("name and type must be strings of 1 to 200 characters.");
+  if (!/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(id)) throw new NotSavedError("id must be a UUID, for example from crypto.randomUUID().");
+  if (!Number.isSafeInteger(ms) || ms < 0) throw new NotSavedError("ms must be a non-negative integer, for example from Date.now().");
+  if (!(JSON.stringify(data)?.length <= EVENT_CHARACTERS_MAX)) throw new NotSavedError(`data must be JSON of at most ${EVENT_CHARACTERS_MAX} characters.`);
 }
 
-/** Many calls while one runs become one more run. @param {() => Promise<void>} work @returns {() => void} */
-function oneAtATime(work) {
+/** Wraps `work` so that all calls made while it runs cause only one more run. @param {() => Promise<void>} work @returns {() => void} */
+function coalesce(work) {
   let isRunning = false;
   let isWanted = false;
   return async () => {
@@ -84,7 +84,7 @@ function oneAtATime(work) {
       isWanted = false;
       const began = performance.now();
       await work().catch((error) => console.error("landed:", error));
-      // As long as it took: its reads hold up the next save.
+      // Pause for as long as the run took, because its reads delay saves.
       if (isWanted) await new Promise((resolve) => setTimeout(resolve, performance.now() - began));
     }
     isRunning = false;
@@ -96,101 +96,101 @@ class Queue {
   #store;
   #sync;
   #channel;
-  #decisions;
+  #hooks;
   #closed = new AbortController();
   /** @type {Set<{name: string, refresh: () => void}>} */
   #views = new Set();
   /** @type {Set<(status: Status) => void>} */
   #watchers = new Set();
-  #state = { trouble: /** @type {string | null} */ (null), isLive: false };
-  #isWorking = false;
-  #showStatus = oneAtATime(async () => {
+  #state = { lastError: /** @type {string | null} */ (null), isLive: false };
+  #isLeader = false;
+  #showStatus = coalesce(async () => {
     if (this.#closed.signal.aborted) return;
     const status = await this.status();
     for (const show of this.#watchers) show(status);
     await new Promise((resolve) => setTimeout(resolve, STATUS_MS));
   });
   /** @type {Promise<boolean> | null} */
-  #keeping = null;
-  /** Names that other tabs are not told of yet. @type {Set<string>} */
+  #persistRequest = null;
+  /** Names with saves that have not been broadcast yet. @type {Set<string>} */
   #savedTo = new Set();
 
-  /** @param {string} user @param {string} url @param {typeof globalThis.fetch} fetch @param {{onRefused?: Function, onRecovered?: Function}} decisions */
-  constructor(user, url, fetch, decisions) {
+  /** @param {string} user @param {string} url @param {typeof globalThis.fetch} fetch @param {{onRejected?: Function, onRecovered?: Function}} hooks */
+  constructor(user, url, fetch, hooks) {
     this.#title = `landed ${url} ${user}`;
     this.#store = new Store(this.#title);
-    this.#decisions = decisions;
+    this.#hooks = hooks;
     this.#channel = new BroadcastChannel(this.#title);
     this.#sync = new Sync(this.#store, url, user, fetch, {
-      trouble: (trouble) => trouble !== this.#state.trouble && this.#tell({ state: { ...this.#state, trouble } }),
-      live: (isLive) => isLive !== this.#state.isLive && this.#tell({ state: { ...this.#state, isLive } }),
-      changed: (name) => this.#tell({ changed: name }),
-      refused: (refusal) => this.#decide(refusal),
-      recovered: (what) => void this.#decisions.onRecovered?.(what),
+      lastError: (lastError) => lastError !== this.#state.lastError && this.#broadcast({ state: { ...this.#state, lastError } }),
+      live: (isLive) => isLive !== this.#state.isLive && this.#broadcast({ state: { ...this.#state, isLive } }),
+      changed: (name) => this.#broadcast({ changed: name }),
+      rejected: (rejection) => this.#handleRejection(rejection),
+      recovered: (what) => void this.#hooks.onRecovered?.(what),
     });
   }
 
   async start() {
     await this.#store.status().catch((error) => {
-      throw new NotSavedError(`this browser keeps nothing here: ${error.message}`, { cause: error });
+      throw new NotSavedError(`IndexedDB is not available: ${error.message}`, { cause: error });
     });
-    this.#channel.onmessage = ({ data }) => this.#hear(data);
+    this.#channel.onmessage = ({ data }) => this.#handleMessage(data);
     const { signal } = this.#closed;
     const wake = () => this.#sync.wake();
     addEventListener("online", wake, { signal });
-    addEventListener("offline", () => this.#sync.refollow(), { signal }); // a stream does not notice by itself
+    addEventListener("offline", () => this.#sync.refollow(), { signal }); // an open stream does not detect this
     globalThis.document?.addEventListener("visibilitychange", wake, { signal });
-    const work = async (/** @type {AbortSignal} */ turn) => {
-      this.#isWorking = true;
-      await this.#sync.run(turn);
-      this.#isWorking = false;
+    const work = async (/** @type {AbortSignal} */ leadership) => {
+      this.#isLeader = true;
+      await this.#sync.run(leadership);
+      this.#isLeader = false;
     };
-    takeTurns(this.#title, work, signal);
+    runAsLeader(this.#title, work, signal);
     this.#channel.postMessage({ hello: true });
   }
 
   /**
-   * Saves an event: on this device when it returns, in the log as soon as there is a way. Say "saved" then.
-   * @param {string} name of what it belongs to @param {string} type what happened @param {any} [data] as JSON holds it
-   * @param {{id?: string, ms?: number}} [options] the same id again changes nothing
+   * Saves an event. It is durable on this device when the promise resolves, and is sent as soon as possible.
+   * @param {string} name The name of its aggregate. @param {string} type The event name. @param {any} [data] A JSON value.
+   * @param {{id?: string, ms?: number}} [options] Saving a queued id again has no effect.
    */
   async save(name, type, data, options = {}) {
     const [saved] = await this.saveAll([{ name, type, data, ...options }]);
     return saved;
   }
 
-  /** Saves several events, or none. @param {New[]} events */
+  /** Saves several events atomically. @param {New[]} events */
   async saveAll(events) {
     const whole = events.map(({ name, type, data = {}, id, ms = Date.now() }) => ({
       name, id: id ?? crypto.randomUUID(), ...(id && { isGiven: true }), type, ms, data,
     }));
-    for (const event of whole) refuse(event);
+    for (const event of whole) validate(event);
     const saved = await this.#store.save(whole).catch((error) => {
-      throw new NotSavedError(`nothing was saved: ${error.message || error.name}`, { cause: error });
+      throw new NotSavedError(`The storage failed, so nothing was saved: ${error.message || error.name}`, { cause: error });
     });
-    this.#keeping ??= navigator.storage.persist(); // some browsers ask the user, so not before there is a reason
-    if (this.#savedTo.size === 0) queueMicrotask(() => this.#tellSaved()); // once for all that one flush has saved
+    this.#persistRequest ??= navigator.storage.persist(); // some browsers prompt the user, so wait for the first save
+    if (this.#savedTo.size === 0) queueMicrotask(() => this.#broadcastSaved()); // one broadcast per flush
     for (const { name } of events) this.#savedTo.add(name);
     return saved;
   }
 
   /**
-   * Shows what the log says of a name, and on top of it what waits here: at once, and after each change.
-   * @param {string} name at most 32 are copied; the one that was asked for longest ago is let go
-   * @param {(events: Event[], asOfMs: number | null) => void} show the second says when this was all there is; null: never yet
-   * @returns {() => void} stops it
+   * Calls `show` with a name's committed events followed by its pending ones, now and after each change.
+   * @param {string} name At most 32 names are synced. The least recently followed one is evicted.
+   * @param {(events: Event[], asOfMs: number | null) => void} show `asOfMs` is when the events were last up to date, or null.
+   * @returns {() => void} A function that unsubscribes.
    */
   follow(name, show) {
     /** @type {Event[]} */
     let landed = [];
     let seen = { after: 0, pack: 0, copy: -1 };
-    const want = () => this.#store.want(name).then(() => this.#tell({ wanted: true }));
-    const wanted = want();
-    const look = async () => {
+    const subscribe = () => this.#store.subscribe(name).then(() => this.#broadcast({ wanted: true }));
+    const wanted = subscribe();
+    const read = async () => {
       if (this.#closed.signal.aborted || !this.#views.has(view)) return;
       await wanted;
-      const found = await this.#store.look(name, seen);
-      if (found.wanted === 0) await want(); // the browser has cleared the storage
+      const found = await this.#store.read(name, seen);
+      if (found.wanted === 0) await subscribe(); // the browser has cleared the storage
       if (found.copy !== seen.copy) landed = [];
       seen = found;
       for (const { isMine, events } of found.batches) for (const event of events) landed.push({ ...event, isMine, isWaiting: false });
@@ -198,95 +198,95 @@ class Queue {
       show([...landed, ...own], found.asOfMs);
     };
     /** @type {{name: string, refresh: () => void}} */
-    const view = { name, refresh: oneAtATime(look) };
+    const view = { name, refresh: coalesce(read) };
     this.#views.add(view);
     view.refresh();
     return () => void this.#views.delete(view);
   }
 
-  /** Shows how the queue is: at once, and after each change. @param {(status: Status) => void} show @returns {() => void} */
+  /** Calls `show` with the status, now and after each change. Returns a function that unsubscribes. @param {(status: Status) => void} show @returns {() => void} */
   watch(show) {
     this.#watchers.add(show);
     this.#showStatus();
     return () => void this.#watchers.delete(show);
   }
 
-  /** @returns {Promise<Status>} */
+  /** Returns the queue's status. @returns {Promise<Status>} */
   async status() {
     const found = await this.#store.status();
     localStorage.setItem(this.#title, String(found.waiting));
-    return { ...found, ...this.#state, isKept: await navigator.storage.persisted() };
+    return { ...found, ...this.#state, isPersistent: await navigator.storage.persisted() };
   }
 
-  /** Tries at once: after a new login, or on a button. */
+  /** Retries immediately, for example after a login. */
   retry() {
-    this.#tell({ awake: true });
+    this.#broadcast({ awake: true });
   }
 
-  /** Sends a name's refused events again: what forbade them has changed. @param {string} name */
-  async allow(name) {
-    await this.#store.allow(name);
-    this.#tell({ saved: [name] });
+  /** Resends a name's rejected events, after the cause of the rejection was fixed. @param {string} name */
+  async resume(name) {
+    await this.#store.resume(name);
+    this.#broadcast({ saved: [name] });
   }
 
   /**
-   * Gives up an event that was refused or never left. False: it may be in the log; save one that undoes it.
+   * Discards an event that was rejected or never sent. Returns false if it may be committed. In that case, save a compensating event.
    * @param {number} seq
    */
   async drop(seq) {
     const isGone = await this.#store.drop(seq);
-    this.#tell({ saved: [...this.#views].map(({ name }) => name) });
+    this.#broadcast({ saved: [...this.#views].map(({ name }) => name) });
     return isGone;
   }
 
-  /** `lost` was shown to the user. */
-  async acceptLoss() {
-    await this.#store.acceptLoss();
-    this.#tell({ saved: [] });
+  /** Resets `status().lost`. Call it after informing the user. */
+  async acknowledgeLoss() {
+    await this.#store.acknowledgeLoss();
+    this.#broadcast({ saved: [] });
   }
 
-  /** Lets go of it in this tab. What waits is sent by another tab, or next time. */
+  /** Closes the queue in this tab. Pending events are sent by another tab, or when it is opened again. */
   close() {
     this.#closed.abort();
     this.#channel.close();
     return this.#store.close();
   }
 
-  /** Deletes what this device holds of this user: after a logout, on a device that others use. */
-  async forget({ evenWaiting = false } = {}) {
+  /** Deletes this user's data from the device, for example on logout. Throws if events are pending, unless `force` is set. */
+  async clear({ force = false } = {}) {
     const { waiting } = await this.#store.status();
-    if (waiting > 0 && !evenWaiting) throw new Error(`${waiting} events were not sent yet`);
+    if (waiting > 0 && !force) throw new Error(`${waiting} events were not sent yet. Pass { force: true } to delete them.`);
     await this.close();
     localStorage.removeItem(this.#title);
-    await this.#store.forget();
+    await this.#store.clear();
   }
 
-  /** @param {{seq: number}} refusal */
-  async #decide(refusal) {
-    const whole = (await this.#store.status()).refused.find(({ seq }) => seq === refusal.seq);
-    if (whole && (await this.#decisions.onRefused?.(whole)) === "drop") await this.#store.drop(refusal.seq);
+  /** @param {{seq: number}} rejection */
+  async #handleRejection(rejection) {
+    const whole = (await this.#store.status()).rejected.find(({ seq }) => seq === rejection.seq);
+    if (whole && (await this.#hooks.onRejected?.(whole)) === "drop") await this.#store.drop(rejection.seq);
   }
 
-  #tellSaved() {
-    this.#tell({ saved: [...this.#savedTo] });
+  #broadcastSaved() {
+    this.#broadcast({ saved: [...this.#savedTo] });
     this.#savedTo.clear();
   }
 
-  /** Tells every tab, this one too. @param {any} news */
-  #tell(news) {
+  /** Sends a message to all tabs, including this one. @param {any} message */
+  #broadcast(message) {
     if (this.#closed.signal.aborted) return;
-    this.#channel.postMessage(news);
-    this.#hear(news);
+    this.#channel.postMessage(message);
+    this.#handleMessage(message);
   }
 
-  /** @param {any} news */
-  #hear(news) {
-    if (news.state) this.#state = news.state;
-    if (news.saved) this.#sync.send();
-    if (news.awake) this.#sync.wake();
-    if (news.wanted) this.#sync.refollow();
-    if (news.hello && this.#isWorking) this.#channel.postMessage({ state: this.#state });
-    for (const view of this.#views) if (view.name === news.changed || news.saved?.includes(view.name) || news.state) view.refresh();
-    if (!news.wanted && !news.hello) this.#showStatus();
+  /** @param {any} message */
+  #handleMessage(message) {
+    if (message.state) this.#state = message.state;
+    if (message.saved) this.#sync.send();
+    if (message.awake) this.#sync.wake();
+    if (message.wanted) this.#sync.refollow();
+    if (message.hello && this.#isLeader) this.#channel.postMessage({ state: this.#state });
+    for (const view of this.#views) if (view.name === message.changed || message.saved?.includes(view.name) || message.state) view.refresh();
+    if (!message.wanted && !message.hello) this.#showStatus();
   }
 }

@@ -1,23 +1,23 @@
 // @ts-check
-// What the working tab does: sends what is queued, in order, and copies what the log says.
-// It never gives up and never guesses: only the gateway's own words change the queue.
+// The leader tab's sync loops, which send queued events in order and copy the log's events.
+// Requests are retried indefinitely, and only a response from the gateway itself changes the queue.
 
 /** @typedef {import("./store.js").Run} Run */
-/** @typedef {import("./store.js").Refusal} Refusal */
+/** @typedef {import("./store.js").Rejection} Rejection */
 /** @typedef {import("./store.js").Batch} Batch */
-/** @typedef {{landed: number, version: number, refused?: Refusal, regressed?: number}} Answer */
-/** @typedef {{hold: string, afterMs: number, isOurs: boolean}} Hold nothing is known, or not now; ours: the gateway itself says so */
+/** @typedef {{landed: number, version: number, rejected?: Rejection, regressed?: number}} WriteResponse */
+/** @typedef {{failure: string, afterMs: number, isFromGateway: boolean}} Failure A transient failure or an unknown outcome. `isFromGateway` is set if the gateway reported it. */
 
 import { WakeUp } from "./tabs.js";
 
-const ANSWER_MS = 20_000; // above the gateway's own limit for a write, so that its answer comes first
-const LANDING_MS = 15_000; // a try without an answer may still land for so long
+const RESPONSE_TIMEOUT_MS = 20_000; // longer than the gateway's write timeout, so that its response arrives first
+const IN_FLIGHT_MS = 15_000; // how long a request without a response may still commit
 const PAUSE_FIRST_MS = 500;
 const PAUSE_MAX_MS = 60_000;
-const SILENCE_MS = 40_000; // the gateway says something every 15 s
-const KEEPALIVE_BYTES = 32 * 1024; // a request this small outlives its page
+const STREAM_TIMEOUT_MS = 40_000; // the gateway sends a heartbeat every 15 s
+const KEEPALIVE_BYTES = 32 * 1024; // smaller requests continue after the page is closed
 
-// Pauses are measured with a clock that no one can set.
+// Delays use a monotonic clock.
 const now = () => performance.now();
 
 export class Sync {
@@ -25,161 +25,161 @@ export class Sync {
   #url;
   #user;
   #fetch;
-  #told;
+  #callbacks;
   #saved = new WakeUp();
   #sendAgain = new WakeUp();
   #listenAgain = new WakeUp();
-  /** Ends the stream, to begin one with other names. */
+  /** Aborts the stream, so that it reconnects with the current names. */
   #stream = new AbortController();
-  /** The last request got no answer: one loop is enough to find out when there is a way again. */
-  #isCut = false;
-  /** Names that the gateway cannot write just now. @type {Map<string, {failures: number, untilMs: number}>} */
-  #resting = new Map();
-  /** What left of each name in this page's life, and when it last got no answer. A full store keeps no such thing. @type {Map<string, {tried: number, unheardMs: number}>} */
-  #left = new Map();
+  /** True if the last request got no response. Only the send loop then probes the connection. */
+  #isDisconnected = false;
+  /** Names that are in backoff after a transient error from the gateway. @type {Map<string, {failures: number, untilMs: number}>} */
+  #inBackoff = new Map();
+  /** Per name: the highest sequence this page sent, and when a response was last missed. A full store cannot record this. @type {Map<string, {tried: number, noResponseAtMs: number}>} */
+  #sent = new Map();
 
   /**
    * @param {import("./store.js").Store} store @param {string} url @param {string} user @param {typeof globalThis.fetch} fetch
-   * @param {{trouble: (words: string | null) => void, live: (isLive: boolean) => void, changed: (name: string) => void,
-   *   refused: (refusal: Refusal & {name: string}) => Promise<void>, recovered: (plan: object) => void}} told
+   * @param {{lastError: (words: string | null) => void, live: (isLive: boolean) => void, changed: (name: string) => void,
+   *   rejected: (rejection: Rejection & {name: string}) => Promise<void>, recovered: (plan: object) => void}} callbacks
    */
-  constructor(store, url, user, fetch, told) {
+  constructor(store, url, user, fetch, callbacks) {
     this.#store = store;
     this.#url = url;
     this.#user = user;
     this.#fetch = fetch;
-    this.#told = told;
+    this.#callbacks = callbacks;
   }
 
-  /** @param {AbortSignal} turn */
-  async run(turn) {
-    turn.addEventListener("abort", () => {
+  /** @param {AbortSignal} leadership */
+  async run(leadership) {
+    leadership.addEventListener("abort", () => {
       this.wake();
       this.#stream.abort();
     });
-    await Promise.all([this.#keep(turn, () => this.#send(turn)), this.#keep(turn, () => this.#listen(turn))]);
+    await Promise.all([this.#supervise(leadership, () => this.#send(leadership)), this.#supervise(leadership, () => this.#listen(leadership))]);
   }
 
-  /** Something was saved. */
+  /** Wakes the send loop after a save. */
   send() {
-    this.#saved.ring();
+    this.#saved.signal();
   }
 
-  /** Trying again makes sense: there is a network, the page is looked at, or its user has logged in. */
+  /** Ends all backoffs, because the network is back, the page is visible or the user logged in. */
   wake() {
-    for (const one of this.#resting.values()) one.untilMs = 0;
-    this.#saved.ring();
-    this.#sendAgain.ring();
-    this.#listenAgain.ring();
+    for (const one of this.#inBackoff.values()) one.untilMs = 0;
+    this.#saved.signal();
+    this.#sendAgain.signal();
+    this.#listenAgain.signal();
   }
 
-  /** Other names are wanted. */
+  /** Reconnects the stream with the current subscriptions. */
   refollow() {
     this.#stream.abort();
   }
 
-  /** A loop ends with its turn, whatever goes wrong in it. @param {AbortSignal} turn @param {() => Promise<void>} loop */
-  async #keep(turn, loop) {
-    while (!turn.aborted) {
+  /** Runs a loop until this tab stops being the leader, restarting it after errors. @param {AbortSignal} leadership @param {() => Promise<void>} loop */
+  async #supervise(leadership, loop) {
+    while (!leadership.aborted) {
       try {
         await loop();
       } catch (error) {
-        if (!turn.aborted) this.#told.trouble(`${/** @type {Error} */ (error).name}: ${/** @type {Error} */ (error).message}`);
+        if (!leadership.aborted) this.#callbacks.lastError(`${/** @type {Error} */ (error).name}: ${/** @type {Error} */ (error).message}`);
         await new Promise((resolve) => setTimeout(resolve, 2_000));
       }
     }
   }
 
-  /** @param {AbortSignal} turn */
-  async #send(turn) {
+  /** @param {AbortSignal} leadership */
+  async #send(leadership) {
     let failures = 0;
     let last = "";
-    while (!turn.aborted) {
-      const pauses = [...this.#resting].filter(([, { untilMs }]) => untilMs > now());
-      const resting = new Set(pauses.map(([name]) => name));
-      const run = await this.#store.take(last, resting).catch(ifFull(() => this.#store.take(last, resting, true)));
+    while (!leadership.aborted) {
+      const pauses = [...this.#inBackoff].filter(([, { untilMs }]) => untilMs > now());
+      const inBackoff = new Set(pauses.map(([name]) => name));
+      const run = await this.#store.take(last, inBackoff).catch(ifFull(() => this.#store.take(last, inBackoff, true)));
       if (run === null) {
-        this.#isNowCut(false); // or nothing would find out
-        if (pauses.length === 0) this.#told.trouble(null);
+        this.#setDisconnected(false); // with nothing to send, the stream must probe the connection
+        if (pauses.length === 0) this.#callbacks.lastError(null);
         await this.#saved.wait(Math.min(...pauses.map(([, { untilMs }]) => untilMs)) - now());
         continue;
       }
       const { name, events } = run;
       last = name;
-      const before = this.#left.get(name) ?? { tried: 0, unheardMs: 0 }; // before this page, nobody knows when
+      const before = this.#sent.get(name) ?? { tried: 0, noResponseAtMs: 0 }; // assume an earlier page sent until this one loaded
       const tried = Math.max(run.tried, before.tried);
-      const left = { tried: Math.max(tried, events.at(-1)?.seq ?? 0), unheardMs: before.unheardMs };
-      this.#left.set(name, left);
-      const answer = await this.#ask("events", run.device, { name, tried }, events.map(asJson));
-      this.#isNowCut("hold" in answer && !answer.isOurs);
-      if ("hold" in answer) {
-        left.unheardMs = now();
-        this.#told.trouble(answer.hold);
-        if (answer.isOurs) this.#rest(name, answer.afterMs);
-        else await this.#sendAgain.wait(Math.max(answer.afterMs, pauseMs(++failures)));
+      const left = { tried: Math.max(tried, events.at(-1)?.seq ?? 0), noResponseAtMs: before.noResponseAtMs };
+      this.#sent.set(name, left);
+      const response = await this.#post("events", run.device, { name, tried }, events.map(asJson));
+      this.#setDisconnected("failure" in response && !response.isFromGateway);
+      if ("failure" in response) {
+        left.noResponseAtMs = now();
+        this.#callbacks.lastError(response.failure);
+        if (response.isFromGateway) this.#backOff(name, response.afterMs);
+        else await this.#sendAgain.wait(Math.max(response.afterMs, pauseMs(++failures)));
         continue;
       }
-      // A refusal counts once no try without an answer can still be under way.
-      const waitMs = left.unheardMs + LANDING_MS - now();
-      if (answer.refused && answer.refused.seq <= tried && waitMs > 0) {
-        this.#told.trouble("asking again whether it is refused");
-        this.#resting.set(name, { failures: 0, untilMs: now() + waitMs });
+      // A rejection is final only once no earlier attempt can still commit.
+      const waitMs = left.noResponseAtMs + IN_FLIGHT_MS - now();
+      if (response.rejected && response.rejected.seq <= tried && waitMs > 0) {
+        this.#callbacks.lastError("confirming a rejection");
+        this.#inBackoff.set(name, { failures: 0, untilMs: now() + waitMs });
         continue;
       }
       failures = 0;
-      this.#resting.delete(name);
-      this.#told.trouble(null);
-      await this.#settle(run, answer);
+      this.#inBackoff.delete(name);
+      this.#callbacks.lastError(null);
+      await this.#handleResponse(run, response);
     }
   }
 
-  /** @param {boolean} isCut */
-  #isNowCut(isCut) {
-    if (this.#isCut && !isCut) this.#listenAgain.ring();
-    this.#isCut = isCut;
+  /** @param {boolean} isDisconnected */
+  #setDisconnected(isDisconnected) {
+    if (this.#isDisconnected && !isDisconnected) this.#listenAgain.signal();
+    this.#isDisconnected = isDisconnected;
   }
 
-  /** Leaves a name out for a while; the others go on. @param {string} name @param {number} atLeastMs */
-  #rest(name, atLeastMs) {
-    const failures = 1 + (this.#resting.get(name)?.failures ?? 0);
-    this.#resting.set(name, { failures, untilMs: now() + Math.max(atLeastMs, pauseMs(failures)) });
+  /** Puts one name in backoff while the others continue. @param {string} name @param {number} atLeastMs */
+  #backOff(name, atLeastMs) {
+    const failures = 1 + (this.#inBackoff.get(name)?.failures ?? 0);
+    this.#inBackoff.set(name, { failures, untilMs: now() + Math.max(atLeastMs, pauseMs(failures)) });
   }
 
-  /** @param {Run} run @param {Answer} answer */
-  async #settle(run, answer) {
+  /** @param {Run} run @param {WriteResponse} response */
+  async #handleResponse(run, response) {
     const { name } = run;
-    if (answer.landed >= run.events[0].seq) {
-      const { landed, version } = answer;
-      await this.#store.settle(name, landed, version).catch(ifFull(() => this.#store.settle(name, landed, version, true)));
+    if (response.landed >= run.events[0].seq) {
+      const { landed, version } = response;
+      await this.#store.markCommitted(name, landed, version).catch(ifFull(() => this.#store.markCommitted(name, landed, version, true)));
     }
-    if (answer.refused) {
-      this.#left.delete(name);
-      await this.#store.refuse(run, answer.refused);
-      await this.#told.refused({ ...answer.refused, name });
+    if (response.rejected) {
+      this.#sent.delete(name);
+      await this.#store.markRejected(run, response.rejected);
+      await this.#callbacks.rejected({ ...response.rejected, name });
     }
-    if (answer.regressed !== undefined) await this.#recover(name, answer.regressed);
-    this.#told.changed(name);
+    if (response.regressed !== undefined) await this.#recover(name, response.regressed);
+    this.#callbacks.changed(name);
   }
 
-  /** The log knows more under this identity than this device ever sent. @param {string} name @param {number} highest */
+  /** Repairs the queue when the log has events under this device id that it never sent. @param {string} name @param {number} highest */
   async #recover(name, highest) {
     const { device, events } = await this.#store.queued(name);
-    const plan = /** @type {any} */ (await this.#ask("recover", device, { name, highest }, events.map((event) => JSON.stringify(event))));
-    if ("hold" in plan) return; // asked again with the next sending
-    this.#left.delete(name);
-    await this.#store.mend(name, plan);
-    this.#told.recovered({ name, landed: plan.landed, renumbered: plan.renumber, refused: plan.refused });
+    const plan = /** @type {any} */ (await this.#post("recover", device, { name, highest }, events.map((event) => JSON.stringify(event))));
+    if ("failure" in plan) return; // retried after the next send
+    this.#sent.delete(name);
+    await this.#store.repair(name, plan);
+    this.#callbacks.recovered({ name, landed: plan.landed, renumbered: plan.renumber, rejected: plan.rejected });
   }
 
   /**
-   * Asks the gateway. Whatever is not its own answer to this device is "hold": a proxy's page, a captive portal, a
-   * login form, silence.
+   * Sends a request to the gateway. Anything but the gateway's own success response is returned as a `Failure`,
+   * including a proxy error, a captive portal, a login page or a timeout.
    * @param {string} path @param {string} device @param {object} what @param {string[]} events
-   * @returns {Promise<Answer | Hold>}
+   * @returns {Promise<WriteResponse | Failure>}
    */
-  async #ask(path, device, what, events) {
+  async #post(path, device, what, events) {
     const text = `${JSON.stringify({ user: this.#user, device, ...what }).slice(0, -1)},"events":[${events}]}`;
-    const hold = { afterMs: 0, isOurs: false };
+    const failure = { afterMs: 0, isFromGateway: false };
     try {
       const response = await this.#fetch(this.#url + path, {
         method: "POST",
@@ -188,28 +188,28 @@ export class Sync {
         cache: "no-store",
         redirect: "manual",
         keepalive: text.length < KEEPALIVE_BYTES,
-        signal: AbortSignal.timeout(ANSWER_MS),
+        signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS),
       });
-      if (response.status === 401 || response.type === "opaqueredirect") return { ...hold, hold: "signed out" };
-      const said = await response.json().catch(() => null);
-      if (response.ok && said?.device === device) return said;
+      if (response.status === 401 || response.type === "opaqueredirect") return { ...failure, failure: "signed out" };
+      const body = await response.json().catch(() => null);
+      if (response.ok && body?.device === device) return body;
       return {
-        hold: said?.detail ?? `something else answered (status ${response.status})`,
+        failure: body?.detail ?? `unexpected response (status ${response.status})`,
         afterMs: 1_000 * (Number(response.headers.get("Retry-After")) || 0),
-        isOurs: said?.code !== undefined,
+        isFromGateway: body?.code !== undefined,
       };
     } catch {
-      return { ...hold, hold: "no connection" };
+      return { ...failure, failure: "no connection" };
     }
   }
 
-  /** @param {AbortSignal} turn */
-  async #listen(turn) {
+  /** @param {AbortSignal} leadership */
+  async #listen(leadership) {
     let failures = 0;
-    while (!turn.aborted) {
+    while (!leadership.aborted) {
       this.#stream = new AbortController();
       const { signal } = this.#stream;
-      const names = await this.#store.want();
+      const names = await this.#store.subscribe();
       if (names.length === 0) {
         if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve));
         continue;
@@ -218,7 +218,7 @@ export class Sync {
         const query = new URLSearchParams({ user: this.#user, log: await this.#store.source() });
         for (const { name, after, at, first } of names) {
           query.append("name", name);
-          query.append("after", `${after}-${at}-${first}`); // what the copy has: the log may have begun anew
+          query.append("after", `${after}-${at}-${first}`); // lets the gateway detect a replaced history
         }
         const response = await this.#fetch(`${this.#url}events?${query}`, {
           headers: { Accept: "text/event-stream" },
@@ -231,11 +231,11 @@ export class Sync {
           await this.#copy(response.body, names.map(({ name }) => name));
         }
       } catch (error) {
-        // Ended or broken: begun again from where the copy is. A full store still sends, but copies no more.
-        if (/** @type {Error} */ (error).name === "QuotaExceededError") this.#told.trouble("no room on this device for what others wrote");
+        // Reconnect from the stored position. With a full store, sending continues but copying stops.
+        if (/** @type {Error} */ (error).name === "QuotaExceededError") this.#callbacks.lastError("not enough storage for incoming events");
       }
-      this.#told.live(false);
-      if (!signal.aborted) await this.#listenAgain.wait(this.#isCut ? Infinity : pauseMs(++failures));
+      this.#callbacks.live(false);
+      if (!signal.aborted) await this.#listenAgain.wait(this.#isDisconnected ? Infinity : pauseMs(++failures));
     }
   }
 
@@ -245,7 +245,7 @@ export class Sync {
     const decoder = new TextDecoder();
     let text = "";
     for (;;) {
-      const silence = setTimeout(() => this.#stream.abort(), SILENCE_MS);
+      const silence = setTimeout(() => this.#stream.abort(), STREAM_TIMEOUT_MS);
       const { done, value } = await reader.read().finally(() => clearTimeout(silence));
       if (done) return;
       const messages = (text + decoder.decode(value, { stream: true })).split("\n\n");
@@ -260,24 +260,24 @@ export class Sync {
     let batches = [];
     const flush = async () => {
       for (const [name, some] of Map.groupBy(batches, (batch) => batch.name)) {
-        if (!(await this.#store.receive(name, some))) this.#stream.abort(); // begun again from where the copy is
-        this.#told.changed(name);
+        if (!(await this.#store.receive(name, some))) this.#stream.abort(); // reconnect from the stored position
+        this.#callbacks.changed(name);
       }
       batches = [];
     };
     for (const { event, data } of messages) {
       if (event === "batch") batches.push(data);
       if (event === "log") await this.#store.source(data.log);
-      if (event === "barred") names.splice(names.indexOf(data.name), 1);
-      if (event === "reset" || event === "barred") {
+      if (event === "forbidden") names.splice(names.indexOf(data.name), 1);
+      if (event === "reset" || event === "forbidden") {
         await flush();
         await this.#store.reset(data.name, data.after ?? 0);
-        this.#told.changed(data.name);
+        this.#callbacks.changed(data.name);
       }
       if (event === "live") {
         await flush();
         await this.#store.confirm(names);
-        this.#told.live(true);
+        this.#callbacks.live(true);
       }
     }
     await flush();
@@ -290,7 +290,7 @@ const asJson = ({ seq, id, type, ms, data }) => JSON.stringify({ seq, id, type, 
 /** @template T @param {() => Promise<T>} otherwise @returns {(error: Error) => Promise<T>} */
 const ifFull = (otherwise) => (error) => (error.name === "QuotaExceededError" ? otherwise() : Promise.reject(error));
 
-/** A message of a stream of server-sent events. @param {string} text */
+/** Parses one server-sent event. @param {string} text */
 function parse(text) {
   const fields = { event: "", data: "" };
   for (const line of text.split("\n")) {
@@ -300,5 +300,5 @@ function parse(text) {
   return { event: fields.event, data: fields.data && JSON.parse(fields.data) };
 }
 
-/** @param {number} failures in a row */
+/** Returns the backoff delay with jitter. @param {number} failures The number of consecutive failures. */
 const pauseMs = (failures) => Math.min(PAUSE_MAX_MS, PAUSE_FIRST_MS * 2 ** Math.min(failures - 1, 10)) * (0.5 + Math.random() / 2);

@@ -1,34 +1,34 @@
 // @ts-check
-// Several tabs, one queue: the tab that was looked at last sends and listens; the others are told.
+// Leader election between tabs. The most recently visible tab syncs the queue and notifies the others.
 
 /**
- * Runs `work` in one tab at a time, until `closed`. A tab that comes into view takes over, since browsers slow
- * down, freeze and kill those behind it. Nothing depends on there being only one: it saves requests.
- * @param {string} title @param {(turn: AbortSignal) => Promise<void>} work @param {AbortSignal} closed
+ * Runs `work` in one tab at a time, until `closed`. A tab that becomes visible takes over, because browsers throttle
+ * and discard background tabs. Having one leader only saves requests, and correctness does not depend on it.
+ * @param {string} title @param {(leadership: AbortSignal) => Promise<void>} work @param {AbortSignal} closed
  */
-export function takeTurns(title, work, closed) {
-  let isWorking = false;
+export function runAsLeader(title, work, closed) {
+  let isLeader = false;
   let queueing = new AbortController();
 
   /** @param {LockOptions} how */
   const ask = async (how) => {
-    const turn = new AbortController();
+    const leadership = new AbortController();
     try {
       await navigator.locks.request(title, how, () => {
-        isWorking = true;
-        return work(AbortSignal.any([turn.signal, closed]));
+        isLeader = true;
+        return work(AbortSignal.any([leadership.signal, closed]));
       });
     } catch {
-      // taken over by another tab, or asked for in another way meanwhile
+      // another tab stole the lock, or this request was replaced
     }
-    turn.abort();
+    leadership.abort();
     if (how.signal?.aborted || closed.aborted) return;
-    isWorking = false;
+    isLeader = false;
     queueing = new AbortController();
     void ask({ signal: queueing.signal });
   };
   const takeOver = () => {
-    if (isWorking || closed.aborted || globalThis.document?.visibilityState !== "visible") return;
+    if (isLeader || closed.aborted || globalThis.document?.visibilityState !== "visible") return;
     queueing.abort();
     void ask({ steal: true });
   };
@@ -39,18 +39,18 @@ export function takeTurns(title, work, closed) {
   closed.addEventListener("abort", () => queueing.abort());
 }
 
-/** Something to wait for. A ring that nothing waits for is kept for the next wait. */
+/** An auto-reset event. A signal without a waiter is retained for the next `wait`. */
 export class WakeUp {
-  #isRung = false;
+  #isSet = false;
   #wake = () => {};
 
-  ring() {
-    this.#isRung = true;
+  signal() {
+    this.#isSet = true;
     this.#wake();
   }
 
   async wait(ms = Infinity) {
-    if (!this.#isRung) {
+    if (!this.#isSet) {
       await new Promise((resolve) => {
         const timer = ms < Infinity ? setTimeout(resolve, ms) : 0;
         this.#wake = () => {
@@ -59,6 +59,6 @@ export class WakeUp {
         };
       });
     }
-    this.#isRung = false;
+    this.#isSet = false;
   }
 }

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable
 
-from landed.offline.entries import CANNOT_TELL
+from landed.offline.entries import UNKNOWN_OUTCOME_REASON
 from landed.offline.recovery.plan import AggregateRepair, Recovered
 from landed.offline.schema import SYNCED
 
@@ -20,9 +20,9 @@ def apply_repair(sql: sqlite3.Connection, repair: AggregateRepair, *, block: Blo
     )
     count = len(repair.synced)
     sql.execute("UPDATE aggregates SET queued = queued - ? WHERE id = ?", (count, repair.aggregate))
-    sql.execute("UPDATE device SET synced = synced + ?, has_met_copy = 1", (count,))
+    sql.execute("UPDATE device SET synced = synced + ?, copy_detected = 1", (count,))
     if repair.stuck_at is not None:
-        block(sql, repair.aggregate, repair.stuck_at, 0, CANNOT_TELL)
+        block(sql, repair.aggregate, repair.stuck_at, 0, UNKNOWN_OUTCOME_REASON)
     moved = tuple([(old, _renumber(sql, old)) for old in repair.renumber])
     stuck = () if repair.stuck_at is None else (repair.stuck_at,)
     return Recovered(repair.synced, moved, stuck)

@@ -18,11 +18,11 @@ from landed.log.errors import (
 )
 from landed.shared.errors import ConfigurationError, LandedError, Outcome, RetryAction, StorageError
 
-_NOT_THIS: Final = 10007
+_AGGREGATE_FORBIDDEN: Final = 10007
 """The error code for a known device that may not write to this aggregate."""
 
 
-class Next(StrEnum):
+class SendAction(StrEnum):
     """The sender's next action after a failed write."""
 
     CHECK = "the sequence is taken: check which events were committed"
@@ -32,27 +32,27 @@ class Next(StrEnum):
     RAISE = "the log is closed or misconfigured: raise the error"
 
 
-def after_write(error: LandedError) -> Next:
+def choose_action(error: LandedError) -> SendAction:
     """Return the action for a failed write.
 
     Errors with an unknown outcome are retried (rule Q11).
     """
     match error:
         case SequenceTakenError():
-            return Next.CHECK
+            return SendAction.CHECK
         case VersionConflictError():
-            return Next.FAULT
+            return SendAction.FAULT
         case PoolClosedError() | ConfigurationError():
-            return Next.RAISE
+            return SendAction.RAISE
         case StorageError() | IdentityRejectedError():
-            return Next.REPEAT
-        case NotAllowedError() if error.code != _NOT_THIS:
+            return SendAction.REPEAT
+        case NotAllowedError() if error.code != _AGGREGATE_FORBIDDEN:
             # The server did not accept the device's identity. The event itself is valid.
-            return Next.REPEAT
+            return SendAction.REPEAT
         case LocalProtocolError():
-            return Next.BLOCK
+            return SendAction.BLOCK
         case _:
             pass
     if error.outcome is Outcome.UNKNOWN or error.move is not RetryAction.GIVE_UP:
-        return Next.REPEAT
-    return Next.BLOCK
+        return SendAction.REPEAT
+    return SendAction.BLOCK

@@ -12,21 +12,21 @@ from landed.log.errors import (
     VersionConflictError,
 )
 from landed.log.rules import ANY, Write
-from landed.offline.entries import Run, SettledNumbers
+from landed.offline.entries import ConfirmedRun, Run
 from landed.offline.errors import SendingFaultError
-from landed.offline.sending.answers import Next, after_write
+from landed.offline.sending.answers import SendAction, choose_action
 from landed.offline.sending.taken_numbers import (
     Contradiction,
-    NotShown,
+    NotVisible,
     Regressed,
-    judge_taken,
+    classify_taken,
     owners_of,
 )
 from landed.shared.errors import LandedError
 from landed.shared.ids import ClientId, UserId
 
 
-class InLog(NamedTuple):
+class Committed(NamedTuple):
     """The run is committed up to sequence ``upto``."""
 
     upto: int
@@ -34,7 +34,7 @@ class InLog(NamedTuple):
     """The aggregate's new version, or None if an earlier attempt had already written the events."""
 
 
-class NotTaken(NamedTuple):
+class RunRejected(NamedTuple):
     """The log permanently rejected the first event of the run."""
 
     code: int
@@ -42,7 +42,7 @@ class NotTaken(NamedTuple):
     reason: str
 
 
-async def land(
+async def append_run(
     log: Log,
     run: Run,
     *,
@@ -50,7 +50,7 @@ async def land(
     user_id: UserId | None = None,
     timeout_s: float,
     expected_version: int | None = ANY,
-) -> InLog | NotTaken | Regressed | NotShown:
+) -> Committed | RunRejected | Regressed | NotVisible:
     """Append a run, or determine how much of it is already in the log.
 
     A rejected run is halved repeatedly, until its valid prefix is committed or the invalid event is
@@ -73,28 +73,28 @@ async def land(
         appended = await log.write(write, timeout_s=timeout_s)
     except SequenceTakenError as taken:
         if taken.highest_seq is not None or not fewer:
-            return await _judge(log, run, client_id, taken)
+            return await _resolve_taken(log, run, client_id, taken)
         # the server omitted the highest sequence, so check one event at a time
         fewer = run.entries[:1]
     except LandedError as error:
         if isinstance(error, VersionConflictError) and expected_version is not ANY:
             raise
-        following = after_write(error)
-        if following is Next.FAULT:
+        following = choose_action(error)
+        if following is SendAction.FAULT:
             raise SendingFaultError(
                 "The log reported a version conflict for a write without an expected "
                 f"version: {error}. Nothing was marked as synced."
             ) from error
-        if following is not Next.BLOCK:
+        if following is not SendAction.BLOCK:
             raise
         if not fewer:
             code = error.code if isinstance(error, LogRejectedError) else 0
             is_large = isinstance(error, RequestTooLargeError)
-            return NotTaken(code, "too large" if is_large else str(error))
+            return RunRejected(code, "too large" if is_large else str(error))
     else:
-        return InLog(run.last, appended.versions[0])
+        return Committed(run.last, appended.versions[0])
     rest = run._replace(entries=fewer)
-    return await land(
+    return await append_run(
         log,
         rest,
         client_id=client_id,
@@ -104,14 +104,14 @@ async def land(
     )
 
 
-async def _judge(
+async def _resolve_taken(
     log: Log, run: Run, client_id: ClientId, error: SequenceTakenError
-) -> InLog | Regressed | NotShown:
+) -> Committed | Regressed | NotVisible:
     highest = error.highest_seq or run.first
     owners = await owners_of(log, run.key, client_id=client_id, first=run.first, last=run.last)
-    match judge_taken(run, highest, owners):
-        case SettledNumbers(upto=upto):
-            return InLog(upto, None)
+    match classify_taken(run, highest, owners):
+        case ConfirmedRun(upto=upto):
+            return Committed(upto, None)
         case Contradiction():
             raise SendingFaultError(
                 f"The log reported sequence {run.first} as taken, but its highest sequence "

@@ -10,13 +10,13 @@ from typing import Final, NamedTuple, Protocol, TypeVar
 
 from landed.log.client.log import Log
 from landed.log.errors import BusyError
-from landed.offline.entries import CANNOT_TELL, Blocked, Run, SettledNumbers
+from landed.offline.entries import UNKNOWN_OUTCOME_REASON, Blocked, ConfirmedRun, Run
 from landed.offline.errors import SendingFaultError
 from landed.offline.recovery.plan import Recovered, plan_repair
-from landed.offline.sending.answers import Next, after_write
-from landed.offline.sending.landing import InLog, NotTaken, land
+from landed.offline.sending.answers import SendAction, choose_action
+from landed.offline.sending.landing import Committed, RunRejected, append_run
 from landed.offline.sending.taken_numbers import (
-    NotShown,
+    NotVisible,
     Regressed,
     owners_of,
 )
@@ -71,7 +71,7 @@ class Synced(NamedTuple):
     blocked: tuple[Blocked, ...]
     is_in_time: bool
     """False if the sync timed out before all unblocked events were sent."""
-    last_trouble: str | None
+    last_error: str | None
     """The error that caused the last backoff, or None."""
     recovered: Recovered
     """The repairs made because the queue was restored from a backup or copied."""
@@ -93,7 +93,7 @@ class Sender:
     ) -> None:
         self._store = store
         self._log = log
-        self._do = in_thread
+        self._in_thread = in_thread
         self._policy = policy
         self._rng = rng
         self._note = note
@@ -108,7 +108,7 @@ class Sender:
         response.
         """
         self.landed = 0
-        self.trouble: str | None = None
+        self.last_error: str | None = None
         self.recovered = Recovered((), (), ())
 
     async def run(self) -> None:
@@ -118,43 +118,47 @@ class Sender:
             SendingFaultError: The log's response indicates a bug.
             PoolClosedError: The log was closed.
         """
-        settled: SettledNumbers | None = None
+        confirmed: ConfirmedRun | None = None
         after = 0
         while True:
-            run = await self._take(settled, after)
+            run = await self._take(confirmed, after)
             if run is None:
-                await self._do(self._store.renew_identity)
+                await self._in_thread(self._store.renew_identity)
                 return
             after = run.aggregate
-            settled = await self._send(run)
+            confirmed = await self._send(run)
 
-    async def _take(self, settled: SettledNumbers | None, after: int) -> Run | None:
+    async def _take(self, confirmed: ConfirmedRun | None, after: int) -> Run | None:
         store, most = self._store, self._store.limits.run_events_max
         # If one aggregate is sent event by event, all are. This is rare and brief.
         events_max = 1 if self._singly else most
-        return await self._do(lambda: store.take(settled, after=after, events_max=events_max))
+        return await self._in_thread(
+            lambda: store.take(confirmed, after=after, events_max=events_max)
+        )
 
-    async def _send(self, run: Run) -> SettledNumbers | None:
+    async def _send(self, run: Run) -> ConfirmedRun | None:
         timeout_s = self._policy.attempt_timeout_s
         try:
-            found = await land(self._log, run, client_id=self._store.client_id, timeout_s=timeout_s)
+            found = await append_run(
+                self._log, run, client_id=self._store.client_id, timeout_s=timeout_s
+            )
         except LandedError as error:
-            if isinstance(error, SendingFaultError) or after_write(error) is Next.RAISE:
+            if isinstance(error, SendingFaultError) or choose_action(error) is SendAction.RAISE:
                 raise
-            await self._pause(error, self._suspect(run, error))
+            await self._pause(error, self._isolate_failing_event(run, error))
             return None
         match found:
-            case InLog(upto, version):
-                return self._is_in(run, upto, "taken" if version is None else "fresh")
-            case NotTaken(code, reason):
+            case Committed(upto, version):
+                return self._confirm(run, upto, "taken" if version is None else "fresh")
+            case RunRejected(code, reason):
                 await self._block(run, code=code, reason=reason)
-            case NotShown():
-                await self._block(run, code=0, reason=CANNOT_TELL)
+            case NotVisible():
+                await self._block(run, code=0, reason=UNKNOWN_OUTCOME_REASON)
             case Regressed():
                 await self._recover(run, found)
         return None
 
-    def _is_in(self, run: Run, upto: int, how: str) -> SettledNumbers:
+    def _confirm(self, run: Run, upto: int, how: str) -> ConfirmedRun:
         count = sum(entry.client_seq <= upto for entry in run.entries)
         self._failures = 0
         self.landed += count
@@ -162,9 +166,9 @@ class Sender:
             del self._singly[run.aggregate]
         fields = {"key": str(run.key), "first": run.first, "last": upto, "events": count}
         self._note("offline.landed", {**fields, "how": how})
-        return SettledNumbers(run, upto)
+        return ConfirmedRun(run, upto)
 
-    def _suspect(self, run: Run, error: LandedError) -> str:
+    def _isolate_failing_event(self, run: Run, error: LandedError) -> str:
         """Isolate an event that keeps closing the connection, for example due to its size.
 
         After two disconnects, the run is sent one event at a time. Returns a description of the
@@ -182,7 +186,7 @@ class Sender:
         return f" (repeatedly for event {run.first} of {run.key}, sent alone with {size} bytes)"
 
     async def _block(self, run: Run, *, code: int, reason: str) -> None:
-        await self._do(lambda: self._store.block(run, code=code, reason=reason))
+        await self._in_thread(lambda: self._store.block(run, code=code, reason=reason))
         self._singly.pop(run.aggregate, None)
         fields = {"key": str(run.key), "client_seq": run.first, "code": code, "reason": reason}
         self._note("offline.blocked", fields)
@@ -192,11 +196,11 @@ class Sender:
     async def _pause(self, error: LandedError, about: str = "") -> None:
         """Back off after a failure. ``connected`` ends the delay early."""
         self._failures += 1
-        self.trouble = f"{error}{about}"
+        self.last_error = f"{error}{about}"
         pause_s = self._policy.pause_s(self._failures, self._rng)
         if isinstance(error, BusyError):
             pause_s = max(pause_s, min(error.retry_after_s or 0.0, self._policy.backoff_max_s))
-        self._note("offline.held", {"reason": self.trouble, "pause_s": round(pause_s, 3)})
+        self._note("offline.held", {"reason": self.last_error, "pause_s": round(pause_s, 3)})
         try:
             async with asyncio.timeout(pause_s):
                 await self._connected.wait()
@@ -210,8 +214,8 @@ class Sender:
         store, key = self._store, run.key
         fields = {"key": str(key), "sent": run.attempted_seq, "seen": found.highest_seq}
         self._note("offline.regressed", fields)
-        await self._do(lambda: store.refused(run))
-        pending = await self._do(lambda: store.pending(key))
+        await self._in_thread(lambda: store.record_rejection(run))
+        pending = await self._in_thread(lambda: store.pending(key))
         entries = tuple([entry for _, entry in pending])
         first = entries[0].client_seq
         try:
@@ -220,7 +224,7 @@ class Sender:
             await self._pause(failed)
             return
         repair = plan_repair(run.aggregate, key, entries, owners=owners, reported=found.highest_seq)
-        recovered = await self._do(lambda: store.repair(repair))
+        recovered = await self._in_thread(lambda: store.repair(repair))
         before = self.recovered
         self.recovered = Recovered(
             before.synced + recovered.synced,

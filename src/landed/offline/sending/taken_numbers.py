@@ -8,7 +8,7 @@ from typing import NamedTuple
 from landed.log.client.log import Log
 from landed.log.errors import AggregateMissingError, TrimmedError
 from landed.log.rules import Read, ReadFilters
-from landed.offline.entries import Run, SettledNumbers
+from landed.offline.entries import ConfirmedRun, Run
 from landed.shared.ids import AggregateKey, ClientId, EventId
 
 
@@ -19,7 +19,7 @@ class Regressed(NamedTuple):
     detail: str
 
 
-class NotShown(NamedTuple):
+class NotVisible(NamedTuple):
     """The event at the first sequence is not visible, because it was trimmed or deleted."""
 
 
@@ -29,9 +29,9 @@ class Contradiction(NamedTuple):
     highest_seq: int
 
 
-def judge_taken(
+def classify_taken(
     run: Run, highest_seq: int, owners: Mapping[int, EventId | None]
-) -> SettledNumbers | Regressed | NotShown | Contradiction:
+) -> ConfirmedRun | Regressed | NotVisible | Contradiction:
     """Determine how much of a rejected run is already in the log (rules Q13 and Q15).
 
     Another copy of this queue must have written any sequence above those ever sent, or any sequence
@@ -49,8 +49,8 @@ def judge_taken(
             return Regressed(
                 highest_seq, f", and sequence {entry.client_seq} belongs to another event"
             )
-    shown = [e.client_seq for e in run.entries if owners.get(e.client_seq) == e.event_id]
-    return SettledNumbers(run, max(shown)) if shown else NotShown()
+    visible = [e.client_seq for e in run.entries if owners.get(e.client_seq) == e.event_id]
+    return ConfirmedRun(run, max(visible)) if visible else NotVisible()
 
 
 async def owners_of(

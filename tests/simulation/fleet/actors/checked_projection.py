@@ -35,7 +35,7 @@ class CheckedProjection(MemoryProjection[int]):
             (key, event_id): kept.expires_at_ms
             for key in keys
             if (aggregate := self._aggregates.get(key.packed)) is not None
-            for event_id, kept in aggregate.answers.items()
+            for event_id, kept in aggregate.recorded_results.items()
         }
 
     def _compare(

@@ -147,7 +147,7 @@ class SimulatedReplica:
         if self._is_down:
             return None
         with on_host(self.name):
-            seen = await self._loop.look(key)
+            seen = await self._loop.read_state(key)
         return seen if isinstance(seen, StateAt) else None
 
     async def restart(self, down_s: float) -> None:

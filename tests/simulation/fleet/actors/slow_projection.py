@@ -52,5 +52,5 @@ class SlowProjection(Projection[S]):
         await self._go()
         await self._inner.raise_floor(key, client_seq)
 
-    async def meet(self, *, log_id: UUID, restore_epoch: int) -> None:
-        await self._inner.meet(log_id=log_id, restore_epoch=restore_epoch)
+    async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
+        await self._inner.bind_log(log_id=log_id, restore_epoch=restore_epoch)

@@ -116,7 +116,7 @@ def sentence(entry: TimelineEntry, names: Mapping[AggregateKey, str]) -> str:
             return f"{who}{entry.what.removeprefix('log.')} answered {fields['answer']}"
         case "loop.backed_off":
             pause_ms = 1000 * float(str(fields["pause_s"]))
-            return f"{who}waits {pause_ms:.1f} ms, because: {fields['saw']}"
+            return f"{who}waits {pause_ms:.1f} ms, because: {fields['result']}"
         case what if what in _IN_WORDS:
             told = {name: _say(value, names) for name, value in fields.items()}
             return who + _IN_WORDS[what].format(**told)

@@ -5,7 +5,7 @@ from uuid import UUID
 
 from landed.aggregates.commands.catch_up import CatchUpReader, catch_up
 from landed.aggregates.projections import OwnWrites
-from landed.aggregates.projections.interface import RecordedAnswer, View
+from landed.aggregates.projections.interface import RecordedResult, View
 from landed.log.rules import Batch, Event, Page
 from landed.shared.ids import ClientId, EventId
 from tests.simulation.fleet.bank.domain import (
@@ -20,7 +20,7 @@ KEY = account_key(UUID(int=7))
 ID, OTHER = EventId(UUID(int=1)), EventId(UUID(int=2))
 CLIENT = ClientId(UUID(int=5))
 BEFORE = View(KEY, 0, 1, 1, 0, 0, None)
-THE_ANSWER = RecordedAnswer(10, 1, None)
+THE_ANSWER = RecordedResult(10, 1, None)
 
 
 class OneBatchMore:
@@ -40,11 +40,11 @@ class Evicting:
 
     async def load(self, keys, event_id, _domain):
         answered = THE_ANSWER if event_id == ID else None
-        return tuple(BEFORE._replace(key=key, answered=answered) for key in keys)
+        return tuple(BEFORE._replace(key=key, recorded=answered) for key in keys)
 
 
 async def test_it_looks_for_its_request_again_when_it_begins_again():
     ours = OwnWrites(CLIENT, frozenset({CLIENT}), 1_000.0)
     reader = CatchUpReader(OneBatchMore(), Evicting(), Accounts(), ours, lambda: 0.0, inf, 1.0)
-    view = await catch_up(reader, BEFORE, ID, is_doubted=False)
-    assert view.answered is THE_ANSWER
+    view = await catch_up(reader, BEFORE, ID, verify_missing=False)
+    assert view.recorded is THE_ANSWER

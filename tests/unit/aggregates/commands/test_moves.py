@@ -8,18 +8,18 @@ import pytest
 from tools import moves as printed
 
 from landed.aggregates.commands.moves import (
-    MOVES,
-    At,
+    TRANSITIONS,
     Attempt,
+    AttemptStatus,
     End,
     NextSequence,
-    Saw,
-    Weighed,
+    Step,
+    StepResult,
     after_read,
     after_write,
+    choose_final_state,
+    classify_attempt,
     next_seq,
-    weigh,
-    when_giving_up,
 )
 from landed.aggregates.projections.interface import View
 from landed.log import errors
@@ -40,117 +40,125 @@ def test_the_printed_page_is_up_to_date() -> None:
 
 
 def test_every_state_but_the_pause_has_rows_and_every_row_leads_somewhere() -> None:
-    assert {at for at, _ in MOVES} == set(At) - {At.BACK_OFF}
-    for rule in MOVES.values():
-        is_pause = rule.then is At.BACK_OFF
+    assert {at for at, _ in TRANSITIONS} == set(Step) - {Step.BACK_OFF}
+    for rule in TRANSITIONS.values():
+        is_pause = rule.then is Step.BACK_OFF
         assert (rule.back_to is not None) == is_pause
         assert (rule.otherwise is not None) == is_pause
 
 
 def test_every_word_of_the_table_is_used_and_every_end_is_reached() -> None:
-    assert {saw for _, saw in MOVES} == set(Saw)
-    ends = {rule.then for rule in MOVES.values()} | {rule.otherwise for rule in MOVES.values()}
-    ends |= {when_giving_up(saw, is_in_doubt=d) for saw in Saw for d in (True, False)}
+    assert {saw for _, saw in TRANSITIONS} == set(StepResult)
+    ends = {rule.then for rule in TRANSITIONS.values()} | {
+        rule.otherwise for rule in TRANSITIONS.values()
+    }
+    ends |= {
+        choose_final_state(saw, is_outcome_unknown=d) for saw in StepResult for d in (True, False)
+    }
     assert set(End) <= ends
 
 
 def test_every_state_can_be_reached_from_the_start() -> None:
-    reached, todo = set(), [At.ENTER]
+    reached, todo = set(), [Step.ENTER]
     while todo:
         at = todo.pop()
         reached.add(at)
-        for (state, _), rule in MOVES.items():
-            then = rule.back_to if rule.then is At.BACK_OFF else rule.then
-            if state is at and isinstance(then, At) and then not in reached:
+        for (state, _), rule in TRANSITIONS.items():
+            then = rule.back_to if rule.then is Step.BACK_OFF else rule.then
+            if state is at and isinstance(then, Step) and then not in reached:
                 todo.append(then)
-    assert reached == set(At) - {At.BACK_OFF}
+    assert reached == set(Step) - {Step.BACK_OFF}
 
 
 def test_conflict_means_re_derive_and_unknown_means_hold() -> None:
     """The two lines that carry the weight of the whole product."""
-    assert MOVES[At.SEND, Saw.CONFLICT].sequence is NextSequence.DERIVE
-    for saw in (Saw.UNKNOWN, Saw.IN_FLIGHT, Saw.NOT_SENT, Saw.BUSY):
-        assert MOVES[At.SEND, saw].sequence is NextSequence.HOLD
-        assert MOVES[At.SEND, saw].back_to is At.CATCH_UP
+    assert TRANSITIONS[Step.SEND, StepResult.CONFLICT].sequence is NextSequence.DERIVE
+    for saw in (StepResult.UNKNOWN, StepResult.IN_FLIGHT, StepResult.NOT_SENT, StepResult.BUSY):
+        assert TRANSITIONS[Step.SEND, saw].sequence is NextSequence.HOLD
+        assert TRANSITIONS[Step.SEND, saw].back_to is Step.CATCH_UP
 
 
 def test_a_taken_sequence_is_never_a_success_by_itself() -> None:
-    assert MOVES[At.SEND, Saw.TAKEN].then is At.VERIFY
-    assert MOVES[At.VERIFY, Saw.UNWRITTEN].then is End.UNRESOLVED
+    assert TRANSITIONS[Step.SEND, StepResult.TAKEN].then is Step.VERIFY
+    assert TRANSITIONS[Step.VERIFY, StepResult.UNWRITTEN].then is End.UNRESOLVED
 
 
 @pytest.mark.parametrize(
     ("error", "saw"),
     [
-        (errors.VersionConflictError(expected=3, actual=4), Saw.CONFLICT),
-        (errors.VersionConflictError(expected=None, actual=None), Saw.CONFLICT),
-        (errors.VersionConflictError(expected=3, actual=2), Saw.REGRESSED),
-        (errors.SequenceTakenError(highest_seq=1, attempted_seq=1), Saw.TAKEN),
-        (errors.SequenceInFlightError(highest_seq=1, attempted_seq=1), Saw.IN_FLIGHT),
-        (errors.AggregateMissingError(code=2005), Saw.MISSING),
-        (errors.AggregateClosedError(), Saw.MISSING),
-        (OutcomeUnknownError("server", code=2007), Saw.UNKNOWN),
-        (OutcomeUnknownError("server", code=2008), Saw.UNKNOWN),
-        (OutcomeUnknownError("cancelled"), Saw.UNKNOWN),
-        (errors.RemoteProtocolError("garbage"), Saw.UNKNOWN),
-        (StorageError("lost", is_outcome_known=False), Saw.UNKNOWN),
-        (StorageError("full"), Saw.BUSY),
-        (errors.BusyError(), Saw.BUSY),
-        (errors.NodeFailedError(code=2009), Saw.BUSY),
-        (errors.NotLeaderError(leader_address=None), Saw.NOT_SENT),
-        (errors.ConnectFailedError(), Saw.NOT_SENT),
-        (errors.LeaderNotFoundError([]), Saw.NOT_SENT),
-        (errors.PoolExhaustedError(), Saw.NOT_SENT),
-        (errors.PoolClosedError(), Saw.NOT_SENT),
-        (errors.InvalidWriteError("two shards", code=9001), Saw.REFUSED),
-        (errors.NotAllowedError(code=10001), Saw.REFUSED),
-        (errors.RequestTooLargeError("too many events"), Saw.REFUSED),
-        (errors.LocalProtocolError("no"), Saw.REFUSED),
+        (errors.VersionConflictError(expected=3, actual=4), StepResult.CONFLICT),
+        (errors.VersionConflictError(expected=None, actual=None), StepResult.CONFLICT),
+        (errors.VersionConflictError(expected=3, actual=2), StepResult.REGRESSED),
+        (errors.SequenceTakenError(highest_seq=1, attempted_seq=1), StepResult.TAKEN),
+        (errors.SequenceInFlightError(highest_seq=1, attempted_seq=1), StepResult.IN_FLIGHT),
+        (errors.AggregateMissingError(code=2005), StepResult.MISSING),
+        (errors.AggregateClosedError(), StepResult.MISSING),
+        (OutcomeUnknownError("server", code=2007), StepResult.UNKNOWN),
+        (OutcomeUnknownError("server", code=2008), StepResult.UNKNOWN),
+        (OutcomeUnknownError("cancelled"), StepResult.UNKNOWN),
+        (errors.RemoteProtocolError("garbage"), StepResult.UNKNOWN),
+        (StorageError("lost", is_outcome_known=False), StepResult.UNKNOWN),
+        (StorageError("full"), StepResult.BUSY),
+        (errors.BusyError(), StepResult.BUSY),
+        (errors.NodeFailedError(code=2009), StepResult.BUSY),
+        (errors.NotLeaderError(leader_address=None), StepResult.NOT_SENT),
+        (errors.ConnectFailedError(), StepResult.NOT_SENT),
+        (errors.LeaderNotFoundError([]), StepResult.NOT_SENT),
+        (errors.PoolExhaustedError(), StepResult.NOT_SENT),
+        (errors.PoolClosedError(), StepResult.NOT_SENT),
+        (errors.InvalidWriteError("two shards", code=9001), StepResult.WRITE_REJECTED),
+        (errors.NotAllowedError(code=10001), StepResult.WRITE_REJECTED),
+        (errors.RequestTooLargeError("too many events"), StepResult.WRITE_REJECTED),
+        (errors.LocalProtocolError("no"), StepResult.WRITE_REJECTED),
     ],
 )
-def test_every_error_of_a_write_has_one_word(error: LandedError, saw: Saw) -> None:
+def test_every_error_of_a_write_has_one_word(error: LandedError, saw: StepResult) -> None:
     assert after_write(error) is saw
 
 
 @pytest.mark.parametrize(
     ("error", "saw"),
     [
-        (errors.ReadTimeoutError(), Saw.READ_FAILED),
-        (errors.ConnectionLostError(), Saw.READ_FAILED),
-        (errors.ConnectFailedError(), Saw.READ_FAILED),
-        (errors.PoolClosedError(), Saw.READ_FAILED),
-        (errors.BusyError(), Saw.READ_FAILED),
-        (StorageError("down"), Saw.READ_FAILED),
-        (errors.RemoteProtocolError("garbage"), Saw.READ_FAILED),
-        (errors.NotAllowedError(code=10001), Saw.BROKEN),
-        (errors.LocalProtocolError("no"), Saw.BROKEN),
+        (errors.ReadTimeoutError(), StepResult.READ_FAILED),
+        (errors.ConnectionLostError(), StepResult.READ_FAILED),
+        (errors.ConnectFailedError(), StepResult.READ_FAILED),
+        (errors.PoolClosedError(), StepResult.READ_FAILED),
+        (errors.BusyError(), StepResult.READ_FAILED),
+        (StorageError("down"), StepResult.READ_FAILED),
+        (errors.RemoteProtocolError("garbage"), StepResult.READ_FAILED),
+        (errors.NotAllowedError(code=10001), StepResult.BROKEN),
+        (errors.LocalProtocolError("no"), StepResult.BROKEN),
     ],
 )
-def test_every_error_of_a_read_is_transient_or_for_good(error: LandedError, saw: Saw) -> None:
+def test_every_error_of_a_read_is_transient_or_for_good(
+    error: LandedError, saw: StepResult
+) -> None:
     assert after_read(error) is saw
 
 
 def test_giving_up_says_unknown_whenever_there_is_a_doubt() -> None:
-    assert all(when_giving_up(saw, is_in_doubt=True) is End.UNRESOLVED for saw in Saw)
-    assert when_giving_up(Saw.CONFLICT, is_in_doubt=False) is End.CONFLICTED
-    assert when_giving_up(Saw.NOT_SENT, is_in_doubt=False) is End.UNAVAILABLE
-    assert when_giving_up(Saw.READ_FAILED, is_in_doubt=False) is End.UNAVAILABLE
+    assert all(
+        choose_final_state(saw, is_outcome_unknown=True) is End.UNRESOLVED for saw in StepResult
+    )
+    assert choose_final_state(StepResult.CONFLICT, is_outcome_unknown=False) is End.CONFLICTED
+    assert choose_final_state(StepResult.NOT_SENT, is_outcome_unknown=False) is End.UNAVAILABLE
+    assert choose_final_state(StepResult.READ_FAILED, is_outcome_unknown=False) is End.UNAVAILABLE
 
 
 @pytest.mark.parametrize(
     ("version", "client_seq", "weighed"),
     [
-        (3, 4, Weighed.LIVE),
-        (4, 4, Weighed.DEAD),
-        (4, 5, Weighed.ASK_OWNER),
-        (9, 6, Weighed.ASK_OWNER),
+        (3, 4, AttemptStatus.LIVE),
+        (4, 4, AttemptStatus.DEAD),
+        (4, 5, AttemptStatus.CONTESTED),
+        (9, 6, AttemptStatus.CONTESTED),
     ],
 )
 def test_an_unknown_attempt_is_weighed_by_its_place_and_its_sequence(
-    version: int, client_seq: int, weighed: Weighed
+    version: int, client_seq: int, weighed: AttemptStatus
 ) -> None:
     attempt = Attempt(client_seqs=(5,), guards=(3,))
-    assert weigh(attempt, [_view(version=version, client_seq=client_seq)])[0] is weighed
+    assert classify_attempt(attempt, [_view(version=version, client_seq=client_seq)])[0] is weighed
 
 
 def test_any_part_can_disprove_or_question_an_attempt() -> None:
@@ -158,8 +166,8 @@ def test_any_part_can_disprove_or_question_an_attempt() -> None:
     untouched = _view(version=3, client_seq=4)
     taken = _view(version=1, client_seq=0)
     asked = _view(version=1, client_seq=1)
-    assert weigh(attempt, [untouched, taken]) == (Weighed.DEAD, ())
-    assert weigh(attempt, [untouched, asked]) == (Weighed.ASK_OWNER, (1,))
+    assert classify_attempt(attempt, [untouched, taken]) == (AttemptStatus.DEAD, ())
+    assert classify_attempt(attempt, [untouched, asked]) == (AttemptStatus.CONTESTED, (1,))
 
 
 def test_a_derived_sequence_is_above_what_was_folded_and_what_is_known_to_be_taken() -> None:

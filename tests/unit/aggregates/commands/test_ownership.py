@@ -10,8 +10,8 @@ from landed.aggregates.commands.ownership import (
     ForeignEvent,
     OwnEvent,
     Unwritten,
+    find_owner,
     find_request,
-    who_owns,
 )
 from landed.log.errors import AggregateMissingError, ReadFailedError, ReadTimeoutError, TrimmedError
 from landed.log.rules import Batch, Event, Page, Read
@@ -45,7 +45,7 @@ class Script:
         return answer
 
     async def owner(self, client_seq: int = 7) -> object:
-        return await who_owns(
+        return await find_owner(
             self.page,
             KEY,
             client_seq=client_seq,

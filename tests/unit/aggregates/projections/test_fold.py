@@ -56,11 +56,11 @@ def _fold(
 def test_state_cursor_and_answers_move_together() -> None:
     step = _fold([_batch(1, cents=5), _batch(2, cents=7)]).step
     assert (step.base, step.version, step.state, step.client_seq) == (0, 2, 12, 2)
-    assert [(e.event_id, e.answered.state, e.answered.version) for e in step.entries] == [
+    assert [(e.event_id, e.recorded.state, e.recorded.version) for e in step.entries] == [
         (_id(1), 5, 1),
         (_id(2), 12, 2),
     ]
-    assert step.entries[0].answered.fingerprint == fingerprint_of(Deposit(ACCOUNT, 5))
+    assert step.entries[0].recorded.fingerprint == fingerprint_of(Deposit(ACCOUNT, 5))
 
 
 def test_only_our_own_batches_raise_the_sequence() -> None:
@@ -71,8 +71,8 @@ def test_only_our_own_batches_raise_the_sequence() -> None:
 def test_an_answer_tells_whether_another_service_wrote_it() -> None:
     batches = [_batch(1), _batch(2, by=FOREIGNER), _batch(3, by=OLD)]
     entries = _fold(batches).step.entries
-    assert [entry.answered.other_writer for entry in entries] == [None, FOREIGNER, None]
-    assert _fold(batches, event_id=_id(2)).view.own_answer is None
+    assert [entry.recorded.other_writer for entry in entries] == [None, FOREIGNER, None]
+    assert _fold(batches, event_id=_id(2)).view.own_result is None
 
 
 def test_the_life_of_an_answer_is_what_its_event_has_left_in_server_time() -> None:
@@ -98,8 +98,8 @@ def test_stamps_that_step_back_give_no_negative_age() -> None:
 def test_a_request_that_is_looked_for_is_found_whatever_its_age() -> None:
     batches = [_batch(1, ms=0), _batch(2, ms=10**9)]
     folded = _fold(batches, event_id=_id(1))
-    assert folded.view.answered is not None
-    assert folded.view.answered.state == 5
+    assert folded.view.recorded is not None
+    assert folded.view.recorded.state == 5
     assert [entry.event_id for entry in folded.step.entries] == [_id(2)]
 
 
@@ -122,7 +122,7 @@ def test_the_answer_of_several_events_is_the_state_after_the_last_of_them() -> N
     one, two = _batch(1).events[0], _batch(1, cents=7).events[0]
     other = _batch(2).events[0]
     folded = _fold([Batch(1, SERVICE, None, 0, (one, two, other))])
-    assert [(e.event_id, e.answered.state) for e in folded.step.entries] == [
+    assert [(e.event_id, e.recorded.state) for e in folded.step.entries] == [
         (_id(1), 12),
         (_id(2), 17),
     ]
@@ -137,12 +137,12 @@ def test_a_fold_in_two_parts_is_the_fold_of_the_whole(
     whole = _fold(batches)
     first = _fold(batches[:cut])
     second = _fold(batches[cut:], first.view)
-    assert second.view._replace(answered=None) == whole.view._replace(answered=None)
+    assert second.view._replace(recorded=None) == whole.view._replace(recorded=None)
     # Page by page an answer may live longer, never shorter.
     longest = {e.event_id: e for e in (*first.step.entries, *second.step.entries)}
     for entry in whole.step.entries:
         assert longest[entry.event_id].life_ms >= entry.life_ms
-        assert longest[entry.event_id].answered == entry.answered
+        assert longest[entry.event_id].recorded == entry.recorded
 
 
 def _snapshot(version: int, balance: int) -> Batch:

@@ -8,9 +8,9 @@ import pytest
 
 from landed.aggregates.projections import (
     Advance,
-    AnswerToKeep,
     MemoryProjection,
-    RecordedAnswer,
+    RecordedResult,
+    ResultEntry,
     View,
 )
 from landed.shared.clock import MonotonicMs, WallMs
@@ -46,11 +46,11 @@ def _step(
     *,
     base: int = 0,
     version: int = 1,
-    answers: tuple[tuple[int, float], ...] = ((1, 100.0),),
+    recorded_results: tuple[tuple[int, float], ...] = ((1, 100.0),),
 ) -> Advance[int]:
     entries = tuple(
-        AnswerToKeep(_id(n), RecordedAnswer(version * 10, version, b"f"), life)
-        for n, life in answers
+        ResultEntry(_id(n), RecordedResult(version * 10, version, b"f"), life)
+        for n, life in recorded_results
     )
     return Advance(_key(number), base, version * 10, version, version, 5, entries)
 
@@ -80,7 +80,7 @@ async def test_an_aggregate_goes_with_its_answers_and_never_without() -> None:
     projection: MemoryProjection[int] = MemoryProjection(aggregates_max=1, clock=HandClock())
     await projection.advance(_step(1))
     await projection.advance(_step(2))
-    assert (await _look(projection, 1)).answered is None
+    assert (await _look(projection, 1)).recorded is None
     assert not await projection.advance(_step(1, base=1, version=2)), "the catch-up starts over"
     assert (await _look(projection, 1)).version == 0
     await projection.record([_step(1, base=1, version=2)])
@@ -91,9 +91,11 @@ async def test_expired_answers_do_not_pile_up() -> None:
     clock = HandClock()
     projection: MemoryProjection[int] = MemoryProjection(clock=clock)
     for number in range(10_000):
-        await projection.advance(_step(base=number, version=number + 1, answers=((number, 100.0),)))
+        await projection.advance(
+            _step(base=number, version=number + 1, recorded_results=((number, 100.0),))
+        )
         clock.now_ms += 1.0
-    assert len(projection._aggregates[_key(1).packed].answers) <= 200
+    assert len(projection._aggregates[_key(1).packed].recorded_results) <= 200
 
 
 @pytest.mark.parametrize(("log", "epoch", "left"), [(1, 0, 1), (2, 0, 0), (1, 1, 0)])
@@ -101,9 +103,9 @@ async def test_another_log_or_a_restored_one_is_folded_anew(
     log: int, epoch: int, left: int
 ) -> None:
     projection: MemoryProjection[int] = MemoryProjection(clock=HandClock())
-    await projection.meet(log_id=UUID(int=1), restore_epoch=0)
+    await projection.bind_log(log_id=UUID(int=1), restore_epoch=0)
     await projection.advance(_step())
-    await projection.meet(log_id=UUID(int=log), restore_epoch=epoch)
+    await projection.bind_log(log_id=UUID(int=log), restore_epoch=epoch)
     assert len(projection) == left
 
 

@@ -153,11 +153,11 @@ async def test_another_log_is_refused_until_the_tables_are_emptied(engine: Engin
         await tables.catch_up()
         await write(other, "b")
         moved = TableProjection(other, engine, take, name="t")
-        with pytest.raises(IncompatibleStorageError, match="start_over"):
+        with pytest.raises(IncompatibleStorageError, match="reset_cursor"):
             await moved.catch_up()
         with engine.begin() as connection:
             connection.execute(lines.delete())
-            moved.start_over(connection)
+            moved.reset_cursor(connection)
         await moved.catch_up()
         assert rows(engine) == ["b"]
 

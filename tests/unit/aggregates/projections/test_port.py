@@ -9,9 +9,9 @@ import pytest
 
 from landed.aggregates.projections import (
     Advance,
-    AnswerToKeep,
     MemoryProjection,
-    RecordedAnswer,
+    RecordedResult,
+    ResultEntry,
     View,
 )
 from landed.aggregates.projections.interface import Projection
@@ -63,19 +63,19 @@ def step(
     *,
     base: int = 0,
     version: int = 1,
-    answers: tuple[tuple[int, float], ...] = ((1, 100.0),),
+    recorded_results: tuple[tuple[int, float], ...] = ((1, 100.0),),
     **changes: Any,
 ) -> Advance[int]:
     entries = tuple(
-        AnswerToKeep(id_of(n), RecordedAnswer(version * 10, version, b"f"), life)
-        for n, life in answers
+        ResultEntry(id_of(n), RecordedResult(version * 10, version, b"f"), life)
+        for n, life in recorded_results
     )
     made = Advance(key(number), base, version * 10, version, version, 5, entries)
     return made._replace(**changes)
 
 
 async def met(projection: Projection[int], *, log: int = 1, epoch: int = 0) -> Projection[int]:
-    await projection.meet(log_id=UUID(int=log), restore_epoch=epoch)
+    await projection.bind_log(log_id=UUID(int=log), restore_epoch=epoch)
     return projection
 
 
@@ -94,10 +94,10 @@ async def test_an_answer_is_given_until_its_life_is_over_and_not_a_moment_longer
 ) -> None:
     await (await met(projection)).advance(step())
     clock.now_ms += 99.9
-    assert (await look(projection)).answered is not None
+    assert (await look(projection)).recorded is not None
     clock.now_ms += 0.1
     view = await look(projection)
-    assert (view.answered, view.version) == (None, 1)
+    assert (view.recorded, view.version) == (None, 1)
 
 
 async def test_a_look_keeps_the_order_it_was_asked_in(projection) -> None:
@@ -109,10 +109,10 @@ async def test_a_look_keeps_the_order_it_was_asked_in(projection) -> None:
 
 async def test_a_cursor_never_goes_back_and_answers_are_taken_all_the_same(projection) -> None:
     await (await met(projection)).advance(step(version=5))
-    assert await projection.advance(step(version=3, answers=((2, 50.0),)))
+    assert await projection.advance(step(version=3, recorded_results=((2, 50.0),)))
     view = await look(projection, event=2)
     assert (view.version, view.state) == (5, 50)
-    assert view.answered == RecordedAnswer(30, 3, b"f")
+    assert view.recorded == RecordedResult(30, 3, b"f")
 
 
 async def test_a_fold_from_where_no_cursor_is_takes_nothing(projection) -> None:
@@ -120,17 +120,17 @@ async def test_a_fold_from_where_no_cursor_is_takes_nothing(projection) -> None:
     assert not await projection.advance(step(base=1, version=2))
     assert (await look(projection)) == View(key(1), 0, 0, 0, 0, 0, None)
     await projection.advance(step())
-    assert not await projection.advance(step(base=2, version=3, answers=((2, 50.0),)))
+    assert not await projection.advance(step(base=2, version=3, recorded_results=((2, 50.0),)))
     view = await look(projection, event=2)
-    assert (view.version, view.answered) == (1, None)
+    assert (view.version, view.recorded) == (1, None)
 
 
 async def test_a_record_keeps_its_answer_even_if_the_cursor_has_passed(projection) -> None:
-    await (await met(projection)).advance(step(version=5, answers=()))
+    await (await met(projection)).advance(step(version=5, recorded_results=()))
     await projection.record([step(base=2, version=3)])
     view = await look(projection)
     assert view.version == 5
-    assert view.answered == RecordedAnswer(30, 3, b"f")
+    assert view.recorded == RecordedResult(30, 3, b"f")
 
 
 async def test_a_record_moves_the_cursor_by_one_version_and_from_its_own_base_only(
@@ -151,13 +151,13 @@ async def test_a_record_moves_the_cursor_by_one_version_and_from_its_own_base_on
 async def test_of_two_answers_the_higher_version_and_the_later_expiry_win(
     projection, clock
 ) -> None:
-    await (await met(projection)).advance(step(version=2, answers=((1, 100.0),)))
-    await projection.advance(step(base=2, version=3, answers=((1, 10.0),)))
+    await (await met(projection)).advance(step(version=2, recorded_results=((1, 100.0),)))
+    await projection.advance(step(base=2, version=3, recorded_results=((1, 10.0),)))
     clock.now_ms += 50.0
-    assert (await look(projection)).answered == RecordedAnswer(30, 3, b"f")
-    await projection.advance(step(version=1, answers=((1, 500.0),)))
+    assert (await look(projection)).recorded == RecordedResult(30, 3, b"f")
+    await projection.advance(step(version=1, recorded_results=((1, 500.0),)))
     clock.now_ms += 400.0
-    assert (await look(projection)).answered == RecordedAnswer(30, 3, b"f")
+    assert (await look(projection)).recorded == RecordedResult(30, 3, b"f")
 
 
 async def test_numbers_keep_the_whole_range_of_the_protocol(projection) -> None:
@@ -169,9 +169,9 @@ async def test_numbers_keep_the_whole_range_of_the_protocol(projection) -> None:
 
 
 async def test_an_answer_may_have_no_fingerprint_and_be_inexact(projection) -> None:
-    entry = AnswerToKeep(id_of(1), RecordedAnswer(10, 1, None, is_exact=False), 100.0)
+    entry = ResultEntry(id_of(1), RecordedResult(10, 1, None, is_exact=False), 100.0)
     await (await met(projection)).record([step(entries=(entry,))])
-    assert (await look(projection)).answered == entry.answered
+    assert (await look(projection)).recorded == entry.recorded
 
 
 async def test_a_floor_is_a_lower_bound_that_only_rises(projection) -> None:
@@ -189,4 +189,4 @@ async def test_another_log_or_a_restored_one_is_folded_anew(
     await (await met(projection)).advance(step())
     await met(projection, log=log, epoch=epoch)
     view = await look(projection)
-    assert (view.version, view.answered is None) == (version, version == 0)
+    assert (view.version, view.recorded is None) == (version, version == 0)

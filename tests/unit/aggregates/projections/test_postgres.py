@@ -12,7 +12,7 @@ from uuid import UUID
 import psycopg
 import pytest
 
-from landed.aggregates.projections import AnswerToKeep, RecordedAnswer
+from landed.aggregates.projections import RecordedResult, ResultEntry
 from landed.aggregates.projections.postgres import PostgresProjection, rebuild, store
 from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from landed.shared.ids import ClientId
@@ -68,7 +68,7 @@ async def test_every_step_is_one_statement(postgres_url: str) -> None:
         await stack.enter_async_context(projection.running())
         await met(projection)
         traced.statements()
-        entries = tuple(AnswerToKeep(id_of(n), RecordedAnswer(1, 1, b"f"), 9e4) for n in range(100))
+        entries = tuple(ResultEntry(id_of(n), RecordedResult(1, 1, b"f"), 9e4) for n in range(100))
         for number in range(1, 8):  # past the point at which the driver prepares them
             await projection.load((key(number), key(99)), id_of(1), DOMAIN)
             assert traced.statements() == 1, "cursor and answer are one look"
@@ -91,14 +91,16 @@ async def test_no_look_sees_a_cursor_past_an_event_without_its_answer(postgres_u
 
         async def write() -> None:
             for version in range(1, last + 1):
-                answers = ((version, 90_000.0),)
-                await writer.record([step(base=version - 1, version=version, answers=answers)])
+                recorded_results = ((version, 90_000.0),)
+                await writer.record(
+                    [step(base=version - 1, version=version, recorded_results=recorded_results)]
+                )
 
         async def watch() -> int:
             looks, version = 0, 0
             while version < last:
                 view = await look(reader, event=version + 1)
-                assert view.version <= version or view.answered is not None
+                assert view.version <= version or view.recorded is not None
                 looks, version = looks + 1, max(version, view.version)
             return looks
 
@@ -119,7 +121,7 @@ async def test_replicas_that_fold_one_backlog_at_once_make_equal_rows_and_no_dea
         def page(base: int, version: int, order: int) -> Any:
             numbers = range(base + 1, version + 1)[::order]
             entries = tuple(
-                AnswerToKeep(id_of(n), RecordedAnswer(n * 10, n, b"f"), 9e4) for n in numbers
+                ResultEntry(id_of(n), RecordedResult(n * 10, n, b"f"), 9e4) for n in numbers
             )
             return step(base=base, version=version, entries=entries)
 
@@ -140,7 +142,7 @@ async def test_replicas_that_fold_one_backlog_at_once_make_equal_rows_and_no_dea
         assert [True] * 12 == [is_taken for one in taken[:3] for is_taken in one or ()]
         for n in range(1, 4001, 40):
             view = await look(replicas[0], event=n)
-            assert (view.version, view.answered) == (4000, RecordedAnswer(n * 10, n, b"f"))
+            assert (view.version, view.recorded) == (4000, RecordedResult(n * 10, n, b"f"))
         assert (await look(replicas[0], 2)).version == 40
 
 
@@ -152,7 +154,7 @@ async def test_a_step_that_waited_for_a_row_looks_at_what_it_is_now(
     projection = open_on(postgres_url)
     async with projection.running():
         await (await met(projection)).advance(step())
-        late = step(base=1, version=2, answers=((2, 9e4),))
+        late = step(base=1, version=2, recorded_results=((2, 9e4),))
         with admin(postgres_url) as connection:
             with connection.transaction():
                 connection.execute("UPDATE landed.landed_views SET version = 5")
@@ -169,7 +171,7 @@ async def test_a_step_that_waited_for_a_row_looks_at_what_it_is_now(
                             await asyncio.sleep(0.005)
             await task
         view = await look(projection, event=2)
-        assert (view.version, view.answered) == (5, RecordedAnswer(20, 2, b"f"))
+        assert (view.version, view.recorded) == (5, RecordedResult(20, 2, b"f"))
 
 
 async def test_a_sweep_takes_expired_answers_only_and_in_bounded_pieces(
@@ -179,16 +181,16 @@ async def test_a_sweep_takes_expired_answers_only_and_in_bounded_pieces(
     now = [1_000.0]
     projection = shared_states.projection(shared_states.name(), CLIENT, lambda: now[0])
     await met(projection)
-    await projection.advance(step(answers=tuple((n, 50.0) for n in range(35))))
+    await projection.advance(step(recorded_results=tuple((n, 50.0) for n in range(35))))
     now[0] += 60.0
-    await projection.advance(step(version=2, answers=((7, 50.0), (99, 50.0))))
+    await projection.advance(step(version=2, recorded_results=((7, 50.0), (99, 50.0))))
     assert await projection.sweep() >= 34
-    ((left,),) = await projection._ask(
+    ((left,),) = await projection._execute(
         "SELECT count(*) FROM landed.landed_answers WHERE fold = %(fold)s",
         {"fold": projection._fold},
     )
     assert left == 2, "the renewed one stays"
-    assert (await look(projection, event=7)).answered == RecordedAnswer(20, 2, b"f")
+    assert (await look(projection, event=7)).recorded == RecordedResult(20, 2, b"f")
     assert (await look(projection, event=99)).version == 2
 
 
@@ -199,7 +201,7 @@ async def test_replicas_that_disagree_do_not_run_on_one_database(postgres_url: s
         with pytest.raises(ConfigurationError, match=r"60\.0 here and 90\.0 in the database"):
             async with other.running():
                 raise AssertionError("it must not start")
-        accepted = open_on(postgres_url, config={"windowSeconds": 60.0}, is_config_accepted=True)
+        accepted = open_on(postgres_url, config={"windowSeconds": 60.0}, overwrite_config=True)
         async with accepted.running():
             pass
         with pytest.raises(ConfigurationError, match="90"):
@@ -218,10 +220,10 @@ async def test_another_client_id_or_a_rebuild_starts_from_nothing_and_disturbs_n
         rotated = open_on(postgres_url, client_id=ClientId(UUID(int=78)))
         for it in (one, rotated):
             await stack.enter_async_context(it.running())
-        await (await met(one)).advance(step(answers=((1, 9e4),)))
+        await (await met(one)).advance(step(recorded_results=((1, 9e4),)))
         assert (await look(await met(rotated))).version == 0
         assert rebuild(postgres_url, "p") == 2
-        assert (await look(one)).answered is not None, "a replica at work goes on"
+        assert (await look(one)).recorded is not None, "a replica at work goes on"
         assert (await look(await met(one))).version == 0
         with pytest.raises(ConfigurationError, match="Available projections: p"):
             rebuild(postgres_url, "q")
@@ -232,17 +234,17 @@ async def test_housekeeping_never_turns_back_to_a_log_that_was_left(
 ) -> None:
     projection = shared_states.projection(shared_states.name(), CLIENT, lambda: 1_000.0)
     await (await met(projection, log=1)).advance(step())
-    ask, go_on = projection._ask, asyncio.Event()
+    ask, go_on = projection._execute, asyncio.Event()
 
     async def slow(*arguments: Any, **options: Any) -> Any:
         answer = await ask(*arguments, **options)
         await go_on.wait()
         return answer
 
-    monkeypatch.setattr(projection, "_ask", slow)
+    monkeypatch.setattr(projection, "_execute", slow)
     keeping = asyncio.create_task(projection._find_fold())
     await asyncio.sleep(1)
-    monkeypatch.setattr(projection, "_ask", ask)
+    monkeypatch.setattr(projection, "_execute", ask)
     await met(projection, log=2)
     go_on.set()
     await keeping
@@ -275,7 +277,7 @@ async def test_a_superseded_fold_is_swept_away_once_it_was_not_met_for_a_day(
             await asyncio.to_thread(_sweep_folds, connection)
             assert connection.execute("SELECT count(*) FROM landed.landed_folds").fetchone() == (2,)
             connection.execute(
-                "UPDATE landed.landed_folds SET met_at = met_at - interval '2 days'"
+                "UPDATE landed.landed_folds SET last_used_at = last_used_at - interval '2 days'"
                 " WHERE restore_epoch = 0"
             )
             _sweep_folds(connection)
@@ -341,7 +343,7 @@ async def test_a_row_that_is_locked_too_long_is_a_failure_that_may_be_tried_agai
         assert (await look(projection)).version == 2
         # A statement that runs too long, whatever it waits for.
         with pytest.raises(StorageError, match="statement_timeout"):
-            await projection._ask("SELECT pg_sleep(5)", {})
+            await projection._execute("SELECT pg_sleep(5)", {})
 
 
 @pytest.mark.real_loop

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from landed.aggregates.projections.answer_lifetime import ExpiringAnswer, life_left_ms, merge
-from landed.aggregates.projections.interface import RecordedAnswer
+from landed.aggregates.projections.answer_lifetime import ExpiringResult, life_left_ms, merge
+from landed.aggregates.projections.interface import RecordedResult
 
 
 @pytest.mark.parametrize(
@@ -19,6 +19,6 @@ def test_the_life_left_is_the_life_less_an_age_that_is_never_negative(
 
 
 def test_two_answers_to_one_request_become_the_newer_result_with_the_longer_life() -> None:
-    old, new = RecordedAnswer("old", 1, b"f"), RecordedAnswer("new", 2, b"f")
-    assert merge(ExpiringAnswer(old, 9.0), ExpiringAnswer(new, 5.0)) == ExpiringAnswer(new, 9.0)
-    assert merge(ExpiringAnswer(new, 5.0), ExpiringAnswer(old, 9.0)) == ExpiringAnswer(new, 9.0)
+    old, new = RecordedResult("old", 1, b"f"), RecordedResult("new", 2, b"f")
+    assert merge(ExpiringResult(old, 9.0), ExpiringResult(new, 5.0)) == ExpiringResult(new, 9.0)
+    assert merge(ExpiringResult(new, 5.0), ExpiringResult(old, 9.0)) == ExpiringResult(new, 9.0)

@@ -76,7 +76,7 @@ def told(outcome):
             (500, "/problems/internal", "INTERNAL_ERROR", Applied.NOT_APPLIED, False),
         ),
         (
-            Fault(FaultKind.REFUSED, Applied.UNKNOWN, code=9001),
+            Fault(FaultKind.REJECTED, Applied.UNKNOWN, code=9001),
             (500, "/problems/internal", "INTERNAL_ERROR", Applied.UNKNOWN, False),
         ),
     ],

@@ -36,7 +36,7 @@ CREATE TABLE landed.landed_folds (
     log_id uuid NOT NULL,
     restore_epoch bigint NOT NULL,
     build integer NOT NULL,
-    met_at timestamptz NOT NULL,
+    last_used_at timestamptz NOT NULL,
     UNIQUE (projection, client_id, log_id, restore_epoch, build)
 );
 
@@ -78,23 +78,23 @@ A row of ``landed_folds`` identifies one log, restore epoch, client id and build
 another log or an earlier build is never used by mistake.
 """
 
-MEET: Final = """
+BIND_LOG: Final = """
 WITH newest AS (
     SELECT coalesce(max(build), 1) AS build FROM landed.landed_folds
     WHERE (projection, client_id, log_id, restore_epoch)
         = (%(projection)s, %(client_id)s, %(log_id)s, %(restore_epoch)s)
 )
 INSERT INTO landed.landed_folds AS f
-    (projection, client_id, log_id, restore_epoch, build, met_at)
+    (projection, client_id, log_id, restore_epoch, build, last_used_at)
 SELECT %(projection)s, %(client_id)s, %(log_id)s, %(restore_epoch)s, build, now() FROM newest
-ON CONFLICT (projection, client_id, log_id, restore_epoch, build) DO UPDATE SET met_at = now()
+ON CONFLICT (projection, client_id, log_id, restore_epoch, build) DO UPDATE SET last_used_at = now()
 RETURNING fold
 """
 """Finds or creates the fold for a log."""
 
 REBUILD: Final = """
-INSERT INTO landed.landed_folds (projection, client_id, log_id, restore_epoch, build, met_at)
-SELECT projection, client_id, log_id, restore_epoch, max(build) + 1, max(met_at)
+INSERT INTO landed.landed_folds (projection, client_id, log_id, restore_epoch, build, last_used_at)
+SELECT projection, client_id, log_id, restore_epoch, max(build) + 1, max(last_used_at)
 FROM landed.landed_folds WHERE projection = %(projection)s
 GROUP BY projection, client_id, log_id, restore_epoch
 """
@@ -224,7 +224,7 @@ SWEEP_FOLDS: Final = """
 WITH old AS (
     SELECT f.fold FROM landed.landed_folds AS f WHERE EXISTS (
         SELECT FROM landed.landed_folds AS n WHERE n.projection = f.projection
-        AND n.fold <> f.fold AND n.met_at > f.met_at + interval '1 day')
+        AND n.fold <> f.fold AND n.last_used_at > f.last_used_at + interval '1 day')
 ), gone AS (
     DELETE FROM landed.landed_views AS v USING (
         SELECT ctid FROM landed.landed_views WHERE fold IN (SELECT fold FROM old) LIMIT %(limit)s

@@ -18,7 +18,7 @@ import psycopg
 from psycopg.types.json import Jsonb
 from psycopg.types.numeric import Int8
 
-from landed.aggregates.projections.interface import Advance, Domain, RecordedAnswer, View
+from landed.aggregates.projections.interface import Advance, Domain, RecordedResult, View
 from landed.aggregates.projections.postgres import statements
 from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from landed.shared.ids import AggregateKey, ClientId, EventId
@@ -47,7 +47,7 @@ abandoned work.
 """
 OPEN_TIMEOUT_S: Final = 90.0
 """Exceeds the time that a replica waits for another replica's migration."""
-KEEP_EVERY_S: Final = 10.0
+CLEANUP_INTERVAL_S: Final = 10.0
 """Interval between cleanup runs."""
 SWEEP_ROWS: Final = 1_000
 """Rows per DELETE, limited so that locks are held briefly."""
@@ -85,7 +85,7 @@ class PostgresProjection(Generic[S]):
         client_id: ClientId,
         state_type: type[S],
         config: Mapping[str, object] | None = None,
-        is_config_accepted: bool = False,
+        overwrite_config: bool = False,
         size: int = SIZE,
         timeout_s: float = TIMEOUT_S,
         note: EventCallback = ignore_event,
@@ -98,7 +98,7 @@ class PostgresProjection(Generic[S]):
         self._decode = msgspec.msgpack.Decoder(state_type).decode
         self._state_type = state_type
         self._config = dict(config or {})
-        self._is_config_accepted = is_config_accepted
+        self._is_config_accepted = overwrite_config
         self._timeout_s = timeout_s
         self._note = note
         self._log: tuple[UUID, int] | None = None
@@ -112,15 +112,15 @@ class PostgresProjection(Generic[S]):
             ConfigurationError: The server is unsuitable, or the replicas' configurations differ.
             StorageError: The database is unreachable, or has the schema of a newer release.
         """
-        keeping = None
+        cleanup = None
         try:
             await self._open()
-            keeping = asyncio.create_task(self._keep_house())
+            cleanup = asyncio.create_task(self._run_cleanup())
             yield
         finally:
-            if keeping is not None:
-                keeping.cancel()
-                await asyncio.gather(keeping, return_exceptions=True)
+            if cleanup is not None:
+                cleanup.cancel()
+                await asyncio.gather(cleanup, return_exceptions=True)
             self._connections.close()
 
     async def _open(self) -> None:
@@ -139,10 +139,10 @@ class PostgresProjection(Generic[S]):
     async def load(
         self, keys: Sequence[AggregateKey], event_id: EventId | None, domain: Domain[S], /
     ) -> tuple[View[S], ...]:
-        """Return a view of each key. All views are empty until ``meet`` has been called."""
+        """Return a view of each key. All views are empty until ``bind_log`` has been called."""
         if self._fold is None:
             return tuple([View(key, domain.initial(key), 0, 0, 0, 0, None) for key in keys])
-        rows = await self._ask(
+        rows = await self._execute(
             statements.LOAD,
             {**_keys(keys), "event_id": event_id, "fold": self._fold},
             phase=TransactionPhase.WORKING,
@@ -151,16 +151,16 @@ class PostgresProjection(Generic[S]):
 
     async def advance(self, step: Advance[S], /) -> bool:
         """Store the result of a fold. See ``Projection.advance``."""
-        ((is_taken, _),) = await self._ask(statements.ADVANCE, self._steps([step]))
+        ((is_taken, _),) = await self._execute(statements.ADVANCE, self._steps([step]))
         return bool(is_taken)
 
     async def record(self, steps: Sequence[Advance[S]], /) -> None:
         """Store the results of a write. See ``Projection.record``."""
-        await self._ask(statements.RECORD, self._steps(steps))
+        await self._execute(statements.RECORD, self._steps(steps))
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
         """Record that all client sequences up to this one are taken."""
-        await self._ask(
+        await self._execute(
             statements.RAISE_FLOOR,
             {
                 "fold": self._known_fold(),
@@ -171,7 +171,7 @@ class PostgresProjection(Generic[S]):
             },
         )
 
-    async def meet(self, *, log_id: UUID, restore_epoch: int) -> None:
+    async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
         """Bind the projection to a log. Data from a previous log is ignored and deleted later."""
         if self._log != (log_id, restore_epoch):
             self._log, self._fold = (log_id, restore_epoch), None
@@ -183,7 +183,7 @@ class PostgresProjection(Generic[S]):
         Raises:
             StorageError: The database did not respond.
         """
-        await self._ask("SELECT 1", {}, phase=TransactionPhase.WORKING)
+        await self._execute("SELECT 1", {}, phase=TransactionPhase.WORKING)
 
     async def sweep(self) -> int:
         """Delete expired results in bounded batches and return their number.
@@ -206,9 +206,9 @@ class PostgresProjection(Generic[S]):
                 break
         return swept
 
-    async def _keep_house(self) -> None:
+    async def _run_cleanup(self) -> None:
         while True:
-            await asyncio.sleep(KEEP_EVERY_S)
+            await asyncio.sleep(CLEANUP_INTERVAL_S)
             try:
                 # Mark this fold as in use, and pick up a rebuild.
                 await self._find_fold()
@@ -229,11 +229,11 @@ class PostgresProjection(Generic[S]):
         log = self._log
         if log is None:
             return
-        ((fold,),) = await self._ask(statements.MEET, self._place(*log))
+        ((fold,),) = await self._execute(statements.BIND_LOG, self._place(*log))
         if self._log == log:
             self._fold = fold
 
-    async def _ask(
+    async def _execute(
         self,
         statement: LiteralString,
         values: Mapping[str, object],
@@ -252,7 +252,7 @@ class PostgresProjection(Generic[S]):
 
     def _known_fold(self) -> int:
         if self._fold is None:
-            raise StorageError("The projection is not bound to a log yet. Call `meet` first.")
+            raise StorageError("The projection is not bound to a log yet. Call `bind_log` first.")
         return self._fold
 
     def _place(self, log_id: UUID, restore_epoch: int) -> dict[str, object]:
@@ -267,9 +267,9 @@ class PostgresProjection(Generic[S]):
         version, client_seq, floor, newest_ms, state, at, is_exact, fingerprint, writer, answer = (
             row
         )
-        answered = None
+        recorded = None
         if at is not None:
-            answered = RecordedAnswer(self._state(answer), at, fingerprint, is_exact, writer)
+            recorded = RecordedResult(self._state(answer), at, fingerprint, is_exact, writer)
         return View(
             key,
             self._state(state) if version else domain.initial(key),
@@ -277,7 +277,7 @@ class PostgresProjection(Generic[S]):
             int(client_seq or 0),
             int(floor or 0),
             int(newest_ms or 0),
-            answered,
+            recorded,
         )
 
     def _state(self, data: bytes) -> S:
@@ -305,11 +305,11 @@ class PostgresProjection(Generic[S]):
             "e_orgs": [key.org for key, _ in entries],
             "e_types": [key.type for key, _ in entries],
             "e_keys": [key.id for key, _ in entries],
-            "e_versions": [Int8(entry.answered.version) for _, entry in entries],
-            "e_exact": [entry.answered.is_exact for _, entry in entries],
-            "e_prints": [entry.answered.fingerprint for _, entry in entries],
-            "e_writers": [entry.answered.other_writer for _, entry in entries],
-            "e_states": [self._encode(entry.answered.state) for _, entry in entries],
+            "e_versions": [Int8(entry.recorded.version) for _, entry in entries],
+            "e_exact": [entry.recorded.is_exact for _, entry in entries],
+            "e_prints": [entry.recorded.fingerprint for _, entry in entries],
+            "e_writers": [entry.recorded.other_writer for _, entry in entries],
+            "e_states": [self._encode(entry.recorded.state) for _, entry in entries],
             "e_lives": [float(entry.life_ms) for _, entry in entries],
         }
 
