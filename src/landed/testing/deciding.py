@@ -148,7 +148,7 @@ class _Noting:
                 _name(one) for one in states.values() if is_changing and get_pending_events(one)
             ]
             kept = Kept(decision.response, before, tuple(changed))
-            return decision._replace(answer=msgspec.msgpack.encode(kept))
+            return decision._replace(response=msgspec.msgpack.encode(kept))
 
         answer, is_replayed = await self._store.decide_once(request, noted)
         self._run.answers.setdefault(self._number, set()).add(answer)
