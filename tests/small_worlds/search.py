@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from tests.small_worlds.capabilities import PROMISES
 from tests.small_worlds.moving import Move, Moves
+from tests.small_worlds.promises import PROMISES
 from tests.small_worlds.state import Size, World
 
 

@@ -49,18 +49,18 @@ _ADVANCE: Final = MemoryProjection.advance
 BEGAN_MS: Final = 1_000
 """Server time of what would be version 0."""
 _NO_MATTER: Final = frozenset(
-    {"command", "reader", "identity", "policy", "known_log", "turns", "note", "event_id"}
+    {"command", "reader", "identity", "policy", "known_log", "locks", "note", "event_id"}
     | {"detail", "retry_after_s", "attempts", "taken", "rejection"}
 )
 """Attributes of a call that are made anew for each step, or change nothing here: words for people,
 pauses, how often it was tried."""
-_SET_ANEW: Final = frozenset({"views", "answers", "write", "next_states", "obstacle"})
+_SET_ANEW: Final = frozenset({"views", "recorded_results", "write", "next_states", "last_failure"})
 """What a catch-up and a decision set before anybody reads it."""
 _KEPT: Final[dict[str, Callable[[Any], Any]]] = {
-    "answers": tuple,
-    "landed_at": lambda versions: tuple(sorted(versions.items())),
+    "recorded_results": tuple,
+    "committed_at": lambda versions: tuple(sorted(versions.items())),
 }
-_USED: Final[dict[str, Callable[[Any], Any]]] = {"answers": list, "landed_at": dict}
+_USED: Final[dict[str, Callable[[Any], Any]]] = {"recorded_results": list, "committed_at": dict}
 """How attributes that cannot be compared are kept, and made usable again."""
 _WAITS: Final = (Step.CATCH_UP, Step.VERIFY, Step.RESOLVE)
 """Steps that read the log, each at a moment of its own."""

@@ -9,8 +9,8 @@ import re
 from importlib import resources
 from typing import Final, NamedTuple
 
-from starlette.requests import Request
-from starlette.responses import PlainTextResponse, Response
+from fastapi import Request, Response
+from starlette.responses import PlainTextResponse
 
 _KIND: Final = "text/javascript; charset=utf-8"
 _COMMENTS: Final = re.compile(r"/\*\*.*?\*/|^\s*//[^\n]*\n", re.DOTALL | re.MULTILINE)
