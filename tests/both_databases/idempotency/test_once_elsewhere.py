@@ -234,7 +234,7 @@ def test_a_commit_without_an_answer_is_looked_up_and_not_done_again(
     assert rows(ledger_db) == ["before", "tea"]
 
 
-def test_an_old_answer_is_erased_and_its_key_never_acts_again(ledger_db, landed):
+def test_an_old_response_is_erased_and_its_key_never_executes_again(ledger_db, landed):
     """Guards against answers that nobody may keep any longer, and against a key that is free again."""
     assert landed.run_sync(add, key="1", what="tea")["what"] == "tea"
     assert asyncio.run(landed.purge_responses(timedelta(days=1))) == 0

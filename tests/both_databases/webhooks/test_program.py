@@ -473,7 +473,7 @@ def test_a_program_is_imported_without_secrets_and_its_start_names_all_that_are_
         assert name in str(raised.value)
 
 
-def test_what_cannot_work_is_refused_where_it_is_declared() -> None:
+def test_an_invalid_function_is_rejected_at_registration() -> None:
     """Guards against mistakes that only show at a customer's request."""
     landed = Landed("shop", None)
     with pytest.raises(ConfigurationError, match="sessionmaker"):

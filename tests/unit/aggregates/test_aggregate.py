@@ -68,7 +68,7 @@ async def issue(store: AggregateStore, cents: int, *, card: str = "x") -> None:
     await store.decide_once(Request("ann", f"new {card}", b"", {"card": (Card, card)}), decide)
 
 
-async def test_a_key_gets_its_first_answer_for_good_also_from_another_process():
+async def test_a_key_always_returns_its_first_response_even_in_another_process():
     """Guards against keys that are forgotten, and against a no that becomes a yes later."""
     log = await open_log()
     store = AggregateStore("shop", log)
@@ -89,7 +89,7 @@ async def test_a_key_gets_its_first_answer_for_good_also_from_another_process():
     assert [is_key_record(entry.key) for entry in entries].count(False) == 3
 
 
-async def test_two_programs_that_write_to_one_busy_aggregate_are_both_served():
+async def test_two_applications_that_write_to_one_busy_aggregate_both_succeed():
     """Guards against callers that are refused because others are faster."""
     log = await open_log()
     stores = [AggregateStore("shop", log), AggregateStore("shop", log)]
@@ -125,7 +125,7 @@ async def test_a_renamed_event_keeps_its_name_in_the_log():
         await AggregateStore("shop", log).get(Forgetful, "x")
 
 
-def test_what_the_log_could_not_give_back_is_refused_where_it_happens():
+def test_changes_that_cannot_be_replayed_are_rejected_where_they_occur():
     """Guards against events that are written and can never be read."""
     card = Card("x")
     card.issued(5)
@@ -144,7 +144,7 @@ async def test_an_aggregate_that_is_only_shown_takes_no_events():
         seen.issued(5)
 
 
-def test_an_event_whose_arguments_cannot_be_stored_is_told_when_it_is_declared():
+def test_an_event_whose_arguments_cannot_be_stored_fails_at_registration():
     class Vague(Aggregate):
         @event
         def happened(self, what) -> None: ...
@@ -287,7 +287,7 @@ async def test_a_renamed_class_does_not_lose_its_history_unseen():
     await log.close()
 
 
-async def test_an_old_answer_is_erased_and_its_key_never_acts_again():
+async def test_an_old_response_is_erased_and_its_key_never_executes_again():
     """Guards against answers that nobody may keep any longer, and against a key that is free again."""
     log = await open_log()
     store = AggregateStore("shop", log)
@@ -314,7 +314,7 @@ async def test_an_old_answer_is_erased_and_its_key_never_acts_again():
 RATES = {"tea": 2}
 
 
-def test_a_kept_state_belongs_to_all_code_that_made_it(monkeypatch):
+def test_a_snapshot_depends_on_all_code_that_produced_it(monkeypatch):
     """Guards against states that were made by rules of yesterday, and would stay."""
 
     def digest(factor: int) -> str:
@@ -337,7 +337,7 @@ def test_a_kept_state_belongs_to_all_code_that_made_it(monkeypatch):
     assert before != digest(1)
 
 
-async def test_a_write_that_an_old_state_makes_too_large_does_not_hide_the_first_answer():
+async def test_an_oversized_write_from_a_stale_state_does_not_hide_the_first_response():
     class Draft(Aggregate):
         @event
         def written(self, text: str) -> None: ...

@@ -70,7 +70,7 @@ def test_a_flask_view_decides_once(landed):
     assert [answer.get_json() for answer in answers] == [{"id": "x", "version": 1, "cents": 5}] * 2
 
 
-def test_any_route_can_answer_with_aggregates(landed):
+def test_any_route_can_return_aggregates(landed):
     """Guards against a program that does not start, because a route that only reads says what it gives."""
     app = fastapi.FastAPI()
     landed.install(app)
@@ -97,7 +97,7 @@ def test_any_route_can_answer_with_aggregates(landed):
         assert http.get("/openapi.json").status_code == 200
 
 
-def test_what_cannot_work_is_refused_where_it_is_declared(landed):
+def test_an_invalid_function_is_rejected_at_registration(landed):
     """Guards against programs that start, and fail at a customer's request."""
 
     def both(card: Card, db: Session) -> None: ...
@@ -123,7 +123,7 @@ def test_what_cannot_work_is_refused_where_it_is_declared(landed):
         ("postgresql+asyncpg://me:p%40s%2Fs@db:5433/x?ssl=require", "host=db port=5433"),
     ],
 )
-def test_aggregates_live_in_the_database_that_the_program_named(url, place):
+def test_aggregates_are_stored_in_the_applications_database(url, place):
     """Guards against an address that has to be written twice, and another database than was meant."""
     make = create_async_engine if "asyncpg" in url else create_engine
     shown, password = without_password(default_log_url(make(url)))
@@ -182,7 +182,7 @@ def test_many_aggregates_are_read_in_the_order_asked_for(landed):
     assert [(card.id, card.cents) for card in found] == [("2", 3), ("never", 0), ("0", 1), ("2", 3)]
 
 
-def test_the_history_says_what_one_request_changed(landed):
+def test_the_history_shows_which_events_one_request_wrote(landed):
     """Guards against changes that cannot be led back to a request."""
 
     def move(card: Card, to: Card, cents: int) -> None:
@@ -243,7 +243,7 @@ def test_a_function_without_the_decorator_is_read_once(landed, monkeypatch):
     assert len(read) == 1
 
 
-def test_a_server_erases_old_answers_by_itself():
+def test_a_server_purges_old_responses_automatically():
     """Guards against an age that is told to the program, and that nothing keeps to."""
     shop = Landed("shop", "memory:", caller="anonymous", response_ttl=timedelta(seconds=-60))
 

@@ -30,7 +30,7 @@ async def _everything(url: str) -> bytes:
         return b"".join(one.value for batch in batches for one in batch.events)
 
 
-def test_an_aggregate_is_erased_with_its_states_and_answers_and_is_not_brought_back(
+def test_erasing_an_aggregate_permanently_removes_its_snapshots_and_responses(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a person who is still told of by a kept state or answer, or comes back with a retry."""

@@ -78,7 +78,7 @@ async def test_two_devices_see_the_same_after_both_synced_and_their_own_before()
             ben.disk.close()
 
 
-async def test_an_event_that_landed_unheard_is_not_folded_twice():
+async def test_an_event_whose_response_was_lost_is_not_folded_twice():
     async with world() as (device, log):
         await example.edit(device.queue, example.PACKED, 1, item="rope")
         pause = log.pause("after_send")

@@ -29,17 +29,17 @@ def run(*seqs: int, attempted_seq: int) -> Run:
     return Run(1, NOTES, tuple(entry(seq) for seq in seqs), attempted_seq)
 
 
-def test_a_number_above_anything_sent_is_never_taken_for_ours():
+def test_a_sequence_above_all_sent_ones_is_never_treated_as_our_own():
     assert classify_taken(run(6, attempted_seq=5), 6, {}) == Regressed(6, "")
     assert classify_taken(run(6, attempted_seq=6), 8, {}) == Regressed(8, "")
 
 
-def test_a_number_that_was_sent_and_holds_another_event_is_not_ours():
+def test_a_sent_sequence_that_holds_another_event_is_not_our_own():
     verdict = classify_taken(run(6, 7, attempted_seq=7), 7, {6: EventId(UUID(int=6)), 7: None})
     assert isinstance(verdict, Regressed)
 
 
-def test_only_what_the_log_shows_is_ours_and_what_left_before_it():
+def test_only_visible_events_and_their_predecessors_count_as_committed():
     """Guards against taking silence for a yes."""
     sent = run(1, 2, 3, attempted_seq=2)
     assert classify_taken(sent, 2, {}) == NotVisible()
@@ -77,7 +77,7 @@ async def test_a_restored_store_is_noticed_and_goes_on_under_new_numbers():
         assert await device.put("x") == [7]
 
 
-async def test_an_unheard_refusal_after_a_restore_does_not_pass_for_a_lost_acknowledgement():
+async def test_a_lost_rejection_after_a_restore_is_not_mistaken_for_a_lost_acknowledgement():
     """The refusal of the first sending is lost; the second must not mark the event."""
     async with world() as (device, log):
         await device.put("1", "2")
@@ -162,7 +162,7 @@ async def test_where_the_log_does_not_show_it_the_aggregate_is_blocked():
         assert (await device.queue.sync(log)).landed == 1
 
 
-async def test_a_copied_store_keeps_its_identity_while_a_blocked_event_may_have_landed():
+async def test_a_copied_store_keeps_its_client_id_while_a_blocked_event_may_be_committed():
     """Guards against a new identity under which the log would take that event for a new one."""
     async with world() as (device, log):
         await restored(device, log)
@@ -219,7 +219,7 @@ async def replace_history(log) -> None:
     await log.trim(Trim(NOTES, version, CLIENT))
 
 
-def test_a_tried_event_that_is_not_shown_is_left_to_a_person():
+def test_an_attempted_event_that_is_not_visible_requires_manual_review():
     entries = (entry(3), entry(4, is_attempted=False))
     repair = plan_repair(1, NOTES, entries, owners={}, reported=9)
     assert (repair.stuck_at, repair.renumber, repair.synced) == (3, (4,), ())
@@ -256,7 +256,7 @@ async def test_one_backup_put_back_twice_doubles_nothing():
         assert [value for _, value in await landed(log)] == ["lost", "1"]
 
 
-def test_everything_behind_an_event_that_cannot_have_landed_moves_with_it():
+def test_all_events_after_an_uncommitted_event_are_renumbered_with_it():
     entries = (entry(3), entry(4), entry(9))
     owners = {3: EventId(UUID(int=3)), 4: EventId(UUID(int=77))}
     repair = plan_repair(1, NOTES, entries, owners=owners, reported=0)

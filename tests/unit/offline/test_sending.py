@@ -24,7 +24,7 @@ from tests.stories.faulty import Answer, DelayApply, LoseAnswer, LoseRequest, Pa
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
 
 
-async def test_three_events_queued_offline_land_in_order_with_numbers_one_to_three():
+async def test_three_events_queued_offline_commit_in_order_with_sequences_one_to_three():
     async with world() as (device, log):
         log.is_down = True
         assert await device.put("a", "b", "c") == [1, 2, 3]
@@ -124,7 +124,7 @@ async def test_a_busy_log_is_left_alone_as_long_as_it_asks():
         assert sim_loop().time() - before >= 7.0
 
 
-async def test_an_event_refused_for_good_stops_its_aggregate_there_and_no_other():
+async def test_a_permanently_rejected_event_blocks_only_its_own_aggregate():
     async with world() as (device, log):
         await device.put("1", "2", "3")
         await device.put("x", key=OTHERS)
@@ -197,7 +197,7 @@ async def test_a_conflict_is_a_fault_and_marks_nothing():
         assert (await device.queue.status()).queued == 1
 
 
-async def test_a_highest_sequence_below_the_refused_one_is_a_fault():
+async def test_a_highest_sequence_below_the_rejected_one_is_a_fault():
     async with world() as (device, log):
         await device.put("a", "b")
         await device.queue.sync(log)
@@ -251,7 +251,7 @@ async def test_runs_are_bounded_by_events_and_by_bytes():
         assert [n for key, n in sizes if key == OTHERS] == [1, 1, 1, 1]
 
 
-async def test_aggregates_take_turns():
+async def test_aggregates_are_served_round_robin():
     async with world(limits=QueueLimits(run_events_max=1)) as (device, log):
         for value in "123":
             await device.put(value)
@@ -283,7 +283,7 @@ async def test_a_failed_read_of_the_log_marks_nothing_and_is_repeated():
         assert len(log.reads) == 3
 
 
-async def test_what_is_saved_while_a_sync_runs_for_ever_is_sent_as_well():
+async def test_sync_forever_sends_events_that_are_saved_while_it_runs():
     async with world() as (device, log):
         syncing = asyncio.create_task(device.queue.sync_forever(log))
         for value in "abc":
@@ -295,7 +295,7 @@ async def test_what_is_saved_while_a_sync_runs_for_ever_is_sent_as_well():
         assert await landed(log) == [(1, "a"), (2, "b"), (3, "c")]
 
 
-def test_a_policy_that_cannot_work_is_refused():
+def test_an_invalid_sending_policy_is_rejected():
     with pytest.raises(ValueError, match="backoff_max_s"):
         SendingPolicy(backoff_first_s=2, backoff_max_s=1)
 

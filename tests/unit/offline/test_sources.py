@@ -190,7 +190,7 @@ def test_number_and_data_are_one_transaction_or_nothing():
         assert allocate_sequence(sql) == 3, "rolled back with its data, so never used"
 
 
-async def test_a_lost_answer_is_found_to_be_ours_and_another_event_is_no_success():
+async def test_a_lost_response_is_resolved_and_another_events_sequence_is_an_error():
     async with world() as (_, log):
         writer = SequencedWriter(log, client_id=CLIENT)
 

@@ -50,7 +50,7 @@ def test_every_commit_is_flushed(tmp_path):
         assert sql.execute("PRAGMA journal_mode").fetchone() == ("wal",)
 
 
-def test_the_identity_is_made_once_and_kept(tmp_path):
+def test_the_client_id_is_generated_once_and_persisted(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         first = queue.client_id
         assert first.int
@@ -81,7 +81,7 @@ async def test_after_pruning_everything_a_new_number_is_above_all_earlier_ones()
         assert await landed(log) == [(1, "a"), (2, "b"), (3, "c"), (4, "d")]
 
 
-async def test_synced_events_go_by_themselves_beyond_the_kept_ones():
+async def test_synced_events_beyond_the_limit_are_pruned_automatically():
     async with world(limits=QueueLimits(synced_events_max=4, run_events_max=2)) as (device, log):
         await device.put(*"abcdefghij")
         await device.queue.sync(log)
@@ -90,7 +90,7 @@ async def test_synced_events_go_by_themselves_beyond_the_kept_ones():
         assert status.pruned_seq >= 6
 
 
-def test_the_same_event_id_again_changes_nothing_and_with_other_content_is_refused(tmp_path):
+def test_a_repeated_event_id_has_no_effect_and_different_content_is_rejected(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         one = UUID(int=7)
         assert queue.enqueue(NOTES, 1, b"a", event_id=one) == queue.enqueue(
@@ -102,7 +102,7 @@ def test_the_same_event_id_again_changes_nothing_and_with_other_content_is_refus
         assert (queue.status().queued, queue.status().next_seq) == (1, 2)
 
 
-def test_what_no_log_would_take_is_refused_before_it_is_saved(tmp_path):
+def test_an_invalid_event_is_rejected_before_it_is_saved(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db", limits=QueueLimits(event_bytes_max=10)) as queue:
         with pytest.raises(RequestTooLargeError):
             queue.enqueue(NOTES, 1, b"x" * 11)
@@ -113,7 +113,7 @@ def test_what_no_log_would_take_is_refused_before_it_is_saved(tmp_path):
         assert queue.status().next_seq == 1
 
 
-async def test_a_full_store_refuses_in_one_sentence_and_has_room_again_after_a_sync():
+async def test_a_full_store_rejects_saves_until_a_sync_frees_space():
     limits = QueueLimits(disk_bytes_max=512 * 1024)
     async with world(limits=limits) as (device, log):
         saved = 0
@@ -148,7 +148,7 @@ def test_a_save_that_fills_the_disk_beyond_the_limit_is_undone_whole(tmp_path):
         assert queue.enqueue(NOTES, 1, b"b").client_seq == 1
 
 
-def test_one_process_owns_a_store_and_the_second_hears_whose_it_is(tmp_path):
+def test_one_process_owns_a_store_and_the_second_gets_an_error_naming_it(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         queue.enqueue(NOTES, 1, b"a")
         with pytest.raises(StorageInUseError, match="in use by pid"):

@@ -43,7 +43,7 @@ class Evicting:
         return tuple(BEFORE._replace(key=key, recorded=answered) for key in keys)
 
 
-async def test_it_looks_for_its_request_again_when_it_begins_again():
+async def test_a_restarted_catch_up_searches_for_its_request_again():
     ours = OwnWrites(CLIENT, frozenset({CLIENT}), 1_000.0)
     reader = CatchUpReader(OneBatchMore(), Evicting(), Accounts(), ours, lambda: 0.0, inf, 1.0)
     view = await catch_up(reader, BEFORE, ID, verify_missing=False)

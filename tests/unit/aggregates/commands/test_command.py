@@ -82,7 +82,7 @@ async def test_a_decision_without_events_is_a_mistake_and_nothing_is_sent() -> N
 
 
 @pytest.mark.parametrize("cents", [0, -1, 2_147_483_648])
-async def test_a_malformed_wish_is_rejected_without_a_read_or_a_write(cents: int) -> None:
+async def test_a_malformed_command_is_rejected_without_a_read_or_a_write(cents: int) -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
         outcome = await a.deposit(X, cents, key("K1"))
@@ -124,7 +124,7 @@ async def test_a_mistake_in_a_rule_is_raised_before_anything_is_sent() -> None:
         assert a.log.writes == []
 
 
-async def test_a_fingerprint_that_the_events_do_not_tell_is_named_before_anything_is_sent() -> None:
+async def test_a_fingerprint_mismatch_raises_before_anything_is_sent() -> None:
     """Guards against retries that are refused as other requests, only once the process is another."""
     async with fleet(1) as it:
         (a,) = it.replicas

@@ -59,7 +59,7 @@ def test_callers_with_a_scope_cannot_meet_in_one_event_id() -> None:
 
 
 @pytest.mark.parametrize("key", ["", str(UUID(int=0))])
-def test_a_key_that_names_no_request_is_refused(key: str) -> None:
+def test_an_empty_or_nil_key_is_rejected(key: str) -> None:
     with pytest.raises(ValueError, match="idempotency key must not be"):
         ServiceIdentity.from_config(SERVICE).event_id_of(key)
 
@@ -70,6 +70,6 @@ def test_the_bytes_of_a_fingerprint_are_the_published_ones() -> None:
     assert made.hex() == ("b8b5296e9d268d92b64e7bcebda0765fbee436f38ae393dc5486489e6833cebf")
 
 
-def test_a_line_feed_cannot_make_two_wishes_look_alike() -> None:
+def test_a_newline_cannot_make_two_fingerprints_collide() -> None:
     with pytest.raises(ValueError, match="must not contain a newline"):
         fingerprint("deposit", ("note", "a\ncents:5"))

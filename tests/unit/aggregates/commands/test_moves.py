@@ -130,13 +130,11 @@ def test_every_error_of_a_write_has_one_word(error: LandedError, saw: StepResult
         (errors.LocalProtocolError("no"), StepResult.BROKEN),
     ],
 )
-def test_every_error_of_a_read_is_transient_or_for_good(
-    error: LandedError, saw: StepResult
-) -> None:
+def test_every_read_error_is_transient_or_permanent(error: LandedError, saw: StepResult) -> None:
     assert after_read(error) is saw
 
 
-def test_giving_up_says_unknown_whenever_there_is_a_doubt() -> None:
+def test_giving_up_is_unresolved_whenever_an_attempt_may_commit() -> None:
     assert all(
         choose_final_state(saw, is_outcome_unknown=True) is End.UNRESOLVED for saw in StepResult
     )

@@ -74,7 +74,7 @@ async def test_the_read_is_scoped_to_our_client_id_and_to_one_number() -> None:
     assert filters.from_version == 1
 
 
-async def test_our_event_id_on_the_number_is_ours_with_its_version_and_wish() -> None:
+async def test_a_matching_event_id_returns_its_version_and_fingerprint() -> None:
     owner = await Script(_page(_batch(4, 7, MINE))).owner()
     assert isinstance(owner, OwnEvent)
     assert owner.version == 4

@@ -34,7 +34,7 @@ def test_the_defaults_are_the_published_ones() -> None:
         {"window_s": float("inf")},
     ],
 )
-def test_a_deadline_that_outlives_the_window_is_refused(wrong: dict[str, float]) -> None:
+def test_a_deadline_longer_than_the_window_is_rejected(wrong: dict[str, float]) -> None:
     with pytest.raises(ConfigurationError):
         RetryPolicy(**wrong)
 

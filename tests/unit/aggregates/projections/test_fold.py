@@ -53,7 +53,7 @@ def _fold(
     return folded
 
 
-def test_state_cursor_and_answers_move_together() -> None:
+def test_state_cursor_and_results_are_updated_together() -> None:
     step = _fold([_batch(1, cents=5), _batch(2, cents=7)]).step
     assert (step.base, step.version, step.state, step.client_seq) == (0, 2, 12, 2)
     assert [(e.event_id, e.recorded.state, e.recorded.version) for e in step.entries] == [
@@ -68,14 +68,14 @@ def test_only_our_own_batches_raise_the_sequence() -> None:
     assert _fold(batches).step.client_seq == 3
 
 
-def test_an_answer_tells_whether_another_service_wrote_it() -> None:
+def test_a_result_records_whether_another_service_wrote_it() -> None:
     batches = [_batch(1), _batch(2, by=FOREIGNER), _batch(3, by=OLD)]
     entries = _fold(batches).step.entries
     assert [entry.recorded.other_writer for entry in entries] == [None, FOREIGNER, None]
     assert _fold(batches, event_id=_id(2)).view.own_result is None
 
 
-def test_the_life_of_an_answer_is_what_its_event_has_left_in_server_time() -> None:
+def test_a_results_lifetime_is_measured_in_server_time() -> None:
     batches = [_batch(1, ms=0), _batch(2, ms=60_000), _batch(3, ms=99_999), _batch(4, ms=100_000)]
     lives = {e.event_id: e.life_ms for e in _fold(batches).step.entries}
     assert lives == {_id(2): 60_000, _id(3): 99_999, _id(4): 100_000}
@@ -95,7 +95,7 @@ def test_stamps_that_step_back_give_no_negative_age() -> None:
     assert alone.life_ms == 100_000
 
 
-def test_a_request_that_is_looked_for_is_found_whatever_its_age() -> None:
+def test_a_requested_event_id_is_found_regardless_of_its_age() -> None:
     batches = [_batch(1, ms=0), _batch(2, ms=10**9)]
     folded = _fold(batches, event_id=_id(1))
     assert folded.view.recorded is not None
@@ -104,7 +104,7 @@ def test_a_request_that_is_looked_for_is_found_whatever_its_age() -> None:
 
 
 @pytest.mark.parametrize("versions", [[2], [1, 3], [1, 1], [1, 2, 4]])
-def test_a_gap_is_told_and_nothing_is_folded_over_it(versions: list[int]) -> None:
+def test_a_version_gap_is_reported_and_stops_the_fold(versions: list[int]) -> None:
     batches = [_batch(version) for version in versions]
     assert isinstance(
         fold_page(FRESH, batches, domain=Accounts(), ours=OURS, event_id=None), VersionGap
@@ -118,7 +118,7 @@ def test_an_event_that_is_not_understood_is_never_skipped(value: bytes) -> None:
         _fold([Batch(1, SERVICE, None, 0, (event,))])
 
 
-def test_the_answer_of_several_events_is_the_state_after_the_last_of_them() -> None:
+def test_the_result_of_several_events_is_the_state_after_the_last() -> None:
     one, two = _batch(1).events[0], _batch(1, cents=7).events[0]
     other = _batch(2).events[0]
     folded = _fold([Batch(1, SERVICE, None, 0, (one, two, other))])

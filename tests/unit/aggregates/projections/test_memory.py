@@ -76,7 +76,7 @@ async def test_it_is_bounded_and_evicts_the_one_that_was_not_touched_longest() -
     assert [(await _look(projection, n)).version for n in (1, 2, 3)] == [1, 0, 1]
 
 
-async def test_an_aggregate_goes_with_its_answers_and_never_without() -> None:
+async def test_an_aggregate_is_evicted_together_with_its_results() -> None:
     projection: MemoryProjection[int] = MemoryProjection(aggregates_max=1, clock=HandClock())
     await projection.advance(_step(1))
     await projection.advance(_step(2))
@@ -87,7 +87,7 @@ async def test_an_aggregate_goes_with_its_answers_and_never_without() -> None:
     assert (await _look(projection, 1)).version == 0, "no tail on an empty state"
 
 
-async def test_expired_answers_do_not_pile_up() -> None:
+async def test_expired_results_do_not_accumulate() -> None:
     clock = HandClock()
     projection: MemoryProjection[int] = MemoryProjection(clock=clock)
     for number in range(10_000):
@@ -109,6 +109,6 @@ async def test_another_log_or_a_restored_one_is_folded_anew(
     assert len(projection) == left
 
 
-def test_a_projection_that_holds_nothing_is_refused() -> None:
+def test_a_capacity_of_zero_is_rejected() -> None:
     with pytest.raises(ValueError, match="at least 1"):
         MemoryProjection(aggregates_max=0)

@@ -116,7 +116,7 @@ async def test_a_page_that_fails_leaves_neither_rows_nor_a_moved_cursor(engine: 
         assert rows(engine) == list("abc")
 
 
-async def test_a_mistake_in_a_statement_stops_the_run_and_is_not_tried_for_ever(
+async def test_an_invalid_statement_stops_the_run_and_is_not_retried(
     engine: Engine,
 ) -> None:
     async with a_log() as log:
@@ -145,7 +145,7 @@ async def test_two_that_share_a_name_share_the_work_and_double_nothing(engine: E
         assert rows(engine) == [str(n) for n in range(60)]
 
 
-async def test_another_log_is_refused_until_the_tables_are_emptied(engine: Engine) -> None:
+async def test_another_log_is_rejected_until_the_tables_are_emptied(engine: Engine) -> None:
     async with a_log() as log, a_log(Later()) as other:
         tables = TableProjection(log, engine, take, name="t")
         tables.prepare()

@@ -89,9 +89,7 @@ async def test_what_was_never_folded_shows_the_initial_state(projection) -> None
     assert await look(await met(projection)) == View(key(1), 0, 0, 0, 0, 0, None)
 
 
-async def test_an_answer_is_given_until_its_life_is_over_and_not_a_moment_longer(
-    projection, clock
-) -> None:
+async def test_a_result_is_returned_exactly_until_it_expires(projection, clock) -> None:
     await (await met(projection)).advance(step())
     clock.now_ms += 99.9
     assert (await look(projection)).recorded is not None
@@ -100,14 +98,14 @@ async def test_an_answer_is_given_until_its_life_is_over_and_not_a_moment_longer
     assert (view.recorded, view.version) == (None, 1)
 
 
-async def test_a_look_keeps_the_order_it_was_asked_in(projection) -> None:
+async def test_load_returns_views_in_the_order_of_the_keys(projection) -> None:
     await (await met(projection)).record([step(3), step(2)])
     keys = (key(2), key(1), key(3))
     views = await projection.load(keys, id_of(1), DOMAIN)
     assert [(view.key, view.version) for view in views] == [(key(2), 1), (key(1), 0), (key(3), 1)]
 
 
-async def test_a_cursor_never_goes_back_and_answers_are_taken_all_the_same(projection) -> None:
+async def test_a_cursor_never_moves_back_but_results_are_still_stored(projection) -> None:
     await (await met(projection)).advance(step(version=5))
     assert await projection.advance(step(version=3, recorded_results=((2, 50.0),)))
     view = await look(projection, event=2)
@@ -125,7 +123,7 @@ async def test_a_fold_from_where_no_cursor_is_takes_nothing(projection) -> None:
     assert (view.version, view.recorded) == (1, None)
 
 
-async def test_a_record_keeps_its_answer_even_if_the_cursor_has_passed(projection) -> None:
+async def test_record_stores_its_result_even_if_the_cursor_has_passed(projection) -> None:
     await (await met(projection)).advance(step(version=5, recorded_results=()))
     await projection.record([step(base=2, version=3)])
     view = await look(projection)
@@ -148,7 +146,7 @@ async def test_a_record_moves_the_cursor_by_one_version_and_from_its_own_base_on
     assert (await look(projection, 2)).version == 0
 
 
-async def test_of_two_answers_the_higher_version_and_the_later_expiry_win(
+async def test_of_two_results_the_higher_version_and_the_later_expiry_win(
     projection, clock
 ) -> None:
     await (await met(projection)).advance(step(version=2, recorded_results=((1, 100.0),)))
@@ -168,7 +166,7 @@ async def test_numbers_keep_the_whole_range_of_the_protocol(projection) -> None:
     assert (view.client_seq, view.client_seq_floor, view.newest_ms) == (top, top, top)
 
 
-async def test_an_answer_may_have_no_fingerprint_and_be_inexact(projection) -> None:
+async def test_a_result_may_be_inexact_and_have_no_fingerprint(projection) -> None:
     entry = ResultEntry(id_of(1), RecordedResult(10, 1, None, is_exact=False), 100.0)
     await (await met(projection)).record([step(entries=(entry,))])
     assert (await look(projection)).recorded == entry.recorded

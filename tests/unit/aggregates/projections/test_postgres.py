@@ -81,7 +81,7 @@ async def test_every_step_is_one_statement(postgres_url: str) -> None:
 
 
 @pytest.mark.real_loop
-async def test_no_look_sees_a_cursor_past_an_event_without_its_answer(postgres_url: str) -> None:
+async def test_load_never_sees_a_cursor_past_an_event_without_its_result(postgres_url: str) -> None:
     async with AsyncExitStack() as stack:
         writer, reader = [open_on(postgres_url) for _ in range(2)]
         for one in (writer, reader):
@@ -148,7 +148,7 @@ async def test_replicas_that_fold_one_backlog_at_once_make_equal_rows_and_no_dea
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize("kind", ["record", "advance"])
-async def test_a_step_that_waited_for_a_row_looks_at_what_it_is_now(
+async def test_an_update_that_waited_for_a_lock_sees_the_current_row(
     postgres_url: str, kind: str
 ) -> None:
     projection = open_on(postgres_url)
@@ -174,7 +174,7 @@ async def test_a_step_that_waited_for_a_row_looks_at_what_it_is_now(
         assert (view.version, view.recorded) == (5, RecordedResult(20, 2, b"f"))
 
 
-async def test_a_sweep_takes_expired_answers_only_and_in_bounded_pieces(
+async def test_a_sweep_deletes_only_expired_results_in_bounded_batches(
     shared_states, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(store, "SWEEP_ROWS", 10)
@@ -212,7 +212,7 @@ async def test_replicas_that_disagree_do_not_run_on_one_database(postgres_url: s
 
 
 @pytest.mark.real_loop
-async def test_another_client_id_or_a_rebuild_starts_from_nothing_and_disturbs_nobody(
+async def test_another_client_id_or_a_rebuild_starts_empty_without_affecting_replicas(
     postgres_url: str,
 ) -> None:
     async with AsyncExitStack() as stack:
@@ -229,7 +229,7 @@ async def test_another_client_id_or_a_rebuild_starts_from_nothing_and_disturbs_n
             rebuild(postgres_url, "q")
 
 
-async def test_housekeeping_never_turns_back_to_a_log_that_was_left(
+async def test_cleanup_never_rebinds_to_a_previous_log(
     shared_states, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     projection = shared_states.projection(shared_states.name(), CLIENT, lambda: 1_000.0)
@@ -312,7 +312,7 @@ async def test_a_database_that_is_no_use_is_one_sentence(
 
 
 @pytest.mark.real_loop
-async def test_a_role_without_rights_is_told_so(postgres_url: str) -> None:
+async def test_a_role_without_privileges_gets_a_clear_error(postgres_url: str) -> None:
     with admin(postgres_url) as connection:
         connection.execute("CREATE ROLE nobody_much LOGIN")
     try:

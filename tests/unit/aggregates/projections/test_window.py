@@ -18,7 +18,7 @@ def test_the_life_left_is_the_life_less_an_age_that_is_never_negative(
     assert life_left_ms(batch_ms=batch_ms, newest_ms=newest_ms, life_ms=500.0) == left_ms
 
 
-def test_two_answers_to_one_request_become_the_newer_result_with_the_longer_life() -> None:
+def test_two_results_of_one_request_merge_into_the_newer_with_the_later_expiry() -> None:
     old, new = RecordedResult("old", 1, b"f"), RecordedResult("new", 2, b"f")
     assert merge(ExpiringResult(old, 9.0), ExpiringResult(new, 5.0)) == ExpiringResult(new, 9.0)
     assert merge(ExpiringResult(new, 5.0), ExpiringResult(old, 9.0)) == ExpiringResult(new, 9.0)
