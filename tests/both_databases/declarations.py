@@ -96,7 +96,7 @@ class Shop:
 
     def confirm(self, key: str, result: bytes) -> None:
         """Record a successful attempt of an effect, which enqueues its ``done`` functions."""
-        delays = Delays(settled_handlers=tuple(self.collect.type.settled_handlers))
+        delays = Delays(settled_handlers=tuple(self.collect.settled_handlers))
         effect_id, outcome = self.effect_id(key), Success(result, "ch_1", "200")
         self.db.transact(
             lambda conn: attempted(self.ledger_context.on(conn), effect_id, outcome, ACME, delays)

@@ -101,7 +101,10 @@ class _Handler(BaseHTTPRequestHandler):
             return
         far = self.far
         # Without a key of ours it still keeps our reference, and can be asked by it.
-        key = self.headers.get("idempotency-key") or str(json.loads(body).get("key"))
+        header = (
+            None if self.path.endswith("?by=reference") else self.headers.get("idempotency-key")
+        )
+        key = header or str(json.loads(body).get("key"))
         fence = self.headers.get("landed-fence", "")
         with far.lock:
             far.requests.append((key, fence, body))

@@ -1,35 +1,35 @@
-"""What the tests of the agents share: a ledger with one recipient, its senders, and its agents."""
+"""An application with one provider, for tests that drive the executor and the reconciler by hand."""
 
 from __future__ import annotations
 
 import asyncio
 import random
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping
-from contextlib import asynccontextmanager
+from contextlib import aclosing, asynccontextmanager
 from dataclasses import dataclass, field
 from typing import Any
 from uuid import UUID
 
-import httpx
 from sqlalchemy import select
+from sqlalchemy.orm import Session, sessionmaker
 
+from landed import Api, ApiClient, Found, Landed, NotFound, Result, Tombstoned
 from landed.effects.database.session import LedgerContext
 from landed.effects.database.tables import attempts, reconciliations, reviews
 from landed.effects.database.tables import effects as effect_rows
-from landed.effects.declaring.calls import Ask, Call, SealAsk
-from landed.effects.declaring.effect_type import EffectType, Ordering
-from landed.effects.declaring.registry import Registry
+from landed.effects.effect import Effect
 from landed.effects.reconciling.reconciler import Reconciler
 from landed.effects.reconciling.rescuer import Rescuer
 from landed.effects.records import contracts, effect_view, effects
 from landed.effects.records.ending import GRACE_US
+from landed.effects.rules.answers import AttemptAnswer
 from landed.effects.rules.contract import Contract
 from landed.effects.rules.ordering import OrderPolicy
-from landed.effects.sending import HttpOut
 from landed.effects.sending.context import WorkerContext, WorkerSettings
 from landed.effects.sending.executor import Executor
 from landed.effects.sending.rate_limit import RateLimiter
 from landed.shared.clock import MonotonicMs, WallMs
+from landed.shared.fingerprint import canonical_json
 from landed.webhooks.operations.housekeeping import Housekeeper
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import LedgerDb
@@ -65,9 +65,9 @@ class Acme:
     db: LedgerDb
     worker_context: WorkerContext
     contract: Contract
-    collect: EffectType[Any]
+    collect: Effect[Any]
     rate_limiter: RateLimiter
-    out: HttpOut
+    policy: OrderPolicy | None
     facts: list[tuple[str, Mapping[str, object]]] = field(default_factory=list)
 
     @property
@@ -90,12 +90,12 @@ class Acme:
         """Request one effect; with a version, an ordered one."""
         order = None
         if version is not None:
-            assert self.collect.ordering is not None
+            assert self.policy is not None
             order = effects.Ordered(
                 domain="acme/invoice",
                 key="i1",
                 version=version,
-                policy=self.collect.ordering.policy,
+                policy=self.policy,
             )
         intent = worker_lives.intent(
             key, {"id": "i1", "key": key}, contract=self.contract, order=order, **more
@@ -169,10 +169,10 @@ async def acme(
     worker_settings: WorkerSettings = QUICK,
     policy: OrderPolicy | None = None,
     clock: Turned | None = None,
-    send: Callable[[Call], Any] | None = None,
+    send: Callable[[FakeAttempt], Any] | None = None,
     note: Callable[[str, Mapping[str, object]], None] | None = None,
 ) -> AsyncIterator[Acme]:
-    """A ledger whose sender calls ``far`` over HTTP, or is a function of the test's own."""
+    """Start an application whose effects call ``far`` over HTTP, unless ``send`` replaces the attempt."""
     facts: list[tuple[str, Mapping[str, object]]] = []
 
     def _note(name: str, fields: Mapping[str, object]) -> None:
@@ -185,11 +185,12 @@ async def acme(
         if clock is None
         else LedgerContext(db.ledger_context.name, db.ledger_context.digest_key, clock)
     )
-    registry = Registry()
-    ordering = None if policy is None else Ordering(domain="invoice", policy=policy)
-    recipient = registry.add_recipient(worker_lives.RECIPIENT, contract)
-    collect = recipient.effect("collect", dict, ordered=ordering)
-    refund = recipient.effect("refund", dict)
+    landed = Landed("shop", sessionmaker(db.engine))
+    api = Api(worker_lives.RECIPIENT, "http://127.0.0.1:9" if far is None else far.url)
+    api.contract = contract  # exactly this one, without the default status codes
+    collect = add_effect(landed, api, "collect", send)
+    add_effect(landed, api, "refund", send)
+    registry = landed.runtime.registry
     worker_context = WorkerContext(
         engine=db.engine,
         ledger_context=ledger_context,
@@ -199,9 +200,7 @@ async def acme(
         chance=random.Random(7),
         worker_settings=worker_settings,
     )
-    async with HttpOut(note=_note) as out, httpx.AsyncClient(verify=False) as client:
-        declare(collect, out, client, far, send)
-        declare(refund, out, client, far, send)
+    async with aclosing(api.pools):
         registry.freeze()
         db.transact(
             lambda conn: contracts.register(
@@ -216,42 +215,51 @@ async def acme(
             worker_settings=worker_settings,
             note=_note,
         )
-        yield Acme(db, worker_context, contract, collect, rate_limiter, out, facts)
+        yield Acme(db, worker_context, contract, collect, rate_limiter, policy, facts)
 
 
-def declare(
-    collect: EffectType[Any],
-    out: HttpOut,
-    client: httpx.AsyncClient,
-    far: FakeRecipients | None,
-    send: Callable[[Call], Any] | None = None,
-) -> None:
-    """The functions a user would write for a recipient that speaks HTTP."""
-    url = "http://127.0.0.1:9" if far is None else far.url
+@dataclass(frozen=True)
+class FakeAttempt:
+    """The argument of a test's ``send`` function, which returns an attempt's outcome directly."""
 
-    async def _send(call: Call) -> Any:
-        return await out.send(call, f"{url}/effects", method="POST")
+    effect_key: str
+    contract: Contract
 
-    collect.send(_send if send is None else send)
+    def answer(self, code: str, result: bytes = b"") -> AttemptAnswer:
+        return self.contract.meaning_of(code, result=result)
 
-    async def _look(ask: Ask) -> Any:
-        name = ask.effect_key if ask.contract.key is None else ask.idempotency_key
-        found = await client.get(f"{url}/effects/{name}")
-        return ask.present(found.content) if found.status_code == 200 else ask.absent()
 
-    collect.lookup(_look)
+def add_effect(
+    landed: Landed, provider: Api, name: str, send: Callable[[FakeAttempt], Any] | None = None
+) -> Effect[Any]:
+    """Register an effect for ``FakeRecipients``, with the functions that its contract requires."""
+    contract = provider.contract
 
-    async def _seal(ask: SealAsk) -> Any:
-        answer = await client.post(f"{url}/seals/{ask.idempotency_key}")
-        if answer.status_code == 200:
-            return ask.sealed()
-        return ask.already_acted(answer.content)
+    @landed.effect(provider, name=name, key="{key}")
+    async def effect(api: ApiClient, id: str = "", key: str = "", cents: int = 0) -> None:
+        path = "/effects" if contract.key else "/effects?by=reference"
+        await api.post(path, content=canonical_json({"id": id, "key": key}))
 
-    collect.seal(_seal)
+    async def find(api: ApiClient, id: str, key: str, cents: int) -> object:
+        response = await api.get(f"/effects/{api.key if contract.key else key}")
+        return Found(response) if response.status_code == 200 else NotFound()
 
-    @collect.settled
-    def noticed(_tx: Any, _settlement: Any) -> None:
-        """Runs once per settlement; its row is what these tests count."""
+    async def forbid(api: ApiClient, id: str, key: str, cents: int) -> object:
+        response = await api.post(f"/seals/{api.key if contract.key else key}")
+        return Tombstoned() if response.status_code == 200 else Found(response.json())
+
+    if contract.lookup is not None:
+        effect.lookup(find)
+    if contract.seal is not None:
+        effect.tombstone(forbid)
+
+    @effect.done
+    def noticed(result: Result, db: Session) -> None:
+        """Do nothing. The tests count the rows that are enqueued for this function."""
+
+    if send is not None:
+        effect.attempt = lambda begun, bound, **_: send(FakeAttempt(begun.effect.effect_key, bound))
+    return effect
 
 
 def outcomes(rows: list[Any]) -> list[str | None]:

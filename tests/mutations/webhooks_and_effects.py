@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 from uuid import UUID
@@ -257,17 +256,14 @@ def timeout_is_failure(swap: Swap) -> None:
     caught_by="an_effect_keeps_its_key",
 )
 def fresh_key(swap: Swap) -> None:
-    call_of = swap.sound(attempt, "call_of")
+    sent = Attempts._sent
 
-    def fresh(begun: Any, *args: Any, **rest: Any) -> Any:
-        call = call_of(begun, *args, **rest)
-        number = call.idempotency_key.int ^ call.attempt_no
-        key = UUID(int=number)
-        return replace(
-            call, idempotency_key=key, headers={**call.headers, "Idempotency-Key": str(key)}
-        )
+    async def fresh(self: Any, begun: Any, *args: Any, **rest: Any) -> Any:
+        key = UUID(int=begun.effect.idempotency_key.int ^ begun.attempt_no)
+        effect = structs.replace(begun.effect, idempotency_key=key)
+        return await sent(self, structs.replace(begun, effect=effect), *args, **rest)
 
-    swap(attempt, "call_of", fresh)
+    swap(Attempts, "_sent", fresh)
 
 
 @_rule(

@@ -18,17 +18,17 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed.effects.database.session import LedgerConnection
-from landed.effects.declaring.calls import RESULT_BYTES_MAX, Ask, Call, SealAsk
-from landed.effects.declaring.effect_type import EffectType, Ordering
-from landed.effects.declaring.events import Settlement
 from landed.effects.declaring.findings import Found, InProgress, NotFound, Tombstoned
 from landed.effects.declaring.functions import Arguments, Taken, delay, taken, uses_parameter
 from landed.effects.declaring.limits import LimitOptions
 from landed.effects.declaring.registry import Registry
+from landed.effects.job import Enqueued, Task
 from landed.effects.queue.subscriptions import Subscription, effect_topic
-from landed.effects.records import settle
+from landed.effects.records import changes, effects, settle
+from landed.effects.records.beginning import BegunAttempt
 from landed.effects.records.effect_view import EffectView, view_by_key
 from landed.effects.records.effects import effect_queue
+from landed.effects.rules import answers
 from landed.effects.rules.answers import (
     AttemptAnswer,
     Inconclusive,
@@ -37,21 +37,28 @@ from landed.effects.rules.answers import (
     SealAnswer,
 )
 from landed.effects.rules.contract import Ambiguity, Contract, Lookup, Seal, check_contract
-from landed.effects.rules.ordering import Order, OrderPolicy
+from landed.effects.rules.keys import EFFECT_KEY_CHARS_MAX
+from landed.effects.rules.ordering import OrderPolicy
 from landed.effects.rules.states import TERMINAL, EffectReason, EffectState, Finality
 from landed.effects.runtime import Runtime
 from landed.effects.sending.api import Api, Smtp, told
 from landed.effects.sending.client import ApiClient, Recorder, SyncApiClient, Unrestricted
 from landed.effects.sending.observation import conclude_attempt, encode_result
-from landed.effects.sending.sdk_errors import classify_error
+from landed.effects.sending.rate_limit import Slot
+from landed.effects.sending.sdk_errors import RESULT_BYTES_MAX, classify_error
 from landed.effects.transactions.soon import within
+from landed.effects.transactions.tx import Tx
 from landed.effects.transactions.under_session import in_transaction, is_open
 from landed.shared.errors import ConfigurationError, NotSentError
-from landed.shared.payload_keys import readable
+from landed.shared.fingerprint import canonical_json, fingerprint_canonical
+from landed.shared.payload_keys import if_readable, readable
 from landed.shared.refused import Rejected
 from landed.shared.threads import on_thread
+from landed.shared.tracing import record_effect_enqueued
 
 _LOG: Final = logging.getLogger("landed")
+_MICROSECOND: Final = timedelta(microseconds=1)
+_CORRELATION_CHARS_MAX: Final = 1000
 _POLL_S: Final = 0.05
 _TIMEOUT_SHARE: Final = 0.97
 """The function times out just before its attempt does, so that the outcome table still applies."""
@@ -60,22 +67,6 @@ _SHARED_FIELDS: Final = ("concurrency", "rate_per_s", "evidence_events")
 
 P = ParamSpec("P")
 F = TypeVar("F", bound=Callable[..., Any])
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Enqueued:
-    """What ``later`` gives: how the thing stands that was asked for.
-
-    Attributes:
-        key: what it is known by.
-        created: False if it had been asked for before; then it is not done again.
-        state: ``pending``, ``sending``, ``retry``, ``unknown`` or ``parked``; and at its end ``confirmed``,
-            ``refused`` or ``cancelled``.
-    """
-
-    key: str
-    created: bool
-    state: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -100,7 +91,7 @@ class Result:
     state: str
 
 
-class Effect(Generic[P]):
+class Effect(Task[Result], Generic[P]):
     """One write to an external system, created by ``@landed.effect``. Enqueue it with ``later``."""
 
     def __init__(
@@ -118,17 +109,19 @@ class Effect(Generic[P]):
         latest_wins: bool = False,
         **limits: Unpack[LimitOptions],
     ) -> None:
-        self._runtime = runtime
-        self._function: Taken = taken(function, name=name, limits=limits)
-        self.name = self._function.name
-        self.api = api
-        if self._function.session is not None:
+        spec = taken(function, name=name, limits=limits)
+        if spec.session is not None:
             raise ConfigurationError(
-                f"effect {self.name} takes a session: nothing may be open while another system is "
-                f"called. Write to your database in `@{self.name}.done`"
+                f"effect {spec.name} takes a session, but no transaction may be open while another system "
+                f"is called. Write to your database in `@{spec.name}.done`"
             )
-        self._arguments = Arguments(self.name, self._function.parameters[1:], key)
+        super().__init__(runtime, spec, Arguments(spec.name, spec.parameters[1:], key))
+        self.api = api
         self._provider = api or Api(self.name)
+        self.recipient = self._provider.name
+        self.limits = spec.limits
+        self.contract = self._provider.contract
+        """After startup, this includes what the effect adds to its provider's contract."""
         self._on_unknown = on_unknown
         self._single_write = single_write or isinstance(api, Smtp)
         self._order_key = (
@@ -140,18 +133,16 @@ class Effect(Generic[P]):
         self._final_after_s: float | None = None
         self._tombstone: Taken | None = None
         self._check_function()
-        self.about = self._arguments.about
         self.handlers: list[Taken] = []
-        self.type: EffectType[Any] | None = None
-        self.__name__ = self.name
-        self.__doc__ = function.__doc__ or type(self).__doc__
+        self.settled_handlers: dict[str, Callable[..., object]] = {}
+        """The ``done`` functions as the worker calls them, by stored name. Set at startup."""
 
     def _check_function(self) -> None:
         if self._on_unknown not in ("incident", "retry"):
             raise ConfigurationError(
                 f'effect {self.name}: on_unknown is "incident" or "retry", not {self._on_unknown!r}'
             )
-        function, api = self._function.function, self._function.parameters[0].name
+        function, api = self.function.function, self.function.parameters[0].name
         needs_key = self._provider.contract.is_same_key_safe and self._on_unknown != "retry"
         if needs_key and not uses_parameter(function, api):
             raise ConfigurationError(
@@ -168,7 +159,7 @@ class Effect(Generic[P]):
                 f"effect {self.name}: the fence and expiry headers of {self._provider.name} are added "
                 f"only to a write through `{api}`. Use {api}.post(path, ...), without single_write=True"
             )
-        for parameter in self._function.parameters[1:]:
+        for parameter in self.function.parameters[1:]:
             if parameter.name in ("deadline", "replaces"):
                 raise ConfigurationError(
                     f"effect {self.name}: `{parameter.name}` is an option of later(). Rename the parameter"
@@ -184,7 +175,7 @@ class Effect(Generic[P]):
             raise ConfigurationError(
                 f"{self.name} is done after your commit: write {self.name}.later(db, …)"
             )
-        returned = self._function.function(api, *args, **kwargs)
+        returned = self.function.function(api, *args, **kwargs)
         return await returned if asyncio.iscoroutine(returned) else returned
 
     @overload
@@ -238,23 +229,71 @@ class Effect(Generic[P]):
         if deadline is not None and (not isinstance(deadline, datetime) or deadline.tzinfo is None):
             raise TypeError(f"deadline={deadline!r} must be a datetime with a time zone")
         key, document = self._arguments.kept(args, kwargs)
-        order = self._order_of(document)
+        enqueue = partial(
+            self._enqueue,
+            key=key,
+            document=document,
+            order=self._order_of(document),
+            after=after,
+            deadline=deadline,
+            replaces=None if replaces is None else self._stored_key(replaces),
+        )
+        return within(db, lambda session: enqueue(self._runtime.join(session)))
 
-        def enqueue(session: Session) -> Enqueued:
-            found = self._runtime.join(session).request(
-                self._declared(),
-                key,
-                document,
-                order=order,
-                after=after,
-                not_after=deadline,
-                replaces=None if replaces is None else str(replaces),
+    def _enqueue(
+        self,
+        tx: Tx,
+        *,
+        key: str,
+        document: dict[str, Any],
+        order: effects.Ordered | None,
+        after: timedelta | None = None,
+        deadline: datetime | None = None,
+        replaces: str | None = None,
+    ) -> Enqueued:
+        self._check_key(tx, key)
+        is_provable = bool(self.contract.evidence_of(self.name))
+        correlation = json.dumps(
+            self._arguments.in_key(document) if is_provable else {}, sort_keys=True
+        )
+        if len(correlation) > _CORRELATION_CHARS_MAX:
+            raise ConfigurationError(
+                f"effect {self.name}: the arguments in its key have more than {_CORRELATION_CHARS_MAX} "
+                "characters, which is too long to match them with events. Use a shorter key"
             )
-            return Enqueued(key=key, created=found.is_created, state=found.state.value)
+        payload = canonical_json(document)
+        request = effects.EffectRequest(
+            recipient=self.recipient,
+            effect_type=self.name,
+            effect_key=key,
+            payload=payload,
+            fingerprint=fingerprint_canonical(payload),
+            contract_digest=self._digest,
+            cause=tx.cause,
+            order=order,
+            after_us=None if after is None else after // _MICROSECOND,
+            not_after_us=None if deadline is None else int(deadline.timestamp() * 1_000_000),
+            correlation=correlation,
+        )
+        if replaces is None:
+            found = tx.run(lambda: effects.request(tx.db, request))
+        else:
+            found = tx.run(lambda: changes.replace(tx.db, replaces, request))
+        record_effect_enqueued(found.effect_id, f"{self.name}/{found.key}")
+        return Enqueued(key=key, created=found.is_created, state=found.state.value)
 
-        return within(db, enqueue)
+    def _check_key(self, tx: Tx, key: str) -> None:
+        if not key or len(key) > EFFECT_KEY_CHARS_MAX:
+            raise ConfigurationError(
+                f"effect {self.name}: its key has {len(key)} characters. Use 1 to {EFFECT_KEY_CHARS_MAX}"
+            )
+        if tx.event is not None and not tx.event.is_unique_occurrence and key == tx.event.id:
+            raise ConfigurationError(
+                f"effect {self.name}: its key {key!r} is the event's id, and a provider can report one "
+                "occurrence under several ids. Use the id of the business object, such as the order"
+            )
 
-    def _order_of(self, document: Mapping[str, Any]) -> Order | None:
+    def _order_of(self, document: Mapping[str, Any]) -> effects.Ordered | None:
         if self._order_key is None:
             return None
         version = None if self._version is None else self._version(document)
@@ -264,27 +303,32 @@ class Effect(Generic[P]):
             raise TypeError(
                 f"{self.name}: the version {version!r} must be an integer from 0 to 2**63 - 1"
             )
-        return Order(self._order_key(document), None if version is None else int(version))
+        return effects.Ordered(
+            domain=f"{self.recipient}/{self.recipient}",
+            key=self._order_key(document),
+            version=None if version is None else int(version),
+            policy=OrderPolicy.LATEST_WINS if self._latest_wins else OrderPolicy.STRICT,
+        )
 
     @overload
     async def now(self, /, *args: P.args, **kwargs: P.kwargs) -> Result: ...
     @overload
     async def now(self, /, *args: Any, wait: float, **kwargs: Any) -> Result: ...
     async def now(self, /, *args: Any, **kwargs: Any) -> Result:
-        """Have it done at once, once for each key, and wait for its answer: outside of a transaction.
+        """Enqueue the effect in its own transaction, and wait for the result.
 
-        It is kept first, so it is done even if this process ends. The same arguments get the same answer.
+        The effect is stored first, so it is executed even if this process ends. Repeating the call with
+        the same arguments returns the same result.
 
         Args:
-            args: of the function, without ``api``. The first one is the key.
-            kwargs: likewise; and ``wait``, how long to wait for the answer, 10 seconds by default.
+            args: The function's arguments, without ``api``.
+            kwargs: More arguments, and ``wait``, the seconds to wait for the result (10 by default).
 
         Returns:
-            The result; ``happened`` is None if nobody knows in time. Then it goes on all the same.
+            The result. If the wait timed out, ``succeeded`` is ``None`` and the effect is still in progress.
 
         Raises:
-            ConfigurationError: a transaction of this request is open. It would be held as long as the other
-                system takes; use ``later``.
+            ConfigurationError: A transaction is open, and would be held during the call. Use ``later``.
         """
         wait = kwargs.pop("wait", 10.0)
         if is_open():
@@ -295,7 +339,7 @@ class Effect(Generic[P]):
         key, document = self._arguments.kept(args, kwargs)
         runtime, order = self._runtime, self._order_of(document)
         await runtime.transact(
-            lambda tx: tx.request(self._declared(), key, document, order=order), cause=settle.CALL
+            partial(self._enqueue, key=key, document=document, order=order), cause=settle.CALL
         )
         if runtime.run_queue is not None:
             await runtime.run_queue(effect_queue(self._provider.name))
@@ -321,51 +365,23 @@ class Effect(Generic[P]):
             )
         return asyncio.run(self.now(*args, **kwargs))
 
-    async def get(self, key: object, /) -> Result | None:
-        """Return the committed state of the effect with this key, or ``None`` if there is none."""
-        return await self._runtime.query(partial(self._find, str(key)))
-
-    def get_sync(self, key: object, /) -> Result | None:
-        """Call ``get`` from synchronous code."""
-        return self._runtime.query_sync(partial(self._find, str(key)))
-
     def _find(self, key: str, db: LedgerConnection) -> Result | None:
-        found = view_by_key(db, self._provider.name, self.name, key)
+        found = view_by_key(db, self.recipient, self.name, key)
         return None if found is None else self.result(found)
 
-    @overload
-    def cancel(self, db: AsyncSession, key: object, /) -> Awaitable[bool]: ...
-    @overload
-    def cancel(self, db: Session, key: object, /) -> bool: ...
-    def cancel(self, db: Any, key: object, /) -> Any:
-        """Cancel the effect in the session's transaction. With an ``AsyncSession``, await the call.
-
-        Returns ``True`` if it will never be executed; ``done`` is then not called, and the key cannot
-        be used again. Returns ``False`` if there is no such effect, or if it was or may have been
-        executed. An attempt in progress is not retried if it fails, and an unknown outcome is resolved
-        with the ``tombstone`` function if there is one. ``done`` reports how these end.
-        """
-        return within(
-            db, lambda session: self._runtime.join(session).cancel(self._declared(), str(key))
+    def _cancel(self, tx: Tx, key: str) -> bool:
+        has_tombstone = self._tombstone is not None
+        return tx.run(
+            lambda: settle.cancel(
+                tx.db, self.recipient, self.name, key, has_tombstone=has_tombstone
+            )
         )
 
-    @overload
-    def reschedule(
-        self, db: AsyncSession, key: object, /, *, after: timedelta
-    ) -> Awaitable[bool]: ...
-    @overload
-    def reschedule(self, db: Session, key: object, /, *, after: timedelta) -> bool: ...
-    def reschedule(self, db: Any, key: object, /, *, after: timedelta) -> Any:
-        """Make the next attempt ``after`` from now. With an ``AsyncSession``, await the call.
-
-        Returns ``False``, and changes nothing, unless the effect's state is ``pending`` or ``retry``.
-        """
-        wait = delay({"after": after}) or timedelta(0)
-
-        def move(session: Session) -> bool:
-            return self._runtime.join(session).reschedule(self._declared(), str(key), after=wait)
-
-        return within(db, move)
+    def _reschedule(self, tx: Tx, key: str, after: timedelta) -> bool:
+        after_us = after // _MICROSECOND
+        return tx.run(
+            lambda: changes.reschedule(tx.db, self.recipient, self.name, key, after_us=after_us)
+        )
 
     @overload
     def lookup(self, function: F, /) -> F: ...
@@ -414,12 +430,11 @@ class Effect(Generic[P]):
     def _inspect_companion(
         self, role: str, function: Callable[..., Any], known: Taken | None
     ) -> Taken:
-        if known is not None or self.type is not None:
-            raise ConfigurationError(
-                f"@{self.name}.{role} is used twice, or after the application has started"
-            )
+        self._runtime.check_not_started(f"@{self.name}.{role}")
+        if known is not None:
+            raise ConfigurationError(f"@{self.name}.{role} is used twice. Remove one")
         found = taken(function)
-        own = [parameter.name for parameter in self._function.parameters]
+        own = [parameter.name for parameter in self.function.parameters]
         if found.session is not None or [p.name for p in found.parameters[1:]] != own[1:]:
             raise ConfigurationError(
                 f"@{self.name}.{role} takes the effect's parameters: write `{found.name}({', '.join(own)})`"
@@ -437,63 +452,39 @@ class Effect(Generic[P]):
         """
 
         def register(found: F) -> F:
-            if self.type is not None:
-                raise ConfigurationError(
-                    f"@{self.name}.done is used after the application has started. Register it at import"
-                )
+            self._runtime.check_not_started(f"@{self.name}.done")
             self.handlers.append(taken(found, limits=limits))
             return found
 
         return register if function is None else register(function)
 
-    def _declared(self) -> EffectType[Any]:
-        if self.type is None:
-            self._runtime.prepare()
-        assert self.type is not None, "set when the registry is built"
-        return self.type
+    # --- Startup ----------------------------------------------------------------------------------
 
-    # --- What the program calls -----------------------------------------------------------------
-
-    def declare(self, registry: Registry) -> EffectType[Any]:
-        """Register the effect with the worker.
+    def declare(self, registry: Registry) -> None:
+        """Add the effect and its ``done`` functions to the registry.
 
         Raises:
             ConfigurationError: An option cannot be applied with this provider.
         """
-        self._provider.check_function(self.name, self._function.function)
-        recipient, contract, limits = self._provider.name, self._contract(), self._function.limits
-        shared = registry.recipients.get(recipient) or registry.add_recipient(
-            recipient, replace(self._provider.contract, concurrency=contract.concurrency)
-        )
-        self._check_options(contract, shared.contract)
-        policy = OrderPolicy.LATEST_WINS if self._latest_wins else OrderPolicy.STRICT
-        kind: EffectType[Any] = EffectType(
-            name=self.name,
-            recipient=recipient,
-            contract=contract,
-            payload=dict,
-            ordering=Ordering(domain=recipient, policy=policy) if self._order_key else None,
-            limits=limits,
-            sender=self.attempt,
-            looker=self._run_lookup if self._lookup else None,
-            sealer=self._run_tombstone if self._tombstone else None,
-            correlate=self._arguments.in_key if contract.evidence_of(self.name) else None,
-            mismatch=self._arguments.mismatch,
-        )
-        adjusted = kind.adjust(contract)
-        warnings = check_contract(
-            adjusted, recipient=recipient, is_ordered=False, is_commutative=False
-        )
-        registry.add_effect_type(kind, warnings)
-        self.type = kind
+        self._provider.check_function(self.name, self.function.function)
+        self.contract = contract = self._contract()
+        self._digest = contract.digest()
+        shared = replace(self._provider.contract, concurrency=contract.concurrency)
+        warnings = check_contract(self.adjust(contract), recipient=self.recipient)
+        self._check_options(contract, registry.recipients.setdefault(self.recipient, shared))
+        registry.add_effect_type(self, warnings)
+        self.settled_handlers = {}
         registry.abouts[self.name] = self.about
         for function in self.handlers:
             name, call = f"{self.name}.{function.name}", partial(self._call_done, function)
-            kind.settled_handlers[name] = in_transaction(function, self._runtime.sessions, call)
+            if name in self.settled_handlers:
+                raise ConfigurationError(
+                    f"@{self.name}.done has two functions named {function.name}. Rename one"
+                )
+            self.settled_handlers[name] = in_transaction(function, self._runtime.sessions, call)
             registry.subscriptions.append(Subscription(effect_topic(self.name), name, name))
-        return kind
 
-    def _call_done(self, function: Taken, session: object, ended: Settlement) -> Any:
+    def _call_done(self, function: Taken, session: object, ended: EffectView) -> Any:
         return function.call(session, self.result(ended))
 
     def _contract(self) -> Contract:
@@ -514,13 +505,13 @@ class Effect(Generic[P]):
             contract = replace(contract, lookup=lookup)
         if self._tombstone is not None and contract.seal is None:
             contract = replace(contract, seal=Seal())
-        if self.api is None and self._function.limits.concurrency is not None:
-            contract = replace(contract, concurrency=self._function.limits.concurrency)
+        if self.api is None and self.limits.concurrency is not None:
+            contract = replace(contract, concurrency=self.limits.concurrency)
         return contract
 
     def _check_options(self, contract: Contract, shared: Contract) -> None:
         provider, problem = self._provider.name, ""
-        concurrency = self._function.limits.concurrency or 0
+        concurrency = self.limits.concurrency or 0
         if any(getattr(contract, name) != getattr(shared, name) for name in _SHARED_FIELDS):
             problem = (
                 f"another Api named {provider!r} has a different rate_limit, concurrency or "
@@ -543,11 +534,38 @@ class Effect(Generic[P]):
                 f"with version=, {provider} must be able to reject an old version that is enqueued late. "
                 f"Declare Api(..., contract=Contract(fence=Fence())), or add @{self.name}.tombstone"
             )
+        elif contract.lookup is not None and self._lookup is None:
+            problem = f"its contract has a lookup. Add a function with @{self.name}.lookup"
+        elif contract.seal is not None and self._tombstone is None:
+            problem = f"its contract has a tombstone. Add a function with @{self.name}.tombstone"
         if problem:
             raise ConfigurationError(f"effect {self.name}: {problem}")
 
-    def result(self, ended: Settlement | EffectView) -> Result:
-        """What ``done`` gets."""
+    # --- Called by the worker ---------------------------------------------------------------------
+
+    @property
+    def has_lookup(self) -> bool:
+        """Whether a ``lookup`` function is registered."""
+        return self._lookup is not None
+
+    def adjust(self, contract: Contract) -> Contract:
+        """Apply this release's limits, lookup and tombstone to the contract an effect was enqueued under.
+
+        They describe the application and not the provider, so they also apply to waiting effects.
+        """
+        limits, fields = self.limits, dict[str, Any]()
+        if limits.timeout_s is not None:
+            fields["timeout_s"] = limits.timeout_s
+        if limits.retries is not None:
+            fields["non_acts_max"] = fields["sends_max"] = limits.retries + 1
+        if contract.lookup is None and self.contract.lookup is not None:
+            fields["lookup"] = self.contract.lookup
+        if contract.seal is None and self.contract.seal is not None:
+            fields["seal"] = self.contract.seal
+        return replace(contract, **fields) if fields else contract
+
+    def result(self, ended: EffectView) -> Result:
+        """Return the public form of a stored effect."""
         is_over = ended.state in TERMINAL and ended.reason != EffectReason.GIVEN_UP.value
         return Result(
             key=ended.effect_key or "",
@@ -557,89 +575,106 @@ class Effect(Generic[P]):
             state=ended.state.value,
         )
 
-    def arguments(self, kept: bytes) -> dict[str, Any]:
-        """The arguments that were kept, as the function takes them.
+    def arguments(self, stored: bytes) -> dict[str, Any]:
+        """Return stored arguments as their annotated types.
 
         Raises:
-            TypeError: a newer release takes other ones.
+            TypeError: They do not match the function of this release.
         """
-        return self._arguments.typed(json.loads(kept))
+        return self._arguments.typed(json.loads(stored))
 
-    async def attempt(self, call: Call) -> AttemptAnswer:
-        """Call the function once and return the outcome."""
-        recorder = Recorder(self._provider, call)
+    async def attempt(
+        self,
+        begun: BegunAttempt,
+        contract: Contract,
+        *,
+        headers: Mapping[str, str],
+        timeout_s: float,
+        slot: Slot,
+    ) -> AttemptAnswer:
+        """Call the function once and return the outcome. ``headers`` are set on its write."""
+        effect = begun.effect
+        assert isinstance(effect.payload, bytes), "an attempt begins only with readable arguments"
+        recorder = Recorder(
+            self._provider,
+            contract,
+            key=effect.idempotency_key,
+            timeout_s=timeout_s,
+            headers=headers,
+            slot=slot,
+        )
         try:
-            arguments = self.arguments(call.body)
-            client = _client_for(self._function, recorder)
+            arguments = self.arguments(effect.payload)
+            client = _client_for(self.function, recorder)
         except Exception as e:  # noqa: BLE001  # the function has not been called
-            self._log(call, e)
+            self._log(effect, contract, e)
             return NotSent(told(e))
         error: BaseException | None = None
         returned = None
         try:
-            async with asyncio.timeout(call.timeout_s * _TIMEOUT_SHARE):
-                returned = await _invoke(self._function, client, arguments)
+            async with asyncio.timeout(timeout_s * _TIMEOUT_SHARE):
+                returned = await _invoke(self.function, client, arguments)
         except (Exception, SystemExit, asyncio.CancelledError) as e:
             if (task := asyncio.current_task()) is not None and task.cancelling():
                 recorder.close()
                 raise
             error = e
-            self._log(call, e)
-        if error is None and not recorder.writes and _has_control_headers(call):
+            self._log(effect, contract, e)
+        if error is None and not recorder.writes and _has_control_headers(contract, headers):
             _LOG.error(
                 "%s %s did not write through `api`, so its fence or expiry header was not sent",
                 self.name,
-                call.effect_key,
+                effect.effect_key,
             )
         return conclude_attempt(
-            recorder, self.api, single_write=self._single_write, returned=returned, error=error
+            recorder,
+            begun,
+            self.api,
+            single_write=self._single_write,
+            returned=returned,
+            error=error,
         )
 
-    async def _run_lookup(self, ask: Ask) -> LookupAnswer:
-        assert self._lookup is not None, "registered only with a function"
-        match await self._run_companion(self._lookup, ask):
+    async def run_lookup(self, effect: EffectView, contract: Contract) -> LookupAnswer:
+        """Call the ``lookup`` function and return its finding."""
+        match await self._run_companion("lookup", self._lookup, effect, contract):
             case Found(value):
-                return ask.present(_encode_found(value))
+                return answers.Present(_encode_found(value))
             case NotFound():
-                return ask.absent()
+                return answers.Absent()
             case InProgress():
-                return ask.in_progress()
+                return answers.InProgress()
             case other:
                 return self._unusable("lookup", other, "Found(value), NotFound() or InProgress()")
 
-    async def _run_tombstone(self, ask: SealAsk) -> SealAnswer:
-        assert self._tombstone is not None, "registered only with a function"
-        match await self._run_companion(self._tombstone, ask):
+    async def run_tombstone(self, effect: EffectView, contract: Contract) -> SealAnswer:
+        """Call the ``tombstone`` function and return its finding."""
+        match await self._run_companion("tombstone", self._tombstone, effect, contract):
             case Found(value):
-                return ask.already_acted(_encode_found(value))
+                return answers.AlreadyActed(_encode_found(value))
             case Tombstoned():
-                return ask.sealed()
+                return answers.Sealed()
             case other:
                 return self._unusable("tombstone", other, "Tombstoned() or Found(value)")
 
-    async def _run_companion(self, function: Taken, ask: Ask | SealAsk) -> object:
-        if ask.body is None:
+    async def _run_companion(
+        self, role: str, function: Taken | None, effect: EffectView, contract: Contract
+    ) -> object:
+        if function is None:
+            raise LookupError(f"this release has no @{self.name}.{role} function")
+        if (payload := if_readable(effect.payload)) is None:
             raise LookupError("the effect's arguments cannot be decrypted")
-        call = Call(
-            effect_id=ask.effect_id,
-            effect_key=ask.effect_key or "",
-            idempotency_key=ask.idempotency_key,
-            attempt_no=0,
-            body=ask.body,
-            headers={},
-            timeout_s=ask.timeout_s,
-            version=None,
-            contract=ask.contract,
+        recorder = Unrestricted(
+            self._provider, contract, key=effect.idempotency_key, timeout_s=contract.timeout_s
         )
-        recorder = Unrestricted(self._provider, call)
         defaults = {
-            p.name: p.default for p in self._function.parameters[1:] if p.default is not p.empty
+            p.name: p.default for p in self.function.parameters[1:] if p.default is not p.empty
         }
         try:
-            arguments = defaults | self.arguments(ask.body)
+            arguments = defaults | self.arguments(payload)
             return await _invoke(function, _client_for(function, recorder), arguments)
         except Exception as e:
-            self._log(call, e)
+            self._log(effect, contract, e)
             raise
         finally:
             recorder.close()
@@ -649,16 +684,16 @@ class Effect(Generic[P]):
         _LOG.error("%s", detail)
         return Inconclusive(detail)
 
-    def _log(self, call: Call, error: BaseException) -> None:
+    def _log(self, effect: EffectView, contract: Contract, error: BaseException) -> None:
         """Log an exception, with a traceback unless it is a network or provider error."""
         if isinstance(error, Rejected):
             return
         if isinstance(error, NotSentError | ConnectionError) or classify_error(
-            None, call.contract, error
+            None, contract, error
         ):
-            _LOG.warning("%s %s: %s", self.name, call.effect_key, told(error))
+            _LOG.warning("%s %s: %s", self.name, effect.effect_key, told(error))
         else:
-            _LOG.error("%s %s fails", self.name, call.effect_key, exc_info=error)
+            _LOG.error("%s %s fails", self.name, effect.effect_key, exc_info=error)
 
 
 def _client_for(function: Taken, recorder: Recorder) -> ApiClient | SyncApiClient:
@@ -678,9 +713,9 @@ async def _invoke(function: Taken, client: object, arguments: Mapping[str, Any])
     return returned
 
 
-def _has_control_headers(call: Call) -> bool:
-    controls = (call.contract.fence, call.contract.expiry)
-    return any(one is not None and one.header in call.headers for one in controls)
+def _has_control_headers(contract: Contract, headers: Mapping[str, str]) -> bool:
+    controls = (contract.fence, contract.expiry)
+    return any(one is not None and one.header in headers for one in controls)
 
 
 def _encode_found(value: Any) -> bytes:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -28,7 +29,6 @@ from landed.effects.declaring.cron import CronSchedule
 from landed.effects.declaring.functions import Arguments, Taken, delay, taken
 from landed.effects.declaring.limits import LimitOptions
 from landed.effects.declaring.registry import Handler, Registry
-from landed.effects.effect import Enqueued
 from landed.effects.errors import PayloadMismatchError, ScheduleMismatchError
 from landed.effects.queue import outbox, reviews
 from landed.effects.runtime import Runtime
@@ -39,6 +39,7 @@ from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import canonical_json
 
 P = ParamSpec("P")
+S = TypeVar("S")
 D = TypeVar("D", AsyncSession, Session)
 JobState = Literal["pending", "done", "cancelled", "parked"]
 
@@ -52,6 +53,92 @@ _MICROSECOND: Final = timedelta(microseconds=1)
 _SAME_TIME_US: Final = 60_000_000
 _TICK: Final = (Parameter("tick", Parameter.POSITIONAL_OR_KEYWORD, annotation=datetime),)
 """The stored argument of a cron job, in UTC, whether or not its function takes it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Enqueued:
+    """The result of ``later``.
+
+    Attributes:
+        key: The key of the job or effect, as a string.
+        created: ``False`` if the key had been enqueued before. It is then not executed again.
+        state: For a job, see ``JobStatus``. For an effect, ``pending``, ``sending``, ``retry``,
+            ``accepted``, ``unknown``, ``parked``, or one of the final states of ``Result``.
+    """
+
+    key: str
+    created: bool
+    state: str
+
+
+class Task(ABC, Generic[S]):
+    """The base of jobs and effects: a function that runs after a commit, once for each key."""
+
+    def __init__(self, runtime: Runtime, function: Taken, arguments: Arguments) -> None:
+        self._runtime = runtime
+        self._arguments = arguments
+        self.function = function
+        self.name = self.__name__ = function.name
+        self.__doc__ = function.function.__doc__ or type(self).__doc__
+        self.about = arguments.about
+        self.mismatch = arguments.mismatch
+
+    @overload
+    def cancel(self, db: AsyncSession, key: object, /) -> Awaitable[bool]: ...
+    @overload
+    def cancel(self, db: Session, key: object, /) -> bool: ...
+    def cancel(self, db: Any, key: object, /) -> Any:
+        """Cancel a job or effect in the session's transaction. With an ``AsyncSession``, await the call.
+
+        Returns ``True`` if it will never be executed. The key cannot be used again, and an effect's
+        ``done`` function is not called. Returns ``False`` if the key does not exist, or if it was or may
+        have been executed.
+
+        An effect's attempt in progress is not retried if it fails, and an unknown outcome is resolved
+        with the ``tombstone`` function if there is one. ``done`` reports how these end.
+        """
+        stored = self._stored_key(key)
+        return within(db, lambda session: self._cancel(self._runtime.join(session), stored))
+
+    @overload
+    def reschedule(
+        self, db: AsyncSession, key: object, /, *, after: timedelta
+    ) -> Awaitable[bool]: ...
+    @overload
+    def reschedule(self, db: Session, key: object, /, *, after: timedelta) -> bool: ...
+    def reschedule(self, db: Any, key: object, /, *, after: timedelta) -> Any:
+        """Move the next attempt to ``after`` from now. With an ``AsyncSession``, await the call.
+
+        Returns ``False``, and changes nothing, unless the state is ``pending`` or ``retry``. If a job is
+        running, the call waits for its transaction to end.
+
+        Raises:
+            ScheduleMismatchError: A job tried to reschedule itself.
+        """
+        stored, wait = self._stored_key(key), delay({"after": after}) or timedelta(0)
+        return within(
+            db, lambda session: self._reschedule(self._runtime.join(session), stored, wait)
+        )
+
+    async def get(self, key: object, /) -> S | None:
+        """Return the committed state for a key, or ``None`` if the key was never enqueued."""
+        return await self._runtime.query(partial(self._find, self._stored_key(key)))
+
+    def get_sync(self, key: object, /) -> S | None:
+        """Run :meth:`get` without an event loop."""
+        return self._runtime.query_sync(partial(self._find, self._stored_key(key)))
+
+    def _stored_key(self, key: object) -> str:
+        return str(key.value if isinstance(key, Enum) else key)
+
+    @abstractmethod
+    def _cancel(self, tx: Tx, key: str) -> bool: ...
+
+    @abstractmethod
+    def _reschedule(self, tx: Tx, key: str, after: timedelta) -> bool: ...
+
+    @abstractmethod
+    def _find(self, key: str, db: LedgerConnection) -> S | None: ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,7 +159,7 @@ class JobStatus:
     failures: int
 
 
-class Job(Generic[P]):
+class Job(Task[JobStatus], Generic[P]):
     """A function that takes a session, calls no other system, and commits once for each key."""
 
     def __init__(
@@ -85,34 +172,27 @@ class Job(Generic[P]):
         schedule: CronSchedule | None = None,
         limits: LimitOptions | None = None,
     ) -> None:
-        self._runtime = runtime
-        self.function: Taken = taken(function, name=name, limits=limits)
-        self.name = self.function.name
+        spec = taken(function, name=name, limits=limits)
         self.schedule = schedule
-        parameters = self.function.parameters
-        if self.function.session is None:
+        parameters = spec.parameters
+        if spec.session is None:
             raise ConfigurationError(
-                f"Job {self.name} needs a session: `{self.name}(db: AsyncSession, …)`. To call another "
+                f"Job {spec.name} needs a session: `{spec.name}(db: AsyncSession, …)`. To call another "
                 "system, use an effect."
             )
         if schedule is not None:
             is_tick = [parameter.annotation in (datetime, Any) for parameter in parameters]
             if key is not None or is_tick not in ([], [True]):
                 raise ConfigurationError(
-                    f"The key of cron job {self.name} is its tick, and it gets no other argument. Write "
-                    f"`{self.name}(db)` or `{self.name}(db, tick: datetime)`, without key=."
+                    f"The key of cron job {spec.name} is its tick, and it gets no other argument. Write "
+                    f"`{spec.name}(db)` or `{spec.name}(db, tick: datetime)`, without key=."
                 )
             parameters = _TICK
-        self._arguments = Arguments(self.name, parameters, key)
-        self.about = self._arguments.about
-        self.mismatch = self._arguments.mismatch
-        self._plain: Callable[..., Any] = function
-        self.__name__ = self.name
-        self.__doc__ = function.__doc__ or type(self).__doc__
+        super().__init__(runtime, spec, Arguments(spec.name, parameters, key))
 
     def __call__(self, db: Any, /, *args: P.args, **kwargs: P.kwargs) -> Any:
         """Call the function directly, as in a unit test."""
-        return self._plain(db, *args, **kwargs)
+        return self.function.function(db, *args, **kwargs)
 
     @overload
     def later(
@@ -154,50 +234,11 @@ class Job(Generic[P]):
 
         return within(db, enqueue)
 
-    @overload
-    def cancel(self, db: AsyncSession, key: object, /) -> Awaitable[bool]: ...
-    @overload
-    def cancel(self, db: Session, key: object, /) -> bool: ...
-    def cancel(self, db: Any, key: object, /) -> Any:
-        """Cancel a job in the session's transaction. With an ``AsyncSession``, await the call.
+    def _cancel(self, tx: Tx, key: str) -> bool:
+        return _cancel(tx, self.name, key)
 
-        Returns ``True`` if the job will never run, and ``False`` if it is done or does not exist. A
-        cancelled key cannot be used again.
-        """
-        stored_key = self._stored_key(key)
-        return within(
-            db, lambda session: _cancel(self._runtime.join(session), self.name, stored_key)
-        )
-
-    @overload
-    def reschedule(
-        self, db: AsyncSession, key: object, /, *, after: timedelta
-    ) -> Awaitable[bool]: ...
-    @overload
-    def reschedule(self, db: Session, key: object, /, *, after: timedelta) -> bool: ...
-    def reschedule(self, db: Any, key: object, /, *, after: timedelta) -> Any:
-        """Move a pending job to ``after`` from now, earlier or later. With an ``AsyncSession``, await the call.
-
-        Returns ``True`` if the job was moved, and ``False`` if it is not pending or does not exist. If the
-        job is running, the call waits for its transaction to end.
-
-        Raises:
-            ScheduleMismatchError: The job tried to reschedule itself.
-        """
-        stored_key, wait = self._stored_key(key), delay({"after": after}) or timedelta(0)
-
-        def move(session: Session) -> bool:
-            return _reschedule(self._runtime.join(session), self.name, stored_key, after=wait)
-
-        return within(db, move)
-
-    async def get(self, key: object, /) -> JobStatus | None:
-        """Return the committed state of a job, or ``None`` if the key was never enqueued."""
-        return await self._runtime.query(partial(self._status, self._stored_key(key)))
-
-    def get_sync(self, key: object, /) -> JobStatus | None:
-        """Run :meth:`get` without an event loop."""
-        return self._runtime.query_sync(partial(self._status, self._stored_key(key)))
+    def _reschedule(self, tx: Tx, key: str, after: timedelta) -> bool:
+        return _reschedule(tx, self.name, key, after=after)
 
     def declare(self, registry: Registry) -> None:
         """Add the job and its schedule to the registry."""
@@ -217,9 +258,9 @@ class Job(Generic[P]):
     def _stored_key(self, key: object) -> str:
         if self.schedule is not None and isinstance(key, datetime):
             key = key.astimezone(UTC)
-        return str(key.value if isinstance(key, Enum) else key)
+        return super()._stored_key(key)
 
-    def _status(self, key: str, db: LedgerConnection) -> JobStatus | None:
+    def _find(self, key: str, db: LedgerConnection) -> JobStatus | None:
         row = outbox.find(db.conn, destination=f"handler:{self.name}", message_id=key)
         if row is None:
             return None

@@ -8,13 +8,13 @@ import os
 import re
 from collections.abc import Awaitable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Final, Literal, overload
+from typing import Any, Final, Literal, cast, overload
 from uuid import UUID
 
+import msgspec
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed.effects.declaring.effect_type import to_json
 from landed.effects.declaring.limits import LimitOptions, Limits
 from landed.effects.declaring.registry import Destination, Registry
 from landed.effects.publishing.custom_sink import CustomSink
@@ -27,7 +27,7 @@ from landed.effects.runtime import Runtime
 from landed.effects.transactions.soon import within
 from landed.effects.transactions.tx import Tx
 from landed.shared.errors import ConfigurationError
-from landed.shared.fingerprint import NotExactError, canonical_json
+from landed.shared.fingerprint import Json, NotExactError, canonical_json
 from landed.shared.signing_key import SigningKey
 
 _DOMAIN: Final = "events"
@@ -98,7 +98,7 @@ class Topic:
         if not isinstance(key, str | int | UUID | None):
             raise TypeError(f"{self.name}.publish: key must be a string, an integer or a UUID.")
         try:
-            body = canonical_json(to_json(data))  # the caller may change data before the commit
+            body = canonical_json(_to_json(data))  # the caller may change data before the commit
         except NotExactError as e:
             raise TypeError(f"{self.name}.publish: data cannot be stored as JSON ({e}).") from None
         order_key = None if key is None else str(key)
@@ -203,3 +203,14 @@ class _CurrentSink:
     async def close(self) -> None:
         if self._topic.sink is not None:
             await self._topic.sink.close()
+
+
+def _to_json(value: object) -> Json:
+    """Convert a dataclass, attrs class, msgspec struct, Pydantic model or plain value to JSON."""
+    dump = getattr(value, "model_dump", None)
+    if dump is not None:
+        return cast("Json", dump(mode="json"))
+    try:
+        return cast("Json", msgspec.to_builtins(value, str_keys=True))
+    except TypeError as e:
+        raise NotExactError("syntax", str(e)) from None

@@ -195,9 +195,9 @@ class Harness:
             if effect.api is not None:
                 transport = httpx.MockTransport(self._respond)
                 stack.enter_context(patch.object(effect.api, "transport", transport))
-            for role in ("sender", "looker", "sealer"):
-                if (function := getattr(effect.type, role)) is not None:
-                    setattr(effect.type, role, partial(self._call_effect, effect, role, function))
+            for method in ("attempt", "run_lookup", "run_tombstone"):
+                guarded = partial(self._call_effect, effect, getattr(effect, method))
+                stack.enter_context(patch.object(effect, method, guarded))
         # One attempt at a time, since effects may read from the one connection. Replays and alerts need
         # connections of their own.
         self._agents = [
@@ -256,16 +256,16 @@ class Harness:
             self._errors.append(AssertionError(f"The worker failed: {dict(fields)}"))
 
     async def _call_effect(
-        self, effect: Effect[Any], role: str, function: Callable[[Any], Awaitable[Any]], call: Any
+        self, effect: Effect[Any], method: Callable[..., Awaitable[Any]], *args: Any, **kwargs: Any
     ) -> Any:
-        if role == "sender":
-            self._sent.append((effect.name, effect.arguments(call.body)))
+        if method.__name__ == "attempt":
+            self._sent.append((effect.name, effect.arguments(args[0].effect.payload)))
             if _is_stubbed(effect):
                 return Success(b"null")
         token = _running_effect.set(effect.name)
         try:
             with watch_network(partial(self._block, effect.name)):
-                return await function(call)
+                return await method(*args, **kwargs)
         finally:
             _running_effect.reset(token)
 

@@ -331,11 +331,10 @@ async def _examine(run: _ProgramRun, boundary: Boundary | None, of: int, check: 
 def _instrument(landed: Landed) -> None:
     """Make the application's effects and sinks pass boundaries where they await."""
     registry = landed.runtime.registry
-    for effect_type in registry.effect_types.values():
-        for role in ("sender", "looker", "sealer"):
-            function = getattr(effect_type, role)
-            if function is not None:
-                setattr(effect_type, role, _stepping(function, effect_type.name))
+    for effect in registry.effect_types.values():
+        for method in ("attempt", "run_lookup", "run_tombstone"):
+            vars(effect).pop(method, None)  # the wrapper of an earlier run
+            setattr(effect, method, _stepping(getattr(effect, method), effect.name))
     for name, destination in registry.destinations.items():
         registry.destinations[name] = replace(destination, sink=_Sink(destination.sink, name))
     landed.runtime.run_queue = lambda _: landed.worker().run_until_idle()  # for `effect.now`
@@ -356,9 +355,9 @@ def _stepping(function: Callable[..., Awaitable[Any]], name: str) -> Callable[..
     """Have an async function pass a boundary whenever it is suspended."""
 
     @wraps(function)
-    async def _stepped(*arguments: Any) -> Any:
+    async def _stepped(*args: Any, **kwargs: Any) -> Any:
         run = _current_run.get()
-        awaited = function(*arguments)
+        awaited = function(*args, **kwargs)
         return await (awaited if run is None else _Steps(awaited, run, name))
 
     return _stepped

@@ -10,9 +10,7 @@ try:
 except ModuleNotFoundError as error:
     raise missing_extra_error(error) from None
 
-from landed.effects.declaring.calls import Ask, Call, SealAsk
-from landed.effects.declaring.effect_type import EffectType, Ordering
-from landed.effects.declaring.events import ReceivedEvent, Settlement, TransportRef
+from landed.effects.declaring.events import ReceivedEvent, TransportRef
 from landed.effects.declaring.findings import Found, InProgress, NotFound, Tombstoned
 from landed.effects.effect import Effect, Enqueued, Result
 from landed.effects.job import Job
@@ -31,7 +29,7 @@ from landed.effects.rules.contract import (
     Seal,
     StoredErrors,
 )
-from landed.effects.rules.ordering import Order, OrderPolicy
+from landed.effects.rules.ordering import OrderPolicy
 from landed.effects.rules.states import EffectState, Finality
 from landed.effects.sending.api import Api
 from landed.effects.sending.client import ApiClient, BlockedWriteError, SyncApiClient
@@ -62,15 +60,12 @@ __all__ = [
     "Answers",
     "Api",
     "ApiClient",
-    "Ask",
     "BlockedWriteError",
-    "Call",
     "CloudEvents",
     "Contract",
     "Effect",
     "EffectRef",
     "EffectState",
-    "EffectType",
     "Enqueued",
     "EvidenceEvent",
     "Expiry",
@@ -85,9 +80,7 @@ __all__ = [
     "Key",
     "Lookup",
     "NotFound",
-    "Order",
     "OrderPolicy",
-    "Ordering",
     "PayloadEquality",
     "Paystack",
     "Provider",
@@ -96,9 +89,7 @@ __all__ = [
     "Result",
     "SameKey",
     "Seal",
-    "SealAsk",
     "SendGrid",
-    "Settlement",
     "Shopify",
     "SigningKey",
     "Slack",

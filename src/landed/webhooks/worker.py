@@ -96,7 +96,7 @@ def agents_of(
     for recipient in sorted(worker_context.registry.recipients):
         rate_limiter = RateLimiter(
             recipient,
-            worker_context.registry.recipients[recipient].contract,
+            worker_context.registry.recipients[recipient],
             clock=worker_context.ledger_context.clock,
             chance=worker_context.chance,
             worker_settings=worker_context.worker_settings,

@@ -7,13 +7,15 @@ import math
 import socket
 from collections import deque
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 from msgspec import structs
 from sqlalchemy import func, select
+from sqlalchemy.orm import sessionmaker
 
+from landed import Api, Landed
 from landed.effects.database.tables import effects as effect_rows
-from landed.effects.declaring.calls import Call
 from landed.effects.queue import schedule
 from landed.effects.queue.agent import WorkerRun
 from landed.effects.records import effects, ending
@@ -61,7 +63,6 @@ async def test_the_bytes_and_the_key_are_those_on_record_in_every_attempt(ledger
         (Success(b"ok", code="2\x0000"), EffectState.CONFIRMED),
         (Ambiguous("reset\0"), EffectState.UNKNOWN),
         (Ambiguous("reset\ud800"), EffectState.UNKNOWN),
-        (Success("text"), EffectState.UNKNOWN),
         (NotExecuted(retry_after_s=math.inf), EffectState.RETRY),
         (NotExecuted(retry_after_s=math.nan), EffectState.RETRY),
         (NotExecuted(retry_after_s=1e20), EffectState.RETRY),
@@ -111,11 +112,8 @@ async def test_what_comes_back_over_http_decides(ledger_db, fault, state, outcom
 async def test_a_refused_connection_is_no_doubt(ledger_db):
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))  # bound, and not listening
-
-        async def send(call: Call):
-            return await acme.out.send(call, f"http://127.0.0.1:{taken.getsockname()[1]}/")
-
-        async with workers.acme(ledger_db, send=send) as acme:
+        far = SimpleNamespace(url=f"http://127.0.0.1:{taken.getsockname()[1]}")
+        async with workers.acme(ledger_db, far) as acme:
             effect_id = acme.ask("k1")
             await acme.executor.run_once()
             effect = acme.see(effect_id)
@@ -137,15 +135,11 @@ async def _cancel_inside(_call):
     await task
 
 
-async def _nonsense(_call):
-    return True
-
-
 async def _timeout(_call):
     raise TimeoutError
 
 
-@pytest.mark.parametrize("send", [_raise, _cancel_inside, _nonsense, _timeout])
+@pytest.mark.parametrize("send", [_raise, _cancel_inside, _timeout])
 async def test_whatever_a_sender_does_that_is_no_answer_is_ambiguous(ledger_db, send):
     async with workers.acme(ledger_db, send=send) as acme:
         effect_id = acme.ask("k1")
@@ -405,12 +399,14 @@ async def test_a_recipient_that_hangs_keeps_no_other_queue_waiting(ledger_db, du
     async with workers.acme(ledger_db, contract=contract, send=workers.forever) as acme:
         acme.ask_many(f"k{n}" for n in range(due))
         registry = acme.worker_context.registry
-        quick = registry.add_recipient("quick", contract).effect("collect", dict)
+        quick = Api("quick")
+        quick.contract = contract
 
-        @quick.send
-        async def _(call):
+        async def succeed(call):
             return call.answer("200")
 
+        other = Landed("other", sessionmaker(ledger_db.engine))
+        workers.add_effect(other, quick, "collect", succeed).declare(registry)
         life = WorkerRun(grace_s=0.0, idle_max_s=0.05)
         queues = [
             a for a in agents_of(acme.worker_context, queues=["effect"]) if isinstance(a, Executor)

@@ -291,17 +291,17 @@ async def test_a_paused_worker_and_its_successor_make_one_effect_between_them(le
     with fake_recipients() as far:
         async with workers.acme(ledger_db, far, contract=RESEND_ONLY) as acme:
             effect_id = acme.ask("k1")
-            send = acme.collect.sender
+            send = acme.collect.attempt
 
-            async def slow(call):
+            async def slow(*args, **kwargs):
                 asleep.set()
                 await woken.wait()
-                return await send(call)
+                return await send(*args, **kwargs)
 
-            acme.collect.sender = slow
+            acme.collect.attempt = slow
             paused = asyncio.ensure_future(acme.executor.run_once())
             await asleep.wait()
-            acme.collect.sender = send
+            acme.collect.attempt = send
             acme.outdate(effect_id)
             assert await acme.rescuer.run_once() == 1
             await acme.reconciler.run_once()
@@ -455,14 +455,14 @@ async def test_an_event_of_the_recipient_settles_a_doubt_without_a_call(ledger_d
     ],
 )
 async def test_what_a_lookup_says_is_kept_though_no_database_could_hold_it(ledger_db, found, state):
-    async def look(_ask):
+    async def look(_effect, _contract):
         if isinstance(found, ValueError):
             raise found
         return found
 
     with fake_recipients(faults=deque(["lose"])) as far:
         async with workers.acme(ledger_db, far, contract=worker_lives.LOOKUP_ONLY) as acme:
-            acme.collect.looker = look
+            acme.collect.run_lookup = look
             effect_id = acme.ask("k1")
             await acme.executor.run_once()
             await acme.reconciler.run_once()
@@ -601,7 +601,7 @@ async def test_an_old_ordered_effect_is_refused_by_the_recipients_fence(ledger_d
             assert acme.see(newer).state is EffectState.CONFIRMED
             assert acme.see(older).state is EffectState.FENCED
             assert far.values["i1"]["key"] == "new"
-            assert [fence for _, fence, _ in far.requests] == ["invoice/i1/5", "invoice/i1/3"]
+            assert [fence for _, fence, _ in far.requests] == ["acme/i1/5", "acme/i1/3"]
 
 
 async def test_a_paused_older_version_cannot_win_once_a_newer_one_is_confirmed(ledger_db):
@@ -612,17 +612,17 @@ async def test_a_paused_older_version_cannot_win_once_a_newer_one_is_confirmed(l
             ledger_db, far, contract=worker_lives.FENCED, policy=OrderPolicy.LATEST_WINS
         ) as acme:
             older = acme.ask("old", version=1)
-            send = acme.collect.sender
+            send = acme.collect.attempt
 
-            async def slow(call):
+            async def slow(*args, **kwargs):
                 asleep.set()
                 await woken.wait()
-                return await send(call)
+                return await send(*args, **kwargs)
 
-            acme.collect.sender = slow
+            acme.collect.attempt = slow
             paused = asyncio.ensure_future(acme.executor.run_once())
             await asleep.wait()
-            acme.collect.sender = send
+            acme.collect.attempt = send
             newer = acme.ask("new", version=2)
             await acme.executor.run_once()
             assert acme.see(newer).state is EffectState.CONFIRMED
@@ -642,7 +642,6 @@ async def test_with_a_seal_only_the_newer_effect_waits_until_the_older_is_sealed
         async with workers.acme(
             ledger_db, far, contract=contract, policy=OrderPolicy.STRICT
         ) as acme:
-            _by_reference(acme, far)
             older = acme.ask("old", version=1)
             await acme.executor.run_once()
             assert acme.see(older).state is EffectState.UNKNOWN
@@ -666,7 +665,6 @@ async def test_a_doubt_left_to_a_person_is_sealed_once_a_newer_effect_waits_for_
         async with workers.acme(
             ledger_db, far, contract=contract, policy=OrderPolicy.STRICT
         ) as acme:
-            _by_reference(acme, far)
             older = acme.ask("old", version=1)
             await acme.executor.run_once()
             await acme.reconciler.run_once()
@@ -690,7 +688,6 @@ async def test_with_a_seal_only_an_old_decision_that_comes_after_a_newer_one_is_
         async with workers.acme(
             ledger_db, far, contract=contract, policy=OrderPolicy.STRICT
         ) as acme:
-            _by_reference(acme, far)
             newer = acme.ask("new", version=2)
             await acme.executor.run_once()
             older = acme.ask("old", version=1)
@@ -710,7 +707,6 @@ async def test_an_old_decision_is_sent_where_the_newer_one_is_known_not_to_have_
         async with workers.acme(
             ledger_db, far, contract=contract, policy=OrderPolicy.STRICT
         ) as acme:
-            _by_reference(acme, far)
             newer = acme.ask("new", version=2)
             await acme.executor.run_once()
             assert acme.see(newer).state is EffectState.RETRY
@@ -809,19 +805,6 @@ def _ready_at(db, acme) -> int:
     with db.engine.connect() as conn:
         ready_at = conn.execute(select(schedule_rows.c.ready_at)).scalar_one()
         return ready_at - db.on(conn).now_us()
-
-
-def _by_reference(acme, far) -> None:
-    """The seal of a recipient that knows our own reference instead of a key."""
-
-    async def seal(ask):
-        with far.lock:
-            found = far.answers.get(ask.effect_key)
-            if found is None:
-                far.sealed.add(ask.effect_key)
-        return ask.sealed() if found is None else ask.already_acted(found)
-
-    acme.collect.sealer = seal
 
 
 async def test_a_review_of_a_doubt_that_is_closed_without_an_answer_is_opened_again(ledger_db):

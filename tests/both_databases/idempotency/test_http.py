@@ -97,9 +97,7 @@ async def published(api):
 async def test_what_it_answers_means_to_a_sender_what_it_published(ledger_db):
     async with api(ledger_db) as bank:
         contract = await published(bank)
-        assert (
-            check_contract(contract, recipient="bank", is_ordered=True, is_commutative=False) == ()
-        )
+        assert check_contract(contract, recipient="bank") == ()
 
         async def meaning(*args, **headers):
             answer = await bank.charge(*args, **headers)

@@ -49,9 +49,7 @@ def test_it_acts_once_per_key_and_counts_it(far, client):
     assert act(client, far, "k1", Landed_Fence="d/i/1").status_code == 412
     assert (far.acted, far.newest("i")) == ({"k": 1, "k2": 1}, (2, b"1"))
     assert [seen.key for seen in far.requests] == ["k", "k", "k", "k2", "k1"]
-    assert (
-        check_contract(far.contract(), recipient="f", is_ordered=True, is_commutative=False) == ()
-    )
+    assert check_contract(far.contract(), recipient="f") == ()
 
 
 @pytest.mark.parametrize(

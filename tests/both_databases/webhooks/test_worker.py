@@ -18,7 +18,6 @@ from sqlalchemy import func, select
 
 from landed.effects.database.tables import effects as effect_rows
 from landed.effects.database.tables import schedule as schedule_rows
-from landed.effects.declaring.effect_type import Ordering
 from landed.effects.declaring.registry import Registry
 from landed.effects.queue import agent as workers_agent
 from landed.effects.queue import schedule
@@ -31,7 +30,6 @@ from landed.effects.queue.agent import (
     shielded,
 )
 from landed.effects.queue.wakeup import Wakeup
-from landed.effects.rules.ordering import OrderPolicy
 from landed.effects.rules.retention_periods import DAY_S, InstallationDelays, RetentionLimits
 from landed.effects.rules.states import EffectState
 from landed.effects.sending.context import WorkerContext, WorkerSettings
@@ -368,17 +366,6 @@ def test_a_claim_that_was_taken_over_is_neither_renewed_nor_finished(ledger_db):
     assert ledger_db.transact(lambda conn: schedule.finish(conn, [b])) == 1
 
 
-def test_the_latest_can_only_win_behind_a_fence():
-    """Guards against an order that only this side would keep."""
-    latest = Ordering(domain="invoice", policy=OrderPolicy.LATEST_WINS)
-    with pytest.raises(ConfigurationError, match="no fence"):
-        Registry().add_recipient("acme", worker_lives.SEALED).effect(
-            "collect", dict, ordered=latest
-        )
-    Registry().add_recipient("acme", worker_lives.FENCED).effect("collect", dict, ordered=latest)
-    Registry().add_recipient("acme", worker_lives.SEALED).effect("collect", dict, ordered="invoice")
-
-
 # --- Flow -------------------------------------------------------------------------------------
 
 
@@ -476,7 +463,7 @@ def forgetful(
 ) -> Registry:
     made = Registry(limits=limits)
     made.add_producer(Producer(namespace="shop", types={}, **producer))
-    made.add_recipient("acme", contract)
+    made.recipients["acme"] = contract
     return made
 
 

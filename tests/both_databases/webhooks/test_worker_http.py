@@ -7,37 +7,49 @@ import contextlib
 import ssl
 import uuid
 from collections import deque
-from dataclasses import replace
 
 import httpx
 import pytest
 
-from landed.effects.declaring.calls import Call
+from landed import Api
 from landed.effects.rules import headers
 from landed.effects.rules.answers import Ambiguous, NotSent, Success
 from landed.effects.rules.headers import FenceText
-from landed.effects.sending import HttpOut, answer_to
 from landed.effects.sending.addresses import is_public, pin_public_address
-from landed.shared.errors import ConfigurationError
+from landed.effects.sending.client import ApiClient, Recorder
 from tests.both_databases import worker_lives
 from tests.both_databases.fake_recipient import fake_recipients
 
 REQUEST = httpx.Request("POST", "http://acme.test/")
 
 
-def call(**more) -> Call:
-    values = {
-        "effect_id": uuid.UUID(int=1),
-        "effect_key": "k1",
-        "idempotency_key": uuid.UUID(int=2),
-        "attempt_no": 1,
-        "body": b'{"id": "i1", "key": "k1"}',
-        "headers": {"Idempotency-Key": "k1", "Content-Type": "application/json"},
-        "timeout_s": 5.0,
-        "version": None,
-        "contract": worker_lives.REPLAYS,
-    }
-    return Call(**{**values, **more})
+async def send(url, *, api=None, timeout_s=5.0, body=b'{"id": "i1", "key": "k1"}', headers=None):
+    """Make one write through ``api`` and return its recorded outcome."""
+    provider = api or Api("acme")
+    recorder = Recorder(
+        provider,
+        worker_lives.REPLAYS,
+        key=uuid.UUID(int=2),
+        timeout_s=timeout_s,
+        headers={"Idempotency-Key": "k1"},
+    )
+    try:
+        with contextlib.suppress(Exception):
+            await ApiClient(recorder).post(url, content=body, headers=headers)
+    finally:
+        if api is None:
+            await provider.pools.aclose()
+    (sent,) = recorder.close()
+    return sent.answer
+
+
+async def send_failing(error):
+    def fail(_request):
+        raise error
+
+    api = Api("acme")
+    api.transport = httpx.MockTransport(fail)
+    return await send("http://acme.test/", api=api)
 
 
 ALL = [
@@ -54,55 +66,37 @@ PROVEN = {
 
 
 @pytest.mark.parametrize("kind", ALL, ids=lambda kind: kind.__name__)
-def test_the_list_of_what_proves_not_sent_is_closed(kind):
-    answer = answer_to(kind("it failed"))
+async def test_the_list_of_what_proves_not_sent_is_closed(kind):
+    answer = await send_failing(kind("it failed"))
     assert isinstance(answer, NotSent if kind in PROVEN else Ambiguous)
 
 
 @pytest.mark.parametrize(
     "error", [ValueError("x"), OSError("x"), ssl.SSLError("x"), TimeoutError()]
 )
-def test_an_error_that_is_not_on_the_list_proves_nothing(error):
-    assert isinstance(answer_to(error), Ambiguous)
+async def test_an_error_that_is_not_on_the_list_proves_nothing(error):
+    assert isinstance(await send_failing(error), Ambiguous)
 
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize("url", ["http://name.invalid/", "ftp://acme.test/"])
 async def test_a_name_nobody_knows_and_a_scheme_nobody_speaks_are_not_sent(url):
-    async with HttpOut() as out:
-        assert isinstance(await out.send(call(), url), NotSent)
+    assert isinstance(await send(url), NotSent)
 
 
 @pytest.mark.real_loop
 async def test_tls_that_fails_before_the_request_is_not_sent():
     with fake_recipients() as far:
-        async with HttpOut() as out:
-            answer = await out.send(call(), far.url.replace("http:", "https:"))
+        answer = await send(far.url.replace("http:", "https:"))
         assert isinstance(answer, NotSent)
         assert far.requests == []
-
-
-@pytest.mark.real_loop
-async def test_no_free_connection_is_not_sent():
-    with fake_recipients(fault="wait") as far:
-        async with HttpOut(connections=1) as out:
-            first = asyncio.ensure_future(out.send(call(), far.url + "/effects"))
-            async with asyncio.timeout(60):
-                while not far.requests:
-                    await asyncio.sleep(0.01)
-            second = await out.send(call(timeout_s=0.1), far.url + "/effects")
-            assert isinstance(second, NotSent)
-            far.gate.set()
-            assert isinstance(await first, Success)
-        assert len(far.requests) == 1
 
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize("fault", ["drop", "half", "wait"])
 async def test_what_breaks_after_connecting_is_ambiguous_and_sent_once(fault):
     with fake_recipients(fault=fault) as far:
-        async with HttpOut() as out:
-            answer = await out.send(call(timeout_s=2.0), far.url + "/effects")
+        answer = await send(far.url + "/effects", timeout_s=2.0)
         assert isinstance(answer, Ambiguous)
         assert len(far.requests) == 1
 
@@ -112,10 +106,10 @@ async def test_a_kept_connection_that_breaks_is_not_used_for_a_second_try():
     body = b'{"key": "k1", "pad": "%b"}' % (b"x" * 2_198)
     assert len(body) == 2_222
     with fake_recipients(has_keys=False) as far:
-        async with HttpOut() as out:
-            assert isinstance(await out.send(call(body=body), far.url + "/effects"), Success)
+        async with contextlib.aclosing((api := Api("acme")).pools):
+            assert isinstance(await send(far.url + "/effects", api=api, body=body), Success)
             far.fault = "drop"
-            assert isinstance(await out.send(call(body=body), far.url + "/effects"), Ambiguous)
+            assert isinstance(await send(far.url + "/effects", api=api, body=body), Ambiguous)
         assert [len(sent) for _, _, sent in far.requests] == [2_222, 2_222]
 
 
@@ -129,35 +123,23 @@ async def test_an_answer_whose_body_breaks_off_is_no_answer():
 
     server = await asyncio.start_server(serve, "127.0.0.1", 0)
     port = server.sockets[0].getsockname()[1]
-    async with server, HttpOut() as out:
-        answer = await out.send(call(), f"http://127.0.0.1:{port}/")
+    async with server:
+        answer = await send(f"http://127.0.0.1:{port}/")
     assert isinstance(answer, Ambiguous)
 
 
 @pytest.mark.real_loop
 async def test_a_redirect_is_not_followed():
     with fake_recipients(faults=deque(["status:307"])) as far:
-        async with HttpOut() as out:
-            assert isinstance(await out.send(call(), far.url + "/effects"), Ambiguous)
+        assert isinstance(await send(far.url + "/effects"), Ambiguous)
         assert len(far.requests) == 1
 
 
 @pytest.mark.real_loop
 async def test_the_calls_own_headers_cannot_be_replaced():
     with fake_recipients() as far:
-        async with HttpOut() as out:
-            await out.send(
-                call(), far.url + "/effects", headers={"Idempotency-Key": "other", "X-Auth": "s"}
-            )
+        await send(far.url + "/effects", headers={"Idempotency-Key": "other", "X-Auth": "s"})
         assert [key for key, _, _ in far.requests] == ["k1"]
-
-
-async def test_a_client_that_retries_by_itself_is_refused():
-    client = httpx.AsyncClient(transport=httpx.AsyncHTTPTransport(retries=2))
-    with pytest.raises(ConfigurationError, match="retries=0"):
-        HttpOut(client)
-    with contextlib.suppress(RuntimeError):
-        await client.aclose()
 
 
 @pytest.mark.parametrize(
@@ -177,9 +159,8 @@ def test_an_address_outside_is_public():
 @pytest.mark.real_loop
 async def test_a_user_supplied_address_inside_is_not_called():
     with fake_recipients() as far:
-        async with HttpOut(user_supplied=True) as out:
-            for url in (far.url, f"http://localhost:{far.port}/", "file:///etc/passwd", "http://"):
-                assert isinstance(await out.send(call(), url), NotSent)
+        for url in (far.url, f"http://localhost:{far.port}/", "file:///etc/passwd", "http://"):
+            assert isinstance(await send(url, api=Api("acme", public_only=True)), NotSent)
         assert far.requests == []
 
 
@@ -208,10 +189,3 @@ def test_a_deadline_is_never_later_than_it_was():
     assert headers.parse_expires(headers.expires_text(1_999_999)) == 1_999_000
     with pytest.raises(ValueError, match="deadline"):
         headers.parse_expires("soon")
-
-
-def test_an_answer_is_what_the_contract_says():
-    silent = replace(
-        worker_lives.REPLAYS, answers=replace(worker_lives.REPLAYS.answers, success=())
-    )
-    assert isinstance(call(contract=silent).http(httpx.Response(200)), Ambiguous)

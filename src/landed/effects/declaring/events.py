@@ -7,8 +7,6 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, ClassVar, Generic
 from uuid import UUID
 
-from landed.effects.rules.states import EffectState
-
 if TYPE_CHECKING:  # whose default makes `event: ReceivedEvent` enough for type checkers
     from typing_extensions import TypeVar
 
@@ -74,22 +72,3 @@ class ReceivedEvent(Generic[T]):
     body: Any = None
     headers: Mapping[str, str] = field(default_factory=dict)
     query: Mapping[str, str] = field(default_factory=dict)
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Settlement:
-    """How one effect ended, as its settlement handlers see it."""
-
-    effect_id: UUID
-    recipient: str
-    effect_type: str
-    effect_key: str | None
-    state: EffectState
-    reason: str | None
-    certainty: str | None
-    result: bytes | None
-    """What the recipient answered or the look-up found, as far as it is kept."""
-    recipient_ref: str | None
-    version: int | None
-    payload: bytes | None = None
-    """What was asked for, until it is erased."""

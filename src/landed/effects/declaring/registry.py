@@ -7,23 +7,21 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 from landed.effects.declaring.cron import CronSchedule
-from landed.effects.declaring.effect_type import EffectType, Ordering
 from landed.effects.declaring.events import ReceivedEvent
 from landed.effects.declaring.limits import Limits
 from landed.effects.queue.subscriptions import Subscription
-from landed.effects.rules.contract import Contract, check_contract
-from landed.effects.rules.ordering import OrderPolicy
+from landed.effects.rules.contract import Contract
 from landed.effects.rules.retention_periods import InstallationDelays, RetentionLimits
 from landed.shared.errors import ConfigurationError
 
 if TYPE_CHECKING:
+    from landed.effects.effect import Effect
     from landed.webhooks.deliveries.events import DeliveredEvent as Delivered
     from landed.webhooks.deliveries.producers import Producer
 
-P = TypeVar("P")
 _NO_LIMITS: Final = Limits()
 
 
@@ -69,64 +67,6 @@ class Destination:
 
 
 @dataclass(slots=True)
-class Recipient:
-    """A system that effects act on, with what it promises."""
-
-    name: str
-    contract: Contract
-    registry: Registry
-
-    def effect(
-        self,
-        name: str,
-        payload: type[P],
-        *,
-        ordered: str | Ordering | None = None,
-        commutative: str | None = None,
-        one_to_one_with_event: bool = False,
-    ) -> EffectType[P]:
-        """Declare an effect type.
-
-        Args:
-            name: registered name, unique at this recipient.
-            payload: what ``tx.request`` takes for it.
-            ordered: the order domain, if order matters; the recipient must then be able to enforce it.
-            commutative: why order does not matter although effects of one thing may cross.
-            one_to_one_with_event: an event's id may serve as the effect key.
-
-        Raises:
-            ConfigurationError: the contract cannot keep what is declared.
-        """
-        ordering = Ordering(domain=ordered) if isinstance(ordered, str) else ordered
-        warnings = check_contract(
-            self.contract,
-            recipient=self.name,
-            is_ordered=ordering is not None,
-            is_commutative=commutative is not None,
-        )
-        if (
-            ordering is not None
-            and ordering.policy is OrderPolicy.LATEST_WINS
-            and self.contract.fence is None
-        ):
-            raise ConfigurationError(
-                f"effect {self.name}.{name}: the latest can only win where the recipient refuses older "
-                "versions; its contract has no fence, so the policy must be strict"
-            )
-        effect_type = EffectType(
-            name=name,
-            recipient=self.name,
-            contract=self.contract,
-            payload=payload,
-            ordering=ordering,
-            is_commutative=commutative is not None,
-            is_one_to_one_with_event=one_to_one_with_event,
-        )
-        self.registry.add_effect_type(effect_type, warnings)
-        return effect_type
-
-
-@dataclass(slots=True)
 class Registry:
     """Everything that one application has registered."""
 
@@ -146,8 +86,9 @@ class Registry:
     """The handlers, in the form in which other releases learn of them."""
     abouts: dict[str, str] = field(default_factory=dict)
     """The subject of each effect's and job's key, such as ``order``, by function name."""
-    recipients: dict[str, Recipient] = field(default_factory=dict)
-    effect_types: dict[tuple[str, str], EffectType[Any]] = field(default_factory=dict)
+    recipients: dict[str, Contract] = field(default_factory=dict)
+    """The contract of each provider that effects write to."""
+    effect_types: dict[tuple[str, str], Effect[Any]] = field(default_factory=dict)
     """By (recipient, name)."""
     destinations: dict[str, Destination] = field(default_factory=dict)
     alert_sinks: list[object] = field(default_factory=list)
@@ -214,32 +155,25 @@ class Registry:
             for name, function in effect_type.settled_handlers.items()
         }
 
-    def add_recipient(self, name: str, contract: Contract) -> Recipient:
-        if name in self.recipients:
-            raise ConfigurationError(f"recipient {name} is declared twice")
-        recipient = self.recipients[name] = Recipient(name, contract, self)
-        return recipient
-
-    def add_effect_type(self, effect_type: EffectType[Any], warnings: tuple[str, ...]) -> None:
+    def add_effect_type(self, effect_type: Effect[Any], warnings: tuple[str, ...]) -> None:
         name = (effect_type.recipient, effect_type.name)
         if name in self.effect_types:
             raise ConfigurationError(f"effect {'.'.join(name)} is declared twice")
         self.effect_types[name] = effect_type
         self.warnings += [f"{effect_type.recipient}: {warning}" for warning in warnings]
 
-    def effect_types_of(self, recipient: str) -> list[EffectType[Any]]:
+    def effect_types_of(self, recipient: str) -> list[Effect[Any]]:
         """Return the effect types of one recipient."""
         return [kind for kind in self.effect_types.values() if kind.recipient == recipient]
 
     def freeze(self) -> None:
         """Validate the entries, and index the contracts by digest."""
-        for recipient in self.recipients.values():
-            for event in recipient.contract.evidence_events:
-                if (recipient.name, event.proves) not in self.effect_types:
+        for recipient, contract in self.recipients.items():
+            for event in contract.evidence_events:
+                if (recipient, event.proves) not in self.effect_types:
                     raise ConfigurationError(
-                        f"recipient {recipient.name}: its event {event.type} proves {event.proves!r}, "
-                        "which is no effect type of it; write proves= with the name of one"
+                        f"Api {recipient}: its event {event.type} proves {event.proves!r}, but it has no "
+                        "such effect. Set proves= to the name of one"
                     )
-        for effect_type in self.effect_types.values():
-            effect_type.freeze()
-            self.contracts[effect_type.contract.digest()] = effect_type.contract
+        for effect in self.effect_types.values():
+            self.contracts[effect.contract.digest()] = effect.contract

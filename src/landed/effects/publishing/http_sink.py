@@ -10,7 +10,6 @@ from urllib.parse import urlsplit
 
 import httpx
 
-from landed.effects.declaring.calls import parse_retry_after
 from landed.effects.publishing.sink import (
     CLOUDEVENT,
     Delivered,
@@ -23,6 +22,7 @@ from landed.effects.sending.connections import (
     BufferingTransport,
     ConnectionPools,
     ResponseTooLargeError,
+    parse_retry_after,
 )
 from landed.shared.clock import Clock, SystemClock
 from landed.shared.errors import ConfigurationError

@@ -8,13 +8,11 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from landed.effects.database.session import LedgerConnection
-from landed.effects.declaring.calls import Ask, SealAsk
-from landed.effects.declaring.effect_type import EffectType
 from landed.effects.queue import schedule, stopped_queues
 from landed.effects.queue.agent import shielded
 from landed.effects.reconciling import evidence
@@ -25,13 +23,11 @@ from landed.effects.records.effect_view import EffectView, view
 from landed.effects.records.effects import EFFECT, effect_queue, reconcile_queue
 from landed.effects.rules.answers import (
     Absent,
-    AlreadyActed,
     Inconclusive,
     InProgress,
     LookupAnswer,
     Present,
     SealAnswer,
-    Sealed,
 )
 from landed.effects.rules.contract import Contract
 from landed.effects.rules.doubt import may_resend
@@ -44,17 +40,19 @@ from landed.effects.rules.states import (
     Finality,
     Method,
 )
-from landed.effects.sending.attempts import correlation_of
 from landed.effects.sending.context import WorkerContext
 from landed.effects.sending.executor import (
     UNDECLARED_US,
     ClaimedEffect,
     RecipientAgent,
     mismatch_of,
-    take,
 )
 from landed.effects.sending.rate_limit import RateLimiter
-from landed.shared.payload_keys import if_readable
+
+if TYPE_CHECKING:
+    from landed.effects.effect import Effect
+
+A = TypeVar("A", bound=tuple[Any, ...])
 
 _LATER_US: Final = 5_000_000
 _HELD_US: Final = 30_000_000
@@ -68,7 +66,7 @@ class OpenDoubt:
 
     effect: EffectView
     contract: Contract
-    effect_type: EffectType[Any]
+    effect_type: Effect[Any]
     asked_us: int
     """When the question is asked: absence is judged by this, never by when it was answered."""
     newer_confirmed_us: int | None
@@ -95,7 +93,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         slots: int | None = None,
     ) -> None:
         super().__init__(worker_context, recipient, rate_limiter, slots=slots)
-        declared = worker_context.registry.recipients[recipient].contract
+        declared = worker_context.registry.recipients[recipient]
         proving = tuple({event.type for event in declared.evidence_events})
         self._new_evidence = evidence.NewEvidence(
             recipient, proving, now_us=worker_context.ledger_context.now_us()
@@ -105,12 +103,8 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         """Claim doubts whose next question is due, or which a new event may end."""
         if self._new_evidence.types:
             await self._worker_context.transact(self._wake_proven, is_durable=False)
-        taken = await take(
-            self._worker_context,
-            self.name,
-            limit=limit,
-            lease_us=self._lease_us,
-            is_idle=self.is_idle,
+        taken = await self._worker_context.transact(
+            lambda db: self._claim(db, limit), is_durable=False
         )
         self.is_alone = any(claimed.claim.lost for claimed in taken)
         return taken
@@ -143,7 +137,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         if doubt.effect.is_cancel_requested and contract.seal is not None:
             await self._seal(doubt, is_cancelling=True)
             return
-        has_asked = contract.lookup is not None and doubt.effect_type.looker is not None
+        has_asked = contract.lookup is not None and doubt.effect_type.has_lookup
         if has_asked and await self._is_settled_by_lookup(doubt):
             return
         if self._may_resend(doubt) and await self._has_resent(claimed, doubt):
@@ -227,31 +221,20 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         return is_final or isinstance(answer, Present | InProgress)
 
     async def _looked_up(self, doubt: OpenDoubt) -> LookupAnswer:
-        looker = doubt.effect_type.looker
-        assert looker is not None, "asked only where there is one"
-        effect, contract = doubt.effect, doubt.contract
-        ask = Ask(
-            effect_id=effect.effect_id,
-            effect_key=effect.effect_key,
-            idempotency_key=effect.idempotency_key,
-            recipient_ref=effect.recipient_ref,
-            correlation=correlation_of(effect),
-            version=effect.version,
-            timeout_s=contract.timeout_s,
-            contract=contract,
-            body=if_readable(effect.payload),
-        )
+        return await self._call(doubt.effect_type.run_lookup, doubt)
+
+    async def _call(
+        self, run: Callable[[EffectView, Contract], Awaitable[A]], doubt: OpenDoubt
+    ) -> A | Inconclusive:
+        """Run a lookup or tombstone function within the rate limit and the timeout."""
         await self._rate_limiter.pace()
         try:
-            async with asyncio.timeout(contract.timeout_s):
-                answer: object = await looker(ask)
-            if isinstance(answer, LookupAnswer):
-                return kept(answer)
+            async with asyncio.timeout(doubt.contract.timeout_s):
+                return kept(await run(doubt.effect, doubt.contract))
         except TimeoutError:
-            return Inconclusive("no answer in time")
-        except Exception as e:  # noqa: BLE001  # a question that fails says nothing
+            return Inconclusive("no response in time")
+        except Exception as e:  # noqa: BLE001  # a failure proves nothing, and the call is repeated
             return kept(Inconclusive(f"{type(e).__name__}: {e}"[:500]))
-        return Inconclusive(f"the look-up returned {type(answer).__name__}")
 
     async def _record(
         self, doubt: OpenDoubt, answer: LookupAnswer, found: reconcile.Evidence
@@ -346,29 +329,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         self._note_asked(doubt, Method.SEAL, type(answer).__name__, asked)
 
     async def _sealed(self, doubt: OpenDoubt) -> SealAnswer:
-        sealer = doubt.effect_type.sealer
-        if sealer is None:
-            return Inconclusive("no seal is declared")
-        effect = doubt.effect
-        ask = SealAsk(
-            effect_id=effect.effect_id,
-            effect_key=effect.effect_key,
-            idempotency_key=effect.idempotency_key,
-            timeout_s=doubt.contract.timeout_s,
-            contract=doubt.contract,
-            body=if_readable(effect.payload),
-        )
-        await self._rate_limiter.pace()
-        try:
-            async with asyncio.timeout(doubt.contract.timeout_s):
-                answer: object = await sealer(ask)
-            if isinstance(answer, Sealed | AlreadyActed | Inconclusive):
-                return kept(answer)
-        except TimeoutError:
-            return Inconclusive("no answer in time")
-        except Exception as e:  # noqa: BLE001  # a seal that fails is asked for again
-            return kept(Inconclusive(f"{type(e).__name__}: {e}"[:500]))
-        return Inconclusive(f"the seal returned {type(answer).__name__}")
+        return await self._call(doubt.effect_type.run_tombstone, doubt)
 
     # --- A person ------------------------------------------------------------------------------
 

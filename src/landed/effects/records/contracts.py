@@ -43,11 +43,9 @@ def load_all(conn: Connection) -> dict[bytes, Contract]:
 
 def register_all(db: LedgerConnection, registry: Registry) -> None:
     """Store the application's contracts, and load the earlier ones that open effects are bound to."""
-    for recipient in registry.recipients.values():
-        register(db, recipient.name, recipient.contract)
-    for kind in registry.effect_types.values():
-        if kind.contract is not registry.recipients[kind.recipient].contract:
-            register(db, kind.recipient, kind.contract)
+    own = [(effect.recipient, effect.contract) for effect in registry.effect_types.values()]
+    for recipient, contract in dict.fromkeys([*registry.recipients.items(), *own]):
+        register(db, recipient, contract)
     try:
         registry.contracts.update(load_all(db.conn))
     except ValueError as e:

@@ -348,26 +348,19 @@ def resend_margin_s(contract: Contract) -> float:
     return RESEND_MARGIN_S + contract.timeout_s
 
 
-def check_contract(
-    contract: Contract, *, recipient: str, is_ordered: bool, is_commutative: bool
-) -> tuple[str, ...]:
+def check_contract(contract: Contract, *, recipient: str) -> tuple[str, ...]:
     """Refuse a contract that cannot be kept; return warnings about what is weak.
 
     Raises:
         ConfigurationError: with the sentence to show to a person.
     """
-    for sentence in _faults(contract, is_ordered=is_ordered, is_commutative=is_commutative):
+    for sentence in _faults(contract):
         raise ConfigurationError(f"recipient {recipient}: {sentence}")
     return tuple(_warnings(contract))
 
 
-def _faults(contract: Contract, *, is_ordered: bool, is_commutative: bool) -> list[str]:
+def _faults(contract: Contract) -> list[str]:
     faults = []
-    if is_ordered and not is_commutative and contract.fence is None and contract.seal is None:
-        faults.append(
-            "an ordered effect needs a recipient that can refuse an older version (fence) or seal an "
-            "identity (seal); declare one, or declare the effect commutative and say why"
-        )
     can_settle = contract.lookup or contract.seal or contract.evidence_events
     states_ambiguity = contract.ambiguity is not Ambiguity.HUMAN or contract.ambiguity_reason
     if not contract.is_same_key_safe and not can_settle and not states_ambiguity:

@@ -17,17 +17,6 @@ class OrderPolicy(StrEnum):
     """A newer one need not wait; older ones never begun are superseded. Needs a fence."""
 
 
-class Order(NamedTuple):
-    """Within what an effect is ordered, and its position there.
-
-    ``version`` comes from the log, from a column of the business row read in the same transaction,
-    or from the order head (None: take the next one). Never from a wall clock.
-    """
-
-    key: str
-    version: int | None = None
-
-
 class FreeVersion(NamedTuple):
     """The version may be recorded."""
 

@@ -7,10 +7,9 @@ sender, and none that sends an effect under another key.
 from __future__ import annotations
 
 import asyncio
-import json
 from collections.abc import Mapping, Sequence
 from itertools import count
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 from uuid import UUID
 
 from msgspec.structs import replace
@@ -19,8 +18,6 @@ from sqlalchemy.exc import InterfaceError, InternalError, OperationalError
 
 from landed.effects.database.session import LedgerConnection
 from landed.effects.database.tables import attempts as attempt_rows
-from landed.effects.declaring.calls import Call, HostSlot
-from landed.effects.declaring.effect_type import EffectType
 from landed.effects.records import beginning, ending, reconcile
 from landed.effects.records.answers import kept, outcome_of
 from landed.effects.records.beginning import AttemptNotBegun, BegunAttempt
@@ -47,6 +44,9 @@ from landed.shared.errors import StorageError
 from landed.shared.payload_keys import UnreadablePayload
 from landed.shared.tracing import SpanUpdater, span
 
+if TYPE_CHECKING:
+    from landed.effects.effect import Effect
+
 _MARGIN: Final = 0.05
 """Part of an attempt's time kept back, so that a sender is cut off before the send deadline."""
 _MARGIN_MAX_S: Final = 1.0
@@ -67,7 +67,7 @@ class Attempts:
         self,
         effect: EffectView,
         contract: Contract,
-        effect_type: EffectType[Any],
+        effect_type: Effect[Any],
         *,
         is_resend: bool = False,
     ) -> AttemptEnd | AttemptNotBegun:
@@ -97,7 +97,7 @@ class Attempts:
         self,
         begun: BegunAttempt,
         contract: Contract,
-        effect_type: EffectType[Any],
+        effect_type: Effect[Any],
         *,
         started_ms: float,
         is_resend: bool = False,
@@ -127,7 +127,7 @@ class Attempts:
         self,
         begun: BegunAttempt,
         contract: Contract,
-        effect_type: EffectType[Any],
+        effect_type: Effect[Any],
         tell: SpanUpdater,
         *,
         started_ms: float,
@@ -190,39 +190,35 @@ class Attempts:
         self,
         begun: BegunAttempt,
         contract: Contract,
-        effect_type: EffectType[Any],
+        effect_type: Effect[Any],
         slot: Slot,
         *,
         started_ms: float,
     ) -> AttemptAnswer:
-        """Have the sender make one attempt; whatever it does, an answer comes out."""
+        """Call the effect's function once and return the outcome, which is unknown after any error."""
         passed_s = (self._worker_context.database.monotonic_ms() - started_ms) / 1000
         margin_s = min(_MARGIN_MAX_S, contract.timeout_s * _MARGIN)
         left_s = contract.timeout_s - margin_s - passed_s
         if left_s <= 0:
             # The worker was paused after the begin: it has sent nothing, and does not.
             return NotSent("its time was over before it could be sent")
-        call = call_of(begun, contract, effect_type, timeout_s=left_s, slot=slot)
-        assert effect_type.sender is not None, "checked at the start"
+        headers = headers_of(begun, contract)
         self._worker_context.crash_point("crash-16")
         try:
             async with asyncio.timeout(left_s):
-                answer: object = await effect_type.sender(call)
+                answer = await effect_type.attempt(
+                    begun, contract, headers=headers, timeout_s=left_s, slot=slot
+                )
         except TimeoutError:
             return Ambiguous("no answer in time")
         except asyncio.CancelledError:
             if _is_being_cancelled():
                 raise
-            return Ambiguous("the sender was cancelled")
-        except (Exception, SystemExit) as e:  # noqa: BLE001  # an error of the sender proves nothing
+            return Ambiguous("the function was cancelled")
+        except (Exception, SystemExit) as e:  # noqa: BLE001  # an error proves nothing
             return kept(Ambiguous(f"{type(e).__name__}: {e}"[:500]))
         self._worker_context.crash_point("crash-18")
-        if not isinstance(answer, AttemptAnswer) or isinstance(answer, Abandoned):
-            return Ambiguous(f"the sender returned {type(answer).__name__}, which is no answer")
-        try:
-            return kept(answer)
-        except (TypeError, ValueError) as e:
-            return Ambiguous(f"the sender's {type(answer).__name__} cannot be kept: {e}")
+        return kept(answer)
 
     # --- End ----------------------------------------------------------------------------------
 
@@ -292,60 +288,17 @@ class Attempts:
         )
 
 
-def call_of(
-    begun: BegunAttempt,
-    contract: Contract,
-    effect_type: EffectType[Any],
-    *,
-    timeout_s: float,
-    slot: HostSlot | None = None,
-) -> Call:
-    """What a sender is given: the exact bytes, the same key, the version, the deadline."""
-    effect = begun.effect
-    assert effect.payload is not None, "only what is settled is erased"
-    return Call(
-        effect_id=effect.effect_id,
-        effect_key=effect.effect_key or "",
-        idempotency_key=effect.idempotency_key,
-        attempt_no=begun.attempt_no,
-        body=bytes(effect.payload),
-        headers=headers_of(effect, contract, effect_type, begun.send_deadline_us),
-        timeout_s=timeout_s,
-        version=effect.version,
-        contract=contract,
-        slot=slot,
-        follows_unknown=effect.doubt_from is not None and effect.doubt_from < begun.attempt_no,
-    )
-
-
-def headers_of(
-    effect: EffectView,
-    contract: Contract,
-    effect_type: EffectType[Any],
-    send_deadline_us: int,
-) -> Mapping[str, str]:
-    """Content type, the key, and the fence and the expiry where the contract has them."""
-    headers = {"Content-Type": "application/json"}
+def headers_of(begun: BegunAttempt, contract: Contract) -> Mapping[str, str]:
+    """Return the idempotency key, fence and expiry headers that the contract declares."""
+    effect, headers = begun.effect, {}
     if contract.key is not None:
         headers[contract.key.header] = str(effect.idempotency_key)
-    ordering = effect_type.ordering
-    if (
-        contract.fence is not None
-        and ordering is not None
-        and effect.order_key is not None
-        and effect.version is not None
-    ):
-        fence = FenceText(ordering.domain, effect.order_key, effect.version)
+    if contract.fence is not None and effect.order_key is not None and effect.version is not None:
+        fence = FenceText(effect.recipient, effect.order_key, effect.version)
         headers[contract.fence.header] = fence_text(fence)
     if contract.expiry is not None:
-        headers[contract.expiry.header] = expires_text(send_deadline_us)
+        headers[contract.expiry.header] = expires_text(begun.send_deadline_us)
     return headers
-
-
-def correlation_of(effect: EffectView) -> Mapping[str, str]:
-    """The values recorded at the request, by which the recipient can be asked."""
-    found: dict[str, str] = json.loads(effect.correlation or "{}")
-    return found
 
 
 def _closed(conn: Connection, effect_id: UUID, attempt_no: int) -> EffectState | None:

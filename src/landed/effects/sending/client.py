@@ -6,19 +6,20 @@ import asyncio
 import functools
 import inspect
 import threading
-from collections.abc import Callable, Coroutine, Iterator
+from collections.abc import Callable, Coroutine, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
+from uuid import UUID
 
 import httpx
 
-from landed.effects.declaring.calls import Call, HostSlot
 from landed.effects.rules.answers import Ambiguous, AttemptAnswer, NotSent
-from landed.effects.rules.contract import Ambiguity
+from landed.effects.rules.contract import Ambiguity, Contract
 from landed.effects.rules.outcome import EXECUTED, UNKNOWN, Send
 from landed.effects.sending.api import Api, told
 from landed.effects.sending.connections import NOT_SENT, BufferingTransport, read_body
+from landed.effects.sending.rate_limit import Slot
 from landed.effects.sending.sdk_errors import classify_status
 from landed.shared.errors import LandedError
 
@@ -45,11 +46,32 @@ class Recorder:
 
     A sync function keeps running in its thread after a timeout, so access is locked, and nothing
     is sent or returned after ``close``.
+
+    Args:
+        api: The provider.
+        contract: The contract that the effect is bound to.
+        key: The effect's idempotency key.
+        timeout_s: The time left for the attempt.
+        headers: The key, fence and expiry headers to set on the write.
+        slot: The attempt's share of the per-host concurrency limit.
     """
 
-    def __init__(self, api: Api, call: Call) -> None:
+    def __init__(
+        self,
+        api: Api,
+        contract: Contract,
+        *,
+        key: UUID,
+        timeout_s: float,
+        headers: Mapping[str, str] | None = None,
+        slot: Slot | None = None,
+    ) -> None:
         self.api = api
-        self.call = call
+        self.contract = contract
+        self.key = str(key)
+        self.timeout_s = timeout_s
+        self._headers = headers or {}
+        self._slot = slot
         self.writes: list[Exchange] = []
         self.last_read: Exchange | None = None
         """The last request, if it was a read."""
@@ -74,13 +96,13 @@ class Recorder:
             return True  # the SDK's coroutines are not visible here
         return any(inspect.getcoroutinestate(one) != inspect.CORO_CLOSED for one in self.coroutines)
 
-    def slot_for(self, request: httpx.Request) -> HostSlot | None:
+    def slot_for(self, request: httpx.Request) -> Slot | None:
         """Return the slot to move to the request's host, or ``None`` if the request needs no other one."""
         if any(not isinstance(one.answer, NotSent) for one in self.writes):
             return None  # holding back a request after the write would make its outcome unknown
         api = self.api
         is_other_host = not api.url or (api.is_write(request) and not api.serves(request.url))
-        return self.call.slot if is_other_host else None
+        return self._slot if is_other_host else None
 
     @contextmanager
     def record(
@@ -94,7 +116,7 @@ class Recorder:
         exchange = self._begin(request)
 
         def finish(response: httpx.Response, body: bytes) -> None:
-            send = classify_status(self.call.contract, response.status_code, response.headers, body)
+            send = classify_status(self.contract, response.status_code, response.headers, body)
             with self._lock:
                 self._check_open(request)
                 exchange.answer, exchange.is_replay = send
@@ -127,9 +149,9 @@ class Recorder:
             self.writes.append(exchange)
             self.last_read = None
         # These replace a key that the caller or an SDK has set, which may differ between attempts.
-        if self.call.contract.key is None:
-            request.headers["Idempotency-Key"] = str(self.call.idempotency_key)
-        request.headers.update({k: v for k, v in self.call.headers.items() if k != "Content-Type"})
+        if self.contract.key is None:
+            request.headers["Idempotency-Key"] = self.key
+        request.headers.update(self._headers)
         return exchange
 
     def _check_open(self, request: httpx.Request) -> None:
@@ -137,7 +159,7 @@ class Recorder:
             raise BlockedWriteError(f"{request.method} {request.url.path}: the attempt has ended")
 
     def _find_objection(self, request: httpx.Request) -> str:
-        contract = self.call.contract
+        contract = self.contract
         if contract.is_same_key_safe and not self.api.serves(request.url):
             return f"only {self.api.url} is known to deduplicate, not {request.url.host}"
         if not self.writes:
@@ -178,7 +200,7 @@ class _RecordingTransport(BufferingTransport):
         super().__init__(
             api.pools,
             # A stale connection looks like a lost response, which only a deduplicating provider resolves.
-            reuse=recorder.call.contract.is_same_key_safe,
+            reuse=recorder.contract.is_same_key_safe,
             max_response_bytes=api.max_response_bytes,
             public_only=api.public_only,
             fake=api.transport,
@@ -204,7 +226,7 @@ class _RecordingTransport(BufferingTransport):
 
 
 def _client_options(recorder: Recorder) -> dict[str, Any]:
-    timeout_s = recorder.call.timeout_s
+    timeout_s = recorder.timeout_s
     return {
         "base_url": recorder.api.url,
         "headers": dict(recorder.api.made_headers()),
@@ -225,7 +247,7 @@ class _EffectClient:
         Reading it tells Landed that you send it with the function's only write.
         """
         self._recorder.is_key_read = True
-        return str(self._recorder.call.idempotency_key)
+        return self._recorder.key
 
     @functools.cached_property
     def stripe(self) -> StripeClient:

@@ -5,14 +5,19 @@ from __future__ import annotations
 import asyncio
 import functools
 import os
+import re
 import ssl
 import threading
+from collections.abc import Mapping
 from contextlib import aclosing, closing
+from datetime import UTC
+from email.utils import parsedate_to_datetime
 from typing import Any, Final
 
 import httpx
 
 from landed.effects.sending.addresses import pin_public_address
+from landed.shared.clock import SystemClock
 from landed.shared.threads import on_thread
 
 NOT_SENT: Final = (
@@ -157,3 +162,26 @@ def read_body(response: httpx.Response) -> bytes:
     """Return the body of a ``BufferingTransport`` response, and leave it unread for the client."""
     assert isinstance(response.stream, httpx.ByteStream)
     return b"".join(response.stream)
+
+
+def parse_retry_after(headers: Mapping[str, str]) -> float | None:
+    """Return the seconds that a ``Retry-After`` header asks for, as a number or as an HTTP date.
+
+    A date is compared with the response's ``Date`` header, so that clock skew does not matter.
+    """
+    text = headers.get("retry-after", "")
+    if re.fullmatch(r"\s*[0-9]{1,18}\s*", text):
+        return float(text)
+    until_s = _parse_http_date(text)
+    if until_s is None:
+        return None
+    now_s = _parse_http_date(headers.get("date", "")) or SystemClock().wall_ms() / 1000
+    return max(0.0, until_s - now_s)
+
+
+def _parse_http_date(text: str) -> float | None:
+    try:
+        parsed = parsedate_to_datetime(text)
+        return parsed.replace(tzinfo=parsed.tzinfo or UTC).timestamp()
+    except (ValueError, OverflowError):
+        return None

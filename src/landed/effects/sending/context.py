@@ -5,18 +5,20 @@ from __future__ import annotations
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from sqlalchemy import Connection, Engine
 
 from landed.effects.database.ledger_database import LedgerDatabase
 from landed.effects.database.session import LedgerConnection, LedgerContext, jittered_us
-from landed.effects.declaring.effect_type import EffectType
 from landed.effects.declaring.registry import Registry
 from landed.effects.records import contracts, settle
 from landed.effects.records.effect_view import EffectView
 from landed.effects.rules.contract import Contract
 from landed.shared.instrumentation import EventCallback, ignore_event
+
+if TYPE_CHECKING:
+    from landed.effects.effect import Effect
 
 T = TypeVar("T")
 
@@ -82,7 +84,7 @@ class WorkerContext:
         effect_type = self.effect_type(effect)
         return known if known is None or effect_type is None else effect_type.adjust(known)
 
-    def effect_type(self, effect: EffectView) -> EffectType[Any] | None:
+    def effect_type(self, effect: EffectView) -> Effect[Any] | None:
         """What is declared for an effect; None if this program does not know its type."""
         return self.registry.effect_types.get((effect.recipient, effect.effect_type))
 

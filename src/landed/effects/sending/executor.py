@@ -7,13 +7,12 @@ only who works next; what is begun is guarded by the effect's own row.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Final, TypeGuard, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeGuard, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from landed.effects.database.session import LedgerConnection
-from landed.effects.declaring.effect_type import EffectType
 from landed.effects.queue import reviews, schedule, stopped_queues
 from landed.effects.queue.agent import QueueAgent
 from landed.effects.queue.unreadable import wait_for_key
@@ -29,6 +28,9 @@ from landed.effects.sending.attempts import Attempts
 from landed.effects.sending.context import WorkerContext
 from landed.effects.sending.rate_limit import RateLimiter
 from landed.shared.payload_keys import UnreadablePayload, if_readable
+
+if TYPE_CHECKING:
+    from landed.effects.effect import Effect
 
 W = TypeVar("W")
 
@@ -61,7 +63,7 @@ class AttemptToSend(Struct, frozen=True, gc=False):
     effect: EffectView | None
     begun: BegunAttempt | None
     contract: Contract | None
-    effect_type: EffectType[Any] | None
+    effect_type: Effect[Any] | None
     started_ms: float
     """On the monotonic clock, before it was begun."""
     mismatch: str | None = None
@@ -85,7 +87,7 @@ class RecipientAgent(QueueAgent[W]):
         *,
         slots: int | None = None,
     ) -> None:
-        declared = worker_context.registry.recipients[recipient].contract
+        declared = worker_context.registry.recipients[recipient]
         super().__init__(
             type(self).queue_of(recipient),
             slots=declared.concurrency if slots is None else min(slots, declared.concurrency),
@@ -98,6 +100,26 @@ class RecipientAgent(QueueAgent[W]):
         timeout_s = max((k.adjust(k.contract).timeout_s for k in kinds), default=declared.timeout_s)
         lease_s = worker_context.worker_settings.lease_s + self.calls_max * timeout_s
         self._lease_us = int(lease_s * 1_000_000)
+
+    def _claim(
+        self, db: LedgerConnection, limit: int, excluded: tuple[str, ...] = ()
+    ) -> list[ClaimedEffect]:
+        """Claim and read the oldest due effects of the queue, except those with an excluded name."""
+        if stopped_queues.why_stopped(db.conn, self.name) is not None:
+            return []
+        claims = schedule.claim(
+            db,
+            queue=self.name,
+            owner=self._worker_context.worker,
+            limit=limit,
+            lease_us=self._lease_us,
+            is_idle=self.is_idle,
+            only=schedule.ExcludedEffects(excluded) if excluded else None,
+        )
+        found = {one.effect_id: one for one in views(db.conn, [c.subject_id for c in claims])}
+        if claims:
+            self._worker_context.crash_point("crash-13")
+        return [ClaimedEffect(one, found.get(one.subject_id)) for one in claims]
 
 
 class Executor(RecipientAgent[AttemptToSend]):
@@ -182,15 +204,8 @@ class Executor(RecipientAgent[AttemptToSend]):
     ) -> list[AttemptToSend]:
         """Claim effects, and begin an attempt of each that may be sent."""
         worker_context = self._worker_context
-        claimed = claim(
-            db,
-            worker_context,
-            self.name,
-            limit=limit,
-            lease_us=self._lease_us,
-            is_idle=self.is_idle,
-            excluded=tuple(sorted(name for name, slots in free.items() if not slots)),
-        )
+        excluded = tuple(sorted(name for name, slots in free.items() if not slots))
+        claimed = self._claim(db, limit, excluded)
         claimed = _within_limits(db, claimed, dict(free))
         made = {one.claim.work_id: self._inspect(db, one, started_ms) for one in claimed}
         ready = [
@@ -324,9 +339,9 @@ def report_undeclared(db: LedgerConnection, effect: EffectView) -> None:
     settle.review(db, effect, MISMATCH, note, severity="warning", cause=cause)
 
 
-def mismatch_of(effect: EffectView, effect_type: EffectType[Any] | None) -> str | None:
+def mismatch_of(effect: EffectView, effect_type: Effect[Any] | None) -> str | None:
     """Return why this release cannot execute an effect, or ``None`` if it can."""
-    if effect_type is None or effect_type.mismatch is None:
+    if effect_type is None:
         return None
     payload = if_readable(effect.payload)
     return None if payload is None else effect_type.mismatch(payload)
@@ -349,43 +364,3 @@ def _newest(made: Sequence[AttemptToSend]) -> list[AttemptToSend]:
 
 def _is_latest_wins(effect: EffectView | None) -> TypeGuard[EffectView]:
     return effect is not None and effect.order_policy == OrderPolicy.LATEST_WINS.value
-
-
-def claim(
-    db: LedgerConnection,
-    worker_context: WorkerContext,
-    queue: str,
-    *,
-    limit: int,
-    lease_us: int,
-    is_idle: bool,
-    excluded: tuple[str, ...] = (),
-) -> list[ClaimedEffect]:
-    """Claim effects of a queue, oldest first, and read them."""
-    if stopped_queues.why_stopped(db.conn, queue) is not None:
-        return []
-    claims = schedule.claim(
-        db,
-        queue=queue,
-        owner=worker_context.worker,
-        limit=limit,
-        lease_us=lease_us,
-        is_idle=is_idle,
-        only=schedule.ExcludedEffects(excluded) if excluded else None,
-    )
-    found = {effect.effect_id: effect for effect in views(db.conn, [c.subject_id for c in claims])}
-    if claims:
-        worker_context.crash_point("crash-13")
-    return [ClaimedEffect(one, found.get(one.subject_id)) for one in claims]
-
-
-async def take(
-    worker_context: WorkerContext, queue: str, *, limit: int, lease_us: int, is_idle: bool
-) -> list[ClaimedEffect]:
-    """Claim effects of a queue and read them, in a transaction of its own."""
-    return await worker_context.transact(
-        lambda db: claim(
-            db, worker_context, queue, limit=limit, lease_us=lease_us, is_idle=is_idle
-        ),
-        is_durable=False,
-    )

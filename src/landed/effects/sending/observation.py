@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import msgspec
 
-from landed.effects.declaring.calls import RESULT_BYTES_MAX
+from landed.effects.records.beginning import BegunAttempt
 from landed.effects.rules.answers import (
     AttemptAnswer,
     NotExecuted,
@@ -19,6 +19,7 @@ from landed.effects.rules.outcome import NOT_EXECUTED, UNKNOWN, Attempt, Send, c
 from landed.effects.sending.api import Api, told
 from landed.effects.sending.client import Exchange, Recorder
 from landed.effects.sending.sdk_errors import (
+    RESULT_BYTES_MAX,
     classify_error,
     classify_returned,
     iter_causes,
@@ -32,6 +33,7 @@ _LOG: Final = logging.getLogger("landed")
 
 def conclude_attempt(
     recorder: Recorder,
+    begun: BegunAttempt,
     provider: Api | None,
     *,
     single_write: bool,
@@ -42,22 +44,24 @@ def conclude_attempt(
 
     Args:
         recorder: The attempt's record.
+        begun: The attempt as it was stored.
         provider: The declared provider, if there is one.
         single_write: See ``Attempt``.
         returned: The function's return value.
         error: The exception that the function raised, or its timeout.
     """
-    sends, call = recorder.close(), recorder.call
+    sends, contract = recorder.close(), recorder.contract
+    first_unknown = begun.effect.doubt_from
     if error is None:
-        unrecorded = classify_returned(provider, call.contract, returned)
+        unrecorded = classify_returned(provider, contract, returned)
     else:
-        unrecorded = classify_error(provider, call.contract, error)
+        unrecorded = classify_error(provider, contract, error)
     is_chained = error is not None and (error.__cause__ or error.__context__) is not None
     answer = classify_attempt(
         Attempt(
-            contract=call.contract,
-            number=call.attempt_no,
-            follows_unknown=call.follows_unknown,
+            contract=contract,
+            number=begun.attempt_no,
+            follows_unknown=first_unknown is not None and first_unknown < begun.attempt_no,
             single_write=single_write,
             sends=sends,
             blocked=recorder.blocked,

@@ -244,7 +244,7 @@ class RateLimiter:
 
 
 class Slot:
-    """The call that was reserved for one attempt. Implements ``HostSlot``."""
+    """The call that was reserved for one attempt."""
 
     def __init__(self, limiter: RateLimiter, effect_id: UUID, timeout_s: float) -> None:
         self.effect_id = effect_id

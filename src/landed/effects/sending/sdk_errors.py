@@ -12,7 +12,6 @@ from typing import Any, Final
 
 import msgspec
 
-from landed.effects.declaring.calls import RESULT_BYTES_MAX, parse_retry_after
 from landed.effects.rules.answers import (
     Ambiguous,
     NotExecuted,
@@ -23,8 +22,10 @@ from landed.effects.rules.contract import Contract
 from landed.effects.rules.outcome import EXECUTED, NOT_EXECUTED, UNKNOWN, Send
 from landed.effects.rules.states import EffectReason
 from landed.effects.sending.api import READ_METHODS, Api, Smtp, told
-from landed.effects.sending.connections import NOT_SENT
+from landed.effects.sending.connections import NOT_SENT, parse_retry_after
 
+RESULT_BYTES_MAX: Final = 64 * 1024
+"""The largest result that is stored."""
 _LOCAL_OS_ERRORS: Final = (ConnectionRefusedError, gaierror, FileNotFoundError, IsADirectoryError)
 _OTHER_NETWORK_LIBRARIES: Final = frozenset(
     {"aiohttp", "aiosmtplib", "grpc", "http", "httpcore", "httpx2", "urllib3"}

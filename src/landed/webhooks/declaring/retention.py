@@ -46,8 +46,8 @@ def periods_of(registry: Registry, installation: InstallationDelays) -> Retentio
             name: receipt_retention(spans, installation) for name, spans in producers.items()
         },
         effects={
-            name: effect_retention(memory_of(recipient.contract), producers.values(), installation)
-            for name, recipient in registry.recipients.items()
+            name: effect_retention(memory_of(contract), producers.values(), installation)
+            for name, contract in registry.recipients.items()
         },
     )
 
@@ -124,8 +124,7 @@ def unsafe(
             f"payloads would go after {days(limits.payloads_s)}, but a person may need them for "
             f"{days(operator_s)}"
         )
-    for name, recipient in sorted(registry.recipients.items()):
-        contract = recipient.contract
+    for name, contract in sorted(registry.recipients.items()):
         retention_s = None if contract.key is None else contract.key.retention_s
         if retention_s is not None and contract.series_max_s > retention_s:
             yield (

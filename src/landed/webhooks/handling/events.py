@@ -11,11 +11,9 @@ from sqlalchemy import Connection, select
 
 from landed.effects.database.statements import Prepared
 from landed.effects.database.tables import payloads, receipts
-from landed.effects.declaring.events import ReceivedEvent, Settlement, TransportRef
+from landed.effects.declaring.events import ReceivedEvent, TransportRef
 from landed.effects.declaring.registry import Handler, Registry
-from landed.effects.records.effect_view import EffectView
 from landed.shared.errors import ConfigurationError
-from landed.shared.payload_keys import readable
 from landed.webhooks.deliveries.events import split_query
 from landed.webhooks.deliveries.producers import Invalid
 from landed.webhooks.records.receipts import stored_headers
@@ -92,20 +90,3 @@ def event_of(row: StoredEvent, registry: Registry, handler: Handler) -> Received
         return event if handler.decode is None or row.body is None else handler.decode(event)
     except Invalid as e:  # another release accepted it, or the model has changed since
         raise ConfigurationError(f"the payload does not fit the handler's model: {e}") from None
-
-
-def settlement_of(effect: EffectView) -> Settlement:
-    """How an effect ended."""
-    return Settlement(
-        effect_id=effect.effect_id,
-        recipient=effect.recipient,
-        effect_type=effect.effect_type,
-        effect_key=effect.effect_key,
-        state=effect.state,
-        reason=effect.reason,
-        certainty=effect.certainty,
-        result=readable(effect.result),
-        recipient_ref=effect.recipient_ref,
-        version=effect.version,
-        payload=readable(effect.payload),
-    )

@@ -19,7 +19,7 @@ from landed.shared.errors import ConfigurationError
 from landed.shared.instrumentation import EventCallback
 from landed.shared.payload_keys import PayloadUnreadableError, readable
 from landed.shared.tracing import SpanUpdater, span
-from landed.webhooks.handling.events import event_of, settlement_of, stored_rows
+from landed.webhooks.handling.events import event_of, stored_rows
 from landed.webhooks.records.unclaimed import report_unrunnable
 
 LATER_US: Final = 60_000_000
@@ -125,7 +125,9 @@ def _settlement(
     assert row.cause_id is not None, "a settlement has a cause"
     handler = settled[name]
     cause = effects.Cause(kind="settlement", id=str(row.cause_id), handler=name)
-    argument = settlement_of(ended[row.cause_id])
+    argument = ended[row.cause_id]
+    for stored in (argument.result, argument.payload):
+        readable(stored)  # without the encryption key, the function waits instead of failing
     return Job(claim, row, handler, cause, None, argument, "installation", 0.0)
 
 

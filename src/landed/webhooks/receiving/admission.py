@@ -163,8 +163,8 @@ class DeliveryVerifier:
 
     def _is_evidence(self, event: DeliveredEvent, producer: Producer) -> bool:
         """Whether a recipient of the producer's name has declared that such events prove effects."""
-        recipient = self.registry.recipients.get(producer.namespace)
-        proving = () if recipient is None else recipient.contract.evidence_events
+        contract = self.registry.recipients.get(producer.namespace)
+        proving = () if contract is None else contract.evidence_events
         return any(event.type == one.type for one in proving)
 
 

@@ -8,8 +8,9 @@ from datetime import timedelta
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from sqlalchemy.orm import sessionmaker
 
-from landed.effects.declaring.registry import Registry
+from landed import Api, Landed
 from landed.effects.rules import answers
 from landed.effects.rules.contract import (
     Ambiguity,
@@ -28,7 +29,6 @@ from landed.effects.rules.contract import (
     contract_of,
 )
 from landed.effects.rules.states import Finality
-from landed.effects.sending.api import Api
 from landed.shared.errors import ConfigurationError
 
 SAFE = Contract(key=Key(same_key=SameKey.REPLAYS, retention_s=7 * 86_400.0))
@@ -43,10 +43,8 @@ FINE = Contract(
 )
 
 
-def check(contract, *, is_ordered=False, is_commutative=False):
-    return check_contract(
-        contract, recipient="acme", is_ordered=is_ordered, is_commutative=is_commutative
-    )
+def check(contract):
+    return check_contract(contract, recipient="acme")
 
 
 def test_a_contract_without_weakness_has_no_warning():
@@ -54,42 +52,37 @@ def test_a_contract_without_weakness_has_no_warning():
 
 
 @pytest.mark.parametrize(
-    ("contract", "ordered", "sentence"),
+    ("contract", "sentence"),
     [
-        (FINE, True, "refuse an older version"),
-        (Contract(), False, "the same key is not safe"),
-        (replace(FINE, ambiguity=Ambiguity.DUPLICATES_TOLERATED), False, "without a reason"),
-        (replace(FINE, answers=Answers(success=("200",))), False, "success is not durable"),
-        (replace(FINE, series_max_s=8 * 86_400.0), False, "forgets the key"),
+        (Contract(), "the same key is not safe"),
+        (replace(FINE, ambiguity=Ambiguity.DUPLICATES_TOLERATED), "without a reason"),
+        (replace(FINE, answers=Answers(success=("200",))), "success is not durable"),
+        (replace(FINE, series_max_s=8 * 86_400.0), "forgets the key"),
         (
             replace(FINE, lookup=Lookup(lag_s=None, absence=Finality.EXPIRY)),
-            False,
             "without a lag bound",
         ),
-        (replace(FINE, lookup=Lookup(absence=Finality.QUIESCENCE)), False, "quiescence_s"),
-        (replace(FINE, lookup=Lookup(absence=Finality.SEAL)), False, "rely on a tombstone"),
+        (replace(FINE, lookup=Lookup(absence=Finality.QUIESCENCE)), "quiescence_s"),
+        (replace(FINE, lookup=Lookup(absence=Finality.SEAL)), "rely on a tombstone"),
     ],
 )
-def test_what_cannot_be_kept_is_refused_with_a_sentence(contract, ordered, sentence):
+def test_what_cannot_be_kept_is_refused_with_a_sentence(contract, sentence):
     with pytest.raises(ConfigurationError, match=sentence) as raised:
-        check(contract, is_ordered=ordered)
+        check(contract)
     assert str(raised.value).startswith("recipient acme: ")
 
 
 @pytest.mark.parametrize(
-    ("contract", "flags"),
+    "contract",
     [
-        (replace(FINE, fence=Fence()), {"is_ordered": True}),
-        (replace(FINE, seal=Seal()), {"is_ordered": True}),
-        (FINE, {"is_ordered": True, "is_commutative": True}),
-        (Contract(lookup=Lookup()), {}),
-        (Contract(evidence_events=(EvidenceEvent("paid", proves="charge"),)), {}),
-        (Contract(ambiguity_reason="a person looks"), {}),
-        (replace(FINE, series_max_s=8 * 86_400.0, lookup=Lookup()), {}),
+        Contract(lookup=Lookup()),
+        Contract(evidence_events=(EvidenceEvent("paid", proves="charge"),)),
+        Contract(ambiguity_reason="a person looks"),
+        replace(FINE, series_max_s=8 * 86_400.0, lookup=Lookup()),
     ],
 )
-def test_what_can_be_kept_passes(contract, flags):
-    check(contract, **flags)
+def test_what_can_be_kept_passes(contract):
+    check(contract)
 
 
 def test_weak_promises_are_warned_of():
@@ -203,9 +196,11 @@ def test_a_contract_of_another_version_is_not_guessed_at():
 
 def test_an_event_that_proves_an_effect_type_of_another_name_stops_the_start():
     """A name that was misspelt is told at the start: else no event would ever settle a doubt."""
-    registry = Registry()
+    landed = Landed("shop", sessionmaker())
     paid = EvidenceEvent("charge.succeeded", proves="chrage")
-    charge = registry.add_recipient("acme", replace(FINE, evidence_events=(paid,)))
-    charge.effect("charge", dict).send(lambda call: call)
+
+    @landed.effect(Api("acme", contract=Contract(evidence_events=(paid,))))
+    async def charge(api, order: int) -> None: ...
+
     with pytest.raises(ConfigurationError, match="'chrage'"):
-        registry.freeze()
+        landed.runtime.registry.freeze()
