@@ -6,7 +6,7 @@ own check takes, so it never runs on the event loop.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
@@ -53,7 +53,7 @@ class AdmittedDelivery(NamedTuple):
 
 
 class RefusedDelivery(NamedTuple):
-    """Rejected before receipt. ``namespace``: the sender whose endpoint it is; None where several have it."""
+    """A delivery that was rejected before it was stored, and its source if that is known."""
 
     rejected: RejectedDelivery
     namespace: str | None = None
@@ -70,17 +70,9 @@ class DeliveryVerifier:
     forms: Mapping[str, Paths] = field(default_factory=dict)
     """Paths left out of a fingerprint, by the form's name: of earlier declarations too."""
 
-    def admit(
-        self, delivery: Delivery, namespaces: Sequence[str]
-    ) -> AdmittedDelivery | RefusedDelivery:
-        """Say what becomes of a delivery.
-
-        Args:
-            delivery: as it arrived.
-            namespaces: the producers that may deliver where it arrived, tried in this order. Which
-                of them it is, is what its signature proves, never what it says (rule H2).
-        """
-        proof = self._authenticate(delivery, namespaces)
+    def admit(self, delivery: Delivery, namespace: str) -> AdmittedDelivery | RefusedDelivery:
+        """Verify a delivery that arrived at one source's endpoint, and classify its events (rule H2)."""
+        proof = self._authenticate(delivery, namespace)
         if isinstance(proof, RefusedDelivery):
             return proof
         producer, verified = proof
@@ -122,31 +114,22 @@ class DeliveryVerifier:
         )
 
     def _authenticate(
-        self, delivery: Delivery, namespaces: Sequence[str]
+        self, delivery: Delivery, namespace: str
     ) -> tuple[Producer, Verified] | RefusedDelivery:
-        first: RejectedDelivery | None = None
-        for namespace in namespaces:
-            verified = self._verify(delivery, namespace)
-            if isinstance(verified, Verified):
-                return self.registry.producers[namespace], verified
-            if first is None or (first.status == 400 and verified.status == 401):
-                first = verified
-            if verified.reason == "not_fresh":
-                return RefusedDelivery(verified, namespace)
-        if first is None:
-            return RefusedDelivery(
-                RejectedDelivery(status=403, reason="no_endpoint", detail="no producer sends here")
-            )
-        others = sorted(self.registry.producers.keys() - set(namespaces))
-        for namespace in others[:OTHERS_MAX]:
-            if isinstance(self._verify(delivery, namespace), Verified):
+        verified = self._verify(delivery, namespace)
+        if isinstance(verified, Verified):
+            return self.registry.producers[namespace], verified
+        if verified.reason == "not_fresh":
+            return RefusedDelivery(verified, namespace)
+        for other in sorted(self.registry.producers.keys() - {namespace})[:OTHERS_MAX]:
+            if isinstance(self._verify(delivery, other), Verified):
                 return RefusedDelivery(
                     RejectedDelivery(
                         status=403, reason="not_allowed", detail="not this producer's endpoint"
                     ),
-                    namespace,
+                    other,
                 )
-        return RefusedDelivery(first, namespaces[0] if len(namespaces) == 1 else None)
+        return RefusedDelivery(verified, namespace)
 
     def _verify(self, delivery: Delivery, namespace: str) -> Verified | RejectedDelivery:
         authentication = self.registry.producers[namespace].authentication

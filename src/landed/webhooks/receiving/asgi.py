@@ -97,7 +97,7 @@ class WebhookApp:
         if method == "OPTIONS":
             return self._handshake(path, scope)
         if method != "POST":
-            is_endpoint = path in self.intake.endpoints
+            is_endpoint = path in self.intake.registry.producers
             return problem(
                 RejectedDelivery(status=405 if is_endpoint else 404, reason="not_a_delivery")
             )
@@ -111,7 +111,7 @@ class WebhookApp:
         headers = self._headers(scope)
         if isinstance(headers, RejectedDelivery):
             return problem(self.intake.refuse(headers))
-        if endpoint not in self.intake.endpoints:
+        if endpoint not in self.intake.registry.producers:
             return problem(
                 self.intake.refuse(
                     RejectedDelivery(
@@ -121,10 +121,7 @@ class WebhookApp:
             )
         body = await self._body(endpoint, headers, receive)
         if isinstance(body, RejectedDelivery):
-            namespaces = self.intake.endpoints[endpoint]
-            return problem(
-                self.intake.refuse(body, namespaces[0] if len(namespaces) == 1 else None)
-            )
+            return problem(self.intake.refuse(body, endpoint))
         lines = with_query(headers, scope.get("query_string", b""))
         return answer_challenge(self.intake, endpoint, lines, body) or respond(
             self.intake, endpoint, await self.intake.receive(endpoint, lines, body)
@@ -153,7 +150,7 @@ class WebhookApp:
         self, endpoint: str, headers: dict[str, list[str]], receive: Receive
     ) -> bytes | RejectedDelivery:
         """Read a body up to the endpoint's limit, and not one chunk further."""
-        limit = self.intake.body_bytes_max(endpoint)
+        limit = self.intake.registry.producers[endpoint].body_bytes_max
         too_large = RejectedDelivery(
             status=413, reason="too_large", detail=f"a body has at most {limit} bytes here"
         )
@@ -186,21 +183,19 @@ class WebhookApp:
         if isinstance(headers, RejectedDelivery):
             return problem(self.intake.refuse(headers))
         origins = headers.get("webhook-request-origin", ())
-        namespaces = self.intake.endpoints.get(endpoint, ())
-        producers = [self.intake.registry.producers[name] for name in namespaces]
-        for producer in producers:
-            if len(origins) == 1 and origins[0] in producer.webhook_origins:
-                rate = producer.rate_per_s
-                allowed = "*" if rate is None else str(max(1, int(rate * 60)))
-                return (
-                    200,
-                    [
-                        (b"webhook-allowed-origin", origins[0].encode("latin-1")),
-                        (b"webhook-allowed-rate", allowed.encode()),
-                        (b"allow", b"POST, OPTIONS"),
-                    ],
-                    b"",
-                )
+        producer = self.intake.registry.producers.get(endpoint)
+        if producer is not None and len(origins) == 1 and origins[0] in producer.webhook_origins:
+            rate = producer.rate_per_s
+            allowed = "*" if rate is None else str(max(1, int(rate * 60)))
+            return (
+                200,
+                [
+                    (b"webhook-allowed-origin", origins[0].encode("latin-1")),
+                    (b"webhook-allowed-rate", allowed.encode()),
+                    (b"allow", b"POST, OPTIONS"),
+                ],
+                b"",
+            )
         return problem(
             self.intake.refuse(
                 RejectedDelivery(
@@ -267,7 +262,7 @@ def respond(intake: Receiver, endpoint: str, answer: DeliveryAnswer) -> HttpResp
 
 
 def _vendor_at(intake: Receiver, endpoint: str) -> Provider | None:
-    sender = intake.registry.producers[intake.endpoints[endpoint][0]].authentication
+    sender = intake.registry.producers[endpoint].authentication
     return sender if isinstance(sender, Provider) else None
 
 

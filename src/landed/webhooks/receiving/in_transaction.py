@@ -53,7 +53,7 @@ def receive_within(
     touched in a user's transaction.
     """
     verifier = DeliveryVerifier(registry=registry, now_us=db.context.wall_us)
-    admitted = verifier.admit(Delivery(headers=headers, body=body), (namespace,))
+    admitted = verifier.admit(Delivery(headers=headers, body=body), namespace)
     if isinstance(admitted, RefusedDelivery):
         return admitted.rejected
     return keep_within(db, admitted, note=note)

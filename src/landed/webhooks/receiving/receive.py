@@ -6,10 +6,10 @@ An acknowledgement says that the event is durably held. It says nothing of later
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass, field
-from functools import cached_property, partial
+from functools import partial
 from typing import Final
 
 from sqlalchemy import Connection, Engine
@@ -18,7 +18,7 @@ from landed.effects.database import receiving_time
 from landed.effects.database.session import LedgerContext, transact
 from landed.effects.declaring.registry import Registry
 from landed.effects.queue.wakeup import Notify, silent
-from landed.shared.errors import ConfigurationError, LandedError
+from landed.shared.errors import LandedError
 from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.shared.tracing import SpanUpdater, span
 from landed.webhooks.deliveries.events import RejectedDelivery
@@ -70,8 +70,6 @@ class Receiver:
     Args:
         engine: of the records.
         registry: what is declared, after the start.
-        endpoints: by path name, the producers that may deliver there. None: one endpoint for each
-            producer, named like its namespace. A name is an address and proves nothing.
         note: takes events for logs and metrics.
         bounds: what is taken at most.
         is_grouping: share one commit between requests that wait together.
@@ -84,7 +82,6 @@ class Receiver:
         ledger_context: LedgerContext,
         registry: Registry,
         *,
-        endpoints: Mapping[str, Sequence[str]] | None = None,
         note: EventCallback = ignore_event,
         bounds: ReceiverLimits | None = None,
         is_grouping: bool = True,
@@ -95,7 +92,6 @@ class Receiver:
         self.engine = engine
         self.note = note
         self._ledger_context = ledger_context
-        self._endpoints = None if endpoints is None else dict(endpoints)
         self._verifier: DeliveryVerifier | None = None
         self._judges = ThreadPoolExecutor(self.bounds.judging, thread_name_prefix="landed-intake")
         self._groups = ReceiptGroups(
@@ -112,29 +108,6 @@ class Receiver:
         self._writing: Future[None] | None = None
         self._notify = notify
         self._is_closed = False
-
-    @cached_property
-    def endpoints(self) -> Mapping[str, tuple[str, ...]]:
-        """By path name, the namespaces that may deliver there."""
-        producers = self.registry.producers
-        declared: Mapping[str, Sequence[str]] = (
-            {name: (name,) for name in producers} if self._endpoints is None else self._endpoints
-        )
-        for endpoint, namespaces in declared.items():
-            for namespace in namespaces:
-                if namespace not in producers:
-                    raise ConfigurationError(f"{endpoint}: no producer {namespace} is declared")
-        return {endpoint: tuple(namespaces) for endpoint, namespaces in declared.items()}
-
-    def body_bytes_max(self, endpoint: str) -> int:
-        """The largest body that any producer of an endpoint may send; 0 for no endpoint."""
-        return max(
-            (
-                self.registry.producers[name].body_bytes_max
-                for name in self.endpoints.get(endpoint, ())
-            ),
-            default=0,
-        )
 
     async def receive(self, endpoint: str, headers: Headers, body: bytes) -> DeliveryAnswer:
         """Take one delivery, and answer only once it is durable (or will never be taken).
@@ -153,8 +126,7 @@ class Receiver:
         self, endpoint: str, headers: Headers, body: bytes, tell: SpanUpdater
     ) -> DeliveryAnswer:
         self._do_chores()
-        namespaces = self.endpoints.get(endpoint)
-        if namespaces is None:
+        if endpoint not in self.registry.producers:
             return self.refuse(
                 RejectedDelivery(
                     status=403, reason="no_endpoint", detail="no endpoint has this name"
@@ -167,7 +139,7 @@ class Receiver:
             verifier = self.verifier()
             admitted = await loop.run_in_executor(
                 self._judges,
-                partial(verifier.admit, Delivery(headers=headers, body=body), namespaces),
+                partial(verifier.admit, Delivery(headers=headers, body=body), endpoint),
             )
         except LandedError as e:
             self.note("intake.failed", {"error": str(e), "members": 1})
@@ -206,9 +178,7 @@ class Receiver:
         # Creating the full verifier writes, which would wait for the caller's own transaction on SQLite.
         verifier = self.verifier() if conn is None else self._verifier or self._new_verifier({})
         with span("landed.receive", endpoint=endpoint) as tell:
-            admitted = verifier.admit(
-                Delivery(headers=headers, body=body), self.endpoints[endpoint]
-            )
+            admitted = verifier.admit(Delivery(headers=headers, body=body), endpoint)
             answer: DeliveryAnswer
             if isinstance(admitted, RefusedDelivery):
                 answer = admitted.rejected

@@ -40,7 +40,7 @@ class StoredDelivery:
                 status=400, reason="bad_syntax", detail="not a stored delivery"
             )
             return RefusedDelivery(reason, namespace)
-        return verifier.admit(delivery, (namespace,))
+        return verifier.admit(delivery, namespace)
 
     def _delivery(self, origin: str, is_stale_approved: bool) -> Delivery | None:
         try:

@@ -43,7 +43,7 @@ def admitter(provider):
 
     def admit(headers, body):
         lines = {name: [value] for name, value in headers.items()}
-        found = verifier.admit(Delivery(headers=lines, body=body), [source.name])
+        found = verifier.admit(Delivery(headers=lines, body=body), source.name)
         if isinstance(found, RefusedDelivery) or any(a.event.parse_error for a in found.arrivals):
             return None
         return [(a.event.source, a.event.id, a.event.type, a.fingerprint) for a in found.arrivals]
