@@ -28,6 +28,7 @@ from landed.effects.rules.contract import (
     SameKey,
     Seal,
 )
+from landed.effects.transactions.tx import Cause
 from landed.shared.fingerprint import canonical_json, fingerprint_json
 from landed.webhooks.deliveries.classify import AcceptedEvent, Disposition, fingerprint_event
 from landed.webhooks.deliveries.events import DeliveredEvent, IdentityRule, Verified
@@ -68,7 +69,7 @@ NOTHING = Contract(
 """No key, no look-up: the worst there is."""
 
 DELAYS = settle.Delays()
-CAUSE = effects.Cause(kind="local", id="test")
+CAUSE = Cause(kind="local", id="test")
 
 
 def intent(
@@ -76,7 +77,7 @@ def intent(
     payload: Any = None,
     *,
     contract: Contract = REPLAYS,
-    cause: effects.Cause = CAUSE,
+    cause: Cause = CAUSE,
     order: effects.Ordered | None = None,
     **more: Any,
 ) -> effects.EffectRequest:

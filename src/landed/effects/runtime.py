@@ -40,8 +40,7 @@ from landed.effects.database.session import (
 )
 from landed.effects.declaring.registry import Registry
 from landed.effects.queue.wakeup import Wakeup
-from landed.effects.records.effects import Cause
-from landed.effects.transactions.tx import Tx
+from landed.effects.transactions.tx import Cause, Tx
 from landed.effects.transactions.under_session import Sessions, lent
 from landed.shared.clock import Clock, SystemClock
 from landed.shared.digest_key import load_digest_key

@@ -33,6 +33,7 @@ from landed.effects.records import (
 from landed.effects.rules.answers import Absent, Ambiguous, NotSent, Present, Success
 from landed.effects.rules.ordering import OrderPolicy
 from landed.effects.rules.states import EffectState, Method
+from landed.effects.transactions.tx import Cause
 from landed.idempotency import tables as idempotency_tables
 from landed.idempotency.status import erase as forget_keys
 from landed.shared.errors import ConfigurationError
@@ -581,7 +582,7 @@ def handle_many(db, start, end):
         ids = [str(n) for n in range(start, end)]
         kept = receipts.keep(db.on(conn), [worker_lives.arrival(id) for id in ids])
         for id, one in zip(ids, kept, strict=True):
-            cause = effects.Cause(kind="receipt", id=str(one.receipt_id))
+            cause = Cause(kind="receipt", id=str(one.receipt_id))
             intent = worker_lives.intent(id, cause=cause)
             effects.request(db.on(conn), intent)
         handled = outbox_rows.c.cause_id.in_([one.receipt_id for one in kept[::2]])

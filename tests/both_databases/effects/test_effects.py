@@ -20,6 +20,7 @@ from landed.effects.records import beginning, deadlines, effect_view, effects
 from landed.effects.rules.answers import Ambiguous, RefusedByRecipient, Success
 from landed.effects.rules.ordering import OrderPolicy
 from landed.effects.rules.states import EffectState
+from landed.effects.transactions.tx import Cause
 from tests.both_databases import worker_lives
 
 
@@ -34,9 +35,9 @@ def ordered(version=None, policy=OrderPolicy.STRICT, key="inv-1"):
 
 
 def test_two_events_that_ask_for_one_effect_share_its_row(ledger_db):
-    first = ask(ledger_db, "k", cause=effects.Cause(kind="receipt", id="r1"))
-    second = ask(ledger_db, "k", cause=effects.Cause(kind="receipt", id="r2"))
-    third = ask(ledger_db, "k", cause=effects.Cause(kind="receipt", id="r2"))
+    first = ask(ledger_db, "k", cause=Cause(kind="receipt", id="r1"))
+    second = ask(ledger_db, "k", cause=Cause(kind="receipt", id="r2"))
+    third = ask(ledger_db, "k", cause=Cause(kind="receipt", id="r2"))
     assert (first.is_created, second.is_created, third.is_created) == (True, False, False)
     assert first.effect_id == second.effect_id == third.effect_id
     with ledger_db.engine.connect() as conn:
@@ -63,7 +64,7 @@ def test_another_payload_under_a_known_key_is_refused_before_any_write(ledger_db
     with ledger_db.engine.connect() as conn:
         before = (worker_lives.counts(conn), conn.execute(select(effect_rows)).all())
     with pytest.raises(PayloadMismatchError) as raised:
-        ask(ledger_db, "k", {"cents": 1}, cause=effects.Cause(kind="receipt", id="other"))
+        ask(ledger_db, "k", {"cents": 1}, cause=Cause(kind="receipt", id="other"))
     assert raised.value.recorded != raised.value.requested
     with ledger_db.engine.connect() as conn:
         assert (worker_lives.counts(conn), conn.execute(select(effect_rows)).all()) == before
@@ -253,7 +254,7 @@ def test_many_transactions_that_ask_for_one_new_key_share_one_row(ledger_db):
                 engines[number],
                 lambda conn, n=n: effects.request(
                     ledger_db.on(conn),
-                    worker_lives.intent("k", cause=effects.Cause(kind="local", id=f"{number}-{n}")),
+                    worker_lives.intent("k", cause=Cause(kind="local", id=f"{number}-{n}")),
                 ),
             )
             for n in range(each)

@@ -13,6 +13,7 @@ from landed.effects.database.tables import receipts as receipt_rows
 from landed.effects.records import contracts, effects, settle
 from landed.effects.rules.answers import Accepted, Ambiguous, NotSent, RefusedByRecipient, Success
 from landed.effects.rules.states import EffectState
+from landed.effects.transactions.tx import Cause
 from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
 from landed.webhooks.operations import actions, effect_actions, explain, invariants
 from landed.webhooks.records import receipts
@@ -94,7 +95,7 @@ def test_a_receipt_tells_of_its_quarantine_and_what_came_of_it(ledger_db):
             ledger_context.on(conn), [worker_lives.arrival("e", disposition=aside)]
         )[0]
         plain = receipts.keep(ledger_context.on(conn), [worker_lives.arrival("p")])[0]
-        cause = effects.Cause(kind="receipt", id=str(plain.receipt_id))
+        cause = Cause(kind="receipt", id=str(plain.receipt_id))
         asked = effects.request(ledger_context.on(conn), worker_lives.intent("k", cause=cause))
         return kept.receipt_id, plain.receipt_id, asked.effect_id
 

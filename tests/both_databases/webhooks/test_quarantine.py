@@ -16,6 +16,7 @@ from landed.effects.database.tables import receipts as receipt_rows
 from landed.effects.errors import ActionRejectedError, TooOldError
 from landed.effects.queue import outbox
 from landed.effects.records import effects
+from landed.effects.transactions.tx import Cause
 from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
 from landed.webhooks.deliveries.producers import EventType, Producer
 from landed.webhooks.operations import actions, looking
@@ -157,9 +158,7 @@ def test_release_meets_an_effect_that_another_event_caused(ledger_db):
     again = ledger_db.transact(
         lambda conn: effects.request(
             ledger_db.on(conn),
-            worker_lives.intent(
-                "invoice/1", cause=effects.Cause(kind="receipt", id=str(receipt_id))
-            ),
+            worker_lives.intent("invoice/1", cause=Cause(kind="receipt", id=str(receipt_id))),
         )
     )
     assert (again.effect_id, again.is_created) == (first.effect_id, False)

@@ -13,6 +13,7 @@ from landed.effects.database.tables import receipts as receipt_rows
 from landed.effects.database.tables import runs as run_rows
 from landed.effects.errors import ActionRejectedError, ApprovalMissingError, CeilingReachedError
 from landed.effects.records import effects, origins
+from landed.effects.transactions.tx import Cause
 from landed.shared.clock import SystemClock
 from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
 from landed.webhooks.records import gaps, receipts, runs
@@ -159,7 +160,7 @@ def test_the_item_that_would_exceed_a_ceiling_is_not_taken(ledger_db, ceilings, 
 
 def test_a_ceiling_of_new_effects_holds_where_effects_are_made(ledger_db):
     run_id = running(ledger_db, plan(ceilings=runs.Ceilings(effects=3)))
-    cause = effects.Cause(kind="receipt", id="r", origin=origins.origin_of("backfill", run_id))
+    cause = Cause(kind="receipt", id="r", origin=origins.origin_of("backfill", run_id))
 
     def ask(key):
         return ledger_db.transact(

@@ -22,6 +22,7 @@ from landed.effects.queue import outbox, reviews
 from landed.effects.records import effects, ending, reconcile
 from landed.effects.rules.answers import Ambiguous, Present, Success
 from landed.effects.rules.states import EffectState, Method
+from landed.effects.transactions.tx import Cause
 from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
 from landed.webhooks.deliveries.producers import Producer
 from landed.webhooks.operations import actions, invariants
@@ -58,7 +59,7 @@ def handled_event(db, id="e", key="invoice/1", **more):
 
     def work(conn):
         kept = receipts.keep(db.on(conn), [worker_lives.arrival(id, **more)])[0]
-        cause = effects.Cause(kind="receipt", id=str(kept.receipt_id))
+        cause = Cause(kind="receipt", id=str(kept.receipt_id))
         asked = effects.request(db.on(conn), worker_lives.intent(key, cause=cause))
         worker_lives.attempted(db.on(conn), asked.effect_id, Success(b"ok", "ref-7", "200"))
         rows = conn.execute(
@@ -199,7 +200,7 @@ def test_what_is_still_needed_is_not_erased_at_any_age(ledger_db):
         doubted = receipts.keep(
             ledger_context.on(conn), [worker_lives.arrival("doubted", handlers=())]
         )[0]
-        cause = effects.Cause(kind="receipt", id=str(doubted.receipt_id))
+        cause = Cause(kind="receipt", id=str(doubted.receipt_id))
         asked = effects.request(
             ledger_context.on(conn), worker_lives.intent("doubted", cause=cause)
         )
@@ -326,7 +327,7 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(ledger_db):
 
     def work(conn):
         kept, set_aside = receipts.keep(ledger_context.on(conn), [arrival, aside])
-        cause = effects.Cause(kind="receipt", id=str(kept.receipt_id))
+        cause = Cause(kind="receipt", id=str(kept.receipt_id))
         asked = effects.request(
             ledger_context.on(conn),
             worker_lives.intent(

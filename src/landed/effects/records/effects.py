@@ -39,6 +39,7 @@ from landed.effects.records.effect_view import EffectView, view, view_by_identit
 from landed.effects.rules.keys import idempotency_key, key_after
 from landed.effects.rules.ordering import OrderPolicy
 from landed.effects.rules.states import TERMINAL, EffectState
+from landed.effects.transactions.tx import Cause
 from landed.shared.fingerprint import Fingerprint
 from landed.shared.payload_keys import StoredPayload
 
@@ -55,15 +56,6 @@ def effect_queue(recipient: str) -> str:
 def reconcile_queue(recipient: str) -> str:
     """Where effects of a recipient wait for their next question."""
     return f"reconcile:{recipient}"
-
-
-class Cause(Struct, frozen=True, kw_only=True):
-    """What asked for an effect: a receipt, a local change, or an operator."""
-
-    kind: str
-    id: str
-    handler: str | None = None
-    origin: str = "live"
 
 
 class EffectRequest(Struct, frozen=True, kw_only=True):

@@ -1,31 +1,37 @@
-"""What a handler writes besides its own rows: effects and publications, in the same transaction.
-
-Nothing here commits, rolls back, opens a savepoint or keeps state that outlives a rollback.
-"""
+"""A transaction that effects, jobs and outbox messages are enqueued in. It is never committed here."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from msgspec import Struct
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import Session
 
 from landed.effects.database.session import LedgerConnection, as_retry
 from landed.effects.declaring.events import ReceivedEvent
-from landed.effects.records import effects
 
 R = TypeVar("R")
 
 
+class Cause(Struct, frozen=True, kw_only=True):
+    """The origin of enqueued work, such as an event, a job, a local change or an operator."""
+
+    kind: str
+    id: str
+    handler: str | None = None
+    origin: str = "live"
+
+
 class Tx:
-    """A transaction in progress. ``conn`` is SQLAlchemy's connection, for your own statements."""
+    """A transaction in progress, with the cause of the work that is enqueued in it."""
 
     def __init__(
         self,
         db: LedgerConnection,
         *,
-        cause: effects.Cause,
+        cause: Cause,
         event: ReceivedEvent[Any] | None = None,
         session: Session | None = None,
     ) -> None:

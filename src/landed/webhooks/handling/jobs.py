@@ -14,7 +14,8 @@ from landed.effects.database.session import LedgerConnection
 from landed.effects.declaring.registry import Handler, Registry
 from landed.effects.queue import outbox, schedule
 from landed.effects.queue.unreadable import wait_for_key
-from landed.effects.records import effect_view, effects
+from landed.effects.records import effect_view
+from landed.effects.transactions.tx import Cause
 from landed.shared.errors import ConfigurationError
 from landed.shared.instrumentation import EventCallback
 from landed.shared.payload_keys import PayloadUnreadableError, readable
@@ -32,7 +33,7 @@ class Job(Struct, frozen=True):
     claim: schedule.Claim
     row: outbox.OutboxRow
     handler: Handler
-    cause: effects.Cause
+    cause: Cause
     event: Any
     """An event, or None for a settlement or a job."""
     argument: Any
@@ -124,7 +125,7 @@ def _settlement(
     name = row.destination.removeprefix("handler:")
     assert row.cause_id is not None, "a settlement has a cause"
     handler = settled[name]
-    cause = effects.Cause(kind="settlement", id=str(row.cause_id), handler=name)
+    cause = Cause(kind="settlement", id=str(row.cause_id), handler=name)
     argument = ended[row.cause_id]
     for stored in (argument.result, argument.payload):
         readable(stored)  # without the encryption key, the function waits instead of failing
@@ -136,7 +137,7 @@ def _own(claim: schedule.Claim, row: outbox.OutboxRow, registry: Registry) -> Jo
     mismatch = handler.mismatch and handler.mismatch(readable(row.body) or b"{}")
     if mismatch:
         raise ConfigurationError(mismatch)
-    cause = effects.Cause(kind="job", id=f"{row.type}/{row.message_id}", handler=row.type)
+    cause = Cause(kind="job", id=f"{row.type}/{row.message_id}", handler=row.type)
     return Job(claim, row, handler, cause, None, readable(row.body), "installation", 0.0)
 
 
@@ -149,7 +150,7 @@ def _event(
     assert handler is not None, "only the work of known handlers is claimed"
     stored = events[row.cause_id]
     event = event_of(stored, registry, handler)
-    cause = effects.Cause(kind="receipt", id=str(row.cause_id), handler=name, origin=row.origin)
+    cause = Cause(kind="receipt", id=str(row.cause_id), handler=name, origin=row.origin)
     owner = registry.producers[stored.namespace].owner
     return Job(claim, row, handler, cause, event, event, owner, 0.0)
 

@@ -20,8 +20,7 @@ from landed.effects.database.session import LedgerConnection
 from landed.effects.declaring.cron import CronSchedule
 from landed.effects.declaring.registry import Registry
 from landed.effects.job import enqueue_tick
-from landed.effects.records.effects import Cause
-from landed.effects.transactions.tx import Tx
+from landed.effects.transactions.tx import Cause, Tx
 
 _LOG: Final = logging.getLogger("landed")
 _CURSOR: Final = "cron/"

@@ -15,7 +15,7 @@ from landed.effects.errors import ActionRejectedError
 from landed.effects.queue import reviews, schedule
 from landed.effects.records import effects, settle
 from landed.effects.records.effect_view import EffectView, moved, view
-from landed.effects.records.effects import EFFECT, Cause, effect_queue, reconcile_queue
+from landed.effects.records.effects import EFFECT, effect_queue, reconcile_queue
 from landed.effects.rules.contract import Contract
 from landed.effects.rules.doubt import situation_of
 from landed.effects.rules.states import (
@@ -27,6 +27,7 @@ from landed.effects.rules.states import (
     Method,
 )
 from landed.effects.rules.transitions import Happening, VerdictKind, decide
+from landed.effects.transactions.tx import Cause
 from landed.webhooks.operations.actions import Action, ActionResult, Facts, perform
 
 HELD: Final = "held"

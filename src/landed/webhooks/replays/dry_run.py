@@ -14,10 +14,9 @@ from sqlalchemy import Connection, exists, select
 from landed.effects.database.session import LedgerConnection
 from landed.effects.database.tables import effect_causes
 from landed.effects.database.tables import effects as effect_rows
-from landed.effects.records import effects
 from landed.effects.records.origins import LIVE
 from landed.effects.transactions.kept_open import KeptOpen
-from landed.effects.transactions.tx import Tx
+from landed.effects.transactions.tx import Cause, Tx
 from landed.effects.transactions.under_session import InSession
 from landed.webhooks.deliveries.events import RejectedDelivery
 from landed.webhooks.handling.events import StoredEvent, event_of, stored_rows
@@ -156,7 +155,7 @@ class _DryRun:
         existing = _effects_caused_only_by(db.conn, receipt_id)
         for name in handlers:
             handler = registry.handlers[name]
-            cause = effects.Cause(kind="receipt", id=receipt_id, handler=name)
+            cause = Cause(kind="receipt", id=receipt_id, handler=name)
             savepoint = db.conn.begin_nested()
             try:
                 event = event_of(row, registry, handler)
