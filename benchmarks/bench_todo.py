@@ -17,7 +17,7 @@ from benchmarks.report import Figure, Plan, Report
 from sqlalchemy import Connection, Engine, text
 
 from landed.effects.database.metadata import prepare
-from landed.effects.database.session import LedgerContext, is_postgres, open_engine, read, transact
+from landed.effects.database.session import AppContext, is_postgres, open_engine, read, transact
 from landed.effects.database.tables import outbox, receipts
 from landed.effects.queue import outbox as outbox_rows
 from landed.effects.queue import schedule
@@ -28,7 +28,7 @@ from landed.webhooks.todo import Todo
 from tests.both_databases import worker_lives
 from tests.support import postgres
 
-CONTEXT: Final = LedgerContext("bench", b"the benchmark's own digest key")
+CONTEXT: Final = AppContext("bench", b"the benchmark's own digest key")
 READS: Final = 20
 LIST_S: Final = 0.1
 DOCTOR_S: Final = 30.0

@@ -26,8 +26,8 @@ from landed.aggregates.aggregate import (
 )
 from landed.aggregates.key_records import Names
 from landed.aggregates.program_log import ApplicationLog
-from landed.effects.database.ledger_database import LedgerDatabase
-from landed.effects.database.session import LedgerConnection, transact
+from landed.effects.database.ledger_database import WorkerDatabase
+from landed.effects.database.session import AppConnection, transact
 from landed.effects.declaring.events import ReceivedEvent, T
 from landed.effects.declaring.functions import Taken, taken
 from landed.effects.declaring.registry import Handler, Registry
@@ -206,7 +206,7 @@ class AggregateHandlers:
             for one in self._handlers
         ]
 
-    def _schedule_backfills(self, db: LedgerConnection) -> None:
+    def _schedule_backfills(self, db: AppConnection) -> None:
         """Schedule the backfills of new handlers, in the transaction that subscribes them."""
         cursor = _decode_cursor(cursors.lock(db, SOURCE))
         for one in self._handlers:
@@ -238,12 +238,12 @@ class AggregateHandlers:
             ) from None
 
         def start_here(conn: Connection) -> None:
-            _start_cursor(info, runtime.ledger_context.on(conn))
+            _start_cursor(info, runtime.app_context.on(conn))
 
         await asyncio.to_thread(runtime.prepare)
         await asyncio.to_thread(transact, runtime.engine, start_here)
 
-    async def start_in_test(self, database: LedgerDatabase) -> None:
+    async def start_in_test(self, database: WorkerDatabase) -> None:
         """Skip the events of earlier tests, since the log is not rolled back with the test's transaction."""
         info = await self._log.ask(lambda log: log.info())
         await database.transact(self._schedule_backfills)
@@ -299,7 +299,7 @@ class _FeedFollower:
             cursor.newest_ms = max([cursor.newest_ms, *times])
         cursor.log = (info.log_id, info.restore_epoch)
 
-        def store(db: LedgerConnection) -> None:
+        def store(db: AppConnection) -> None:
             if cursors.lock(db, SOURCE) == (stored or ""):  # otherwise another worker was first
                 keep(db, list(self._build_receipts(db.conn, info, entries, backfills)))
                 cursors.save(db, SOURCE, _encode(cursor))
@@ -393,7 +393,7 @@ def _find_model_check(spec: Taken) -> SchemaCheck | None:
     return None if model is Any else check_of(model)
 
 
-def _start_cursor(info: LogInfo, db: LedgerConnection) -> None:
+def _start_cursor(info: LogInfo, db: AppConnection) -> None:
     """Set the cursor to the end of the log, unless it is already set."""
     cursor = _decode_cursor(cursors.lock(db, SOURCE))
     _check_same_log(cursor, info)

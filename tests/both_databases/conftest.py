@@ -17,8 +17,8 @@ from sqlalchemy import Connection, Engine
 
 from landed.effects.database.metadata import prepare
 from landed.effects.database.session import (
-    LedgerConnection,
-    LedgerContext,
+    AppConnection,
+    AppContext,
     close_engine,
     open_engine,
     transact,
@@ -46,7 +46,7 @@ class LedgerDb:
     dialect: str
     """``sqlite`` or ``postgres``."""
     url: str
-    ledger_context: LedgerContext
+    app_context: AppContext
     engine: Engine
     given: Engine | None = None
     """What a program hands to its ledger in place of the URL."""
@@ -62,8 +62,8 @@ class LedgerDb:
         self._opened.append(engine)
         return engine
 
-    def on(self, conn: Connection) -> LedgerConnection:
-        return self.ledger_context.on(conn)
+    def on(self, conn: Connection) -> AppConnection:
+        return self.app_context.on(conn)
 
     def transact(self, work: Callable[[Connection], T]) -> T:
         """Run one transaction, as production code does."""
@@ -81,16 +81,16 @@ def digest_key(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture
-def ledger_context() -> LedgerContext:
-    """The ledger context that ``ledger_db`` was prepared for; ``ledger_db.ledger_context`` is the same value."""
-    return LedgerContext(LEDGER, DIGEST_KEY)
+def app_context() -> AppContext:
+    """The ledger context that ``ledger_db`` was prepared for; ``ledger_db.app_context`` is the same value."""
+    return AppContext(LEDGER, DIGEST_KEY)
 
 
 @pytest.fixture(scope="session")
 def postgres_template(postgres_cluster: postgres.Cluster) -> str:
     name = postgres_cluster.create(name="prepared")
     engine = open_engine(postgres_cluster.url(name))
-    prepare(engine, LedgerContext(LEDGER, DIGEST_KEY))
+    prepare(engine, AppContext(LEDGER, DIGEST_KEY))
     engine.dispose()
     return name
 
@@ -99,7 +99,7 @@ def postgres_template(postgres_cluster: postgres.Cluster) -> str:
 def sqlite_template(tmp_path_factory: pytest.TempPathFactory) -> Path:
     path = tmp_path_factory.mktemp("ledger") / "prepared.db"
     engine = open_engine(f"sqlite:///{path}")
-    prepare(engine, LedgerContext(LEDGER, DIGEST_KEY))
+    prepare(engine, AppContext(LEDGER, DIGEST_KEY))
     with engine.connect() as conn:
         conn.connection.driver_connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
     engine.dispose()
@@ -107,7 +107,7 @@ def sqlite_template(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture
-def ledger_db(request: pytest.FixtureRequest, ledger_context: LedgerContext) -> Iterator[LedgerDb]:
+def ledger_db(request: pytest.FixtureRequest, app_context: AppContext) -> Iterator[LedgerDb]:
     dialect = request.param
     if dialect == "sqlite":
         path = request.getfixturevalue("tmp_path") / "ledger.db"
@@ -118,7 +118,7 @@ def ledger_db(request: pytest.FixtureRequest, ledger_context: LedgerContext) -> 
         cluster = request.getfixturevalue("postgres_cluster")
         name = cluster.create(request.getfixturevalue("postgres_template"))
         url = cluster.url(name)
-    db = LedgerDb(dialect, url, ledger_context, open_engine(url))
+    db = LedgerDb(dialect, url, app_context, open_engine(url))
     yield db
     db.close()
     if dialect == "postgres":

@@ -15,7 +15,7 @@ from sqlalchemy import insert
 from sqlalchemy.orm import Session
 
 from landed import Result
-from landed.effects.database.session import LedgerContext, open_engine
+from landed.effects.database.session import AppContext, open_engine
 from landed.effects.rules.contract import Contract, contract_of
 from landed.webhooks.worker import Worker
 from tests.both_databases import workers
@@ -84,7 +84,7 @@ def _handle(dialect: str, url: str, deadly: str) -> None:
         while await agent.run_once():
             pass
 
-    db = LedgerDb(dialect, url, LedgerContext(LEDGER, DIGEST_KEY), open_engine(url))
+    db = LedgerDb(dialect, url, AppContext(LEDGER, DIGEST_KEY), open_engine(url))
     with shop(db, handle, declare=lambda made: made.collect.done(handle)) as made:
         asyncio.run(until_idle(made))
 
@@ -94,7 +94,7 @@ async def _work(point: str, dialect: str, url: str, port: int, contract: Contrac
         if name == "crash_point" and fields["point"] == point:
             os.kill(os.getpid(), signal.SIGKILL)
 
-    db = LedgerDb(dialect, url, LedgerContext(LEDGER, DIGEST_KEY), open_engine(url))
+    db = LedgerDb(dialect, url, AppContext(LEDGER, DIGEST_KEY), open_engine(url))
     async with workers.acme(db, FakeRecipients(port=port), contract=contract, note=note) as acme:
         await Worker(
             [acme.executor, acme.reconciler, acme.rescuer], note=acme.worker_context.note

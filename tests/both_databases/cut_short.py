@@ -13,7 +13,7 @@ from uuid import UUID
 from sqlalchemy import Connection, Engine, event, update
 
 from landed.effects.database import migrations
-from landed.effects.database.session import LedgerContext, open_engine, transact
+from landed.effects.database.session import AppContext, open_engine, transact
 from landed.effects.declaring.registry import Handler, Registry
 from landed.testing import crash_at
 from landed.webhooks.deliveries.producers import EventType, Producer
@@ -31,7 +31,7 @@ AFTER = "after the commit"
 
 
 def cut_short(act: Act, url: str, *arguments: object, at: int | str) -> bool:
-    """Run ``act(engine, ledger_context, *arguments)`` in a new process; says whether it was killed.
+    """Run ``act(engine, app_context, *arguments)`` in a new process; says whether it was killed.
 
     ``at``: the number of the statement before which SIGKILL comes, or ``AFTER`` the commit, before
     anybody is told of it. An act with fewer statements comes to its end.
@@ -64,7 +64,7 @@ def _main(act: Act, url: str, arguments: tuple[object, ...], at: int | str) -> N
             _kill()
         left -= 1
 
-    act(engine, LedgerContext(LEDGER, DIGEST_KEY), *arguments)
+    act(engine, AppContext(LEDGER, DIGEST_KEY), *arguments)
     if at == AFTER:
         _kill()
     engine.dispose()
@@ -83,27 +83,27 @@ def route(_event: object) -> tuple[str, ...]:
 
 
 def release(
-    engine: Engine, ledger_context: LedgerContext, receipt_id: Any, action_id: Any
+    engine: Engine, app_context: AppContext, receipt_id: Any, action_id: Any
 ) -> actions.ActionResult:
     """An operator releases an event that was set aside."""
     action = actions.Action(action_id=action_id, actor="ann", reason="it is declared now")
     return transact(
         engine,
         lambda conn: actions.release_quarantine(
-            ledger_context.on(conn), action, receipt_id, producer=SHOP, routes=route
+            app_context.on(conn), action, receipt_id, producer=SHOP, routes=route
         ),
     )
 
 
 def erase(
-    engine: Engine, ledger_context: LedgerContext, policy: retention.RetentionPolicy
+    engine: Engine, app_context: AppContext, policy: retention.RetentionPolicy
 ) -> retention.Erased:
     """The housekeeper erases one batch."""
-    return transact(engine, lambda conn: retention.erase_due(ledger_context.on(conn), policy))
+    return transact(engine, lambda conn: retention.erase_due(app_context.on(conn), policy))
 
 
 def backfill(
-    engine: Engine, ledger_context: LedgerContext, run_id: UUID, path: Path, passes: int
+    engine: Engine, app_context: AppContext, run_id: UUID, path: Path, passes: int
 ) -> object:
     """A run takes its items, until it is killed with a batch taken and not counted (crash-27)."""
     registry = Registry()
@@ -111,7 +111,7 @@ def backfill(
     registry.add_handler(Handler(name="bill", function=release, namespace="shop", event_type=TYPE))
     run_context = RunContext(
         engine=engine,
-        ledger_context=ledger_context,
+        app_context=app_context,
         registry=registry,
         note=crash_at("crash-27", passes=passes),
         batch=4,
@@ -119,17 +119,17 @@ def backfill(
     return asyncio.run(go(run_context, run_id, DeliveryFile(path)))
 
 
-def grow_by_ten(engine: Engine, ledger_context: LedgerContext, point: str) -> object:
+def grow_by_ten(engine: Engine, app_context: AppContext, point: str) -> object:
     """A worker handles an event, until it is killed at a crash point (crash-7, crash-8)."""
 
     def grow(_event: Any, db: Any) -> None:
         db.execute(update(bills).values(cents=bills.c.cents + 10))
 
     url = engine.url.render_as_string(hide_password=False)
-    with shop(LedgerDb("", url, ledger_context, engine), grow) as made:
+    with shop(LedgerDb("", url, app_context, engine), grow) as made:
         return asyncio.run(made.agent(note=crash_at(point)).run_once())
 
 
-def migrate(engine: Engine, ledger_context: LedgerContext) -> object:
+def migrate(engine: Engine, app_context: AppContext) -> object:
     """A replica brings the tables up to date."""
     return migrations.migrate(engine)

@@ -13,8 +13,8 @@ from sqlalchemy import Column, Engine, Integer, MetaData, Table, Text, create_en
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, ReceivedEvent
-from landed.effects.database.ledger_database import LedgerDatabase
-from landed.effects.database.session import LedgerContext
+from landed.effects.database.ledger_database import WorkerDatabase
+from landed.effects.database.session import AppContext
 from landed.effects.database.tables import effects, outbox
 from landed.effects.publishing import LogSink
 from landed.effects.queue.outbox import rows
@@ -91,15 +91,15 @@ class Shop:
         return self.landed.runtime
 
     @property
-    def ledger_context(self) -> LedgerContext:
-        return self.runtime.ledger_context
+    def app_context(self) -> AppContext:
+        return self.runtime.app_context
 
     def confirm(self, key: str, result: bytes) -> None:
         """Record a successful attempt of an effect, which enqueues its ``done`` functions."""
         delays = Delays(settled_handlers=tuple(self.collect.settled_handlers))
         effect_id, outcome = self.effect_id(key), Success(result, "ch_1", "200")
         self.db.transact(
-            lambda conn: attempted(self.ledger_context.on(conn), effect_id, outcome, ACME, delays)
+            lambda conn: attempted(self.app_context.on(conn), effect_id, outcome, ACME, delays)
         )
 
     def effect_id(self, key: str) -> UUID:
@@ -114,7 +114,7 @@ class Shop:
         names = tuple(h.name for h in self.runtime.registry.handlers_of("shop", TYPE))
         taken = self.db.transact(
             lambda conn: receipts.keep(
-                self.ledger_context.on(conn), [arrival(id, body, handlers=names, **more)]
+                self.app_context.on(conn), [arrival(id, body, handlers=names, **more)]
             )
         )
         return taken[0]
@@ -127,7 +127,7 @@ class Shop:
         owner: str = "w1",
     ) -> HandlerAgent:
         return HandlerAgent(
-            LedgerDatabase(self.runtime.engine, self.ledger_context),
+            WorkerDatabase(self.runtime.engine, self.app_context),
             self.runtime.registry,
             owner=owner,
             note=note,

@@ -71,7 +71,7 @@ class Door:
     client: httpx.AsyncClient
 
     def now_s(self) -> int:
-        return self.runtime.ledger_context.now_us() // 1_000_000
+        return self.runtime.app_context.now_us() // 1_000_000
 
     def webhook(
         self,
@@ -161,7 +161,7 @@ async def door(
     prepare(landed)
     runtime = landed.runtime
     intake = Receiver(
-        runtime.engine, runtime.ledger_context, runtime.registry, note=note, bounds=bounds
+        runtime.engine, runtime.app_context, runtime.registry, note=note, bounds=bounds
     )
     transport = httpx.ASGITransport(app=WebhookApp(intake))
     try:

@@ -19,7 +19,7 @@ from typing import Any
 
 from sqlalchemy import event
 
-from landed.effects.database.session import LedgerContext
+from landed.effects.database.session import AppContext
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.delivering import cloudevents, door
 from tests.support import forked
@@ -113,7 +113,7 @@ async def _live(request: Mapping[str, Any], writer: int) -> None:
         if name == "crash_point" and fields["point"] == kill.get("point"):
             os.kill(os.getpid(), signal.SIGKILL)
 
-    db = LedgerDb("", request["url"], LedgerContext(LEDGER, DIGEST_KEY), None)  # type: ignore[arg-type]
+    db = LedgerDb("", request["url"], AppContext(LEDGER, DIGEST_KEY), None)  # type: ignore[arg-type]
     async with door(db, cloudevents(), note=note) as at:
         # What opens and beats is not what is killed here.
         at.intake.verifier()

@@ -13,7 +13,7 @@ from uuid import UUID
 from sqlalchemy import Connection, RowMapping, event, func, select
 
 from landed.effects.database import tables
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import metadata
 from landed.effects.queue.reviews import IS_OPEN
 from landed.effects.records import beginning, effect_view, effects, ending, settle
@@ -102,7 +102,7 @@ def seen(conn: Connection, effect_id: UUID) -> effect_view.EffectView:
 
 
 def begun(
-    db: LedgerConnection, effect_id: UUID, contract: Contract = REPLAYS
+    db: AppConnection, effect_id: UUID, contract: Contract = REPLAYS
 ) -> beginning.BegunAttempt:
     result = beginning.begin(db, seen(db.conn, effect_id), contract, worker="w1")
     assert isinstance(result, beginning.BegunAttempt), result
@@ -110,7 +110,7 @@ def begun(
 
 
 def attempted(
-    db: LedgerConnection,
+    db: AppConnection,
     effect_id: UUID,
     answer: AttemptAnswer,
     contract: Contract = REPLAYS,
@@ -122,12 +122,12 @@ def attempted(
     return seen(db.conn, effect_id)
 
 
-def confirmed(db: LedgerConnection, key: str) -> effect_view.EffectView:
+def confirmed(db: AppConnection, key: str) -> effect_view.EffectView:
     asked = effects.request(db, intent(key))
     return attempted(db, asked.effect_id, Success(b"ok", "ref-1", "200"))
 
 
-def doubted(db: LedgerConnection, key: str, contract: Contract = REPLAYS) -> effect_view.EffectView:
+def doubted(db: AppConnection, key: str, contract: Contract = REPLAYS) -> effect_view.EffectView:
     asked = effects.request(db, intent(key, contract=contract))
     return attempted(db, asked.effect_id, Ambiguous("reset"), contract)
 
@@ -207,4 +207,4 @@ def open_reviews(conn: Connection) -> list[RowMapping]:
 def invariants(ledger: Any) -> None:
     """Fail if the records are inconsistent."""
     with ledger.engine.connect() as conn:
-        assert list(check_invariants(ledger.ledger_context.on(conn))) == []
+        assert list(check_invariants(ledger.app_context.on(conn))) == []

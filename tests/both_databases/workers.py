@@ -14,7 +14,7 @@ from sqlalchemy import select
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, ApiClient, Found, Landed, NotFound, Result, Tombstoned
-from landed.effects.database.session import LedgerContext
+from landed.effects.database.session import AppContext
 from landed.effects.database.tables import attempts, reconciliations, reviews
 from landed.effects.database.tables import effects as effect_rows
 from landed.effects.effect import Effect
@@ -101,9 +101,7 @@ class Acme:
             key, {"id": "i1", "key": key}, contract=self.contract, order=order, **more
         )
         return self.db.transact(
-            lambda conn: (
-                effects.request(self.worker_context.ledger_context.on(conn), intent).effect_id
-            )
+            lambda conn: effects.request(self.worker_context.app_context.on(conn), intent).effect_id
         )
 
     def ask_many(self, keys: Iterable[str]) -> list[UUID]:
@@ -114,7 +112,7 @@ class Acme:
         ]
         return self.db.transact(
             lambda conn: [
-                effects.request(self.worker_context.ledger_context.on(conn), intent).effect_id
+                effects.request(self.worker_context.app_context.on(conn), intent).effect_id
                 for intent in intents
             ]
         )
@@ -180,10 +178,10 @@ async def acme(
         if note is not None:
             note(name, fields)
 
-    ledger_context = (
-        db.ledger_context
+    app_context = (
+        db.app_context
         if clock is None
-        else LedgerContext(db.ledger_context.name, db.ledger_context.digest_key, clock)
+        else AppContext(db.app_context.name, db.app_context.digest_key, clock)
     )
     landed = Landed("shop", sessionmaker(db.engine))
     api = Api(worker_lives.RECIPIENT, "http://127.0.0.1:9" if far is None else far.url)
@@ -193,7 +191,7 @@ async def acme(
     registry = landed.runtime.registry
     worker_context = WorkerContext(
         engine=db.engine,
-        ledger_context=ledger_context,
+        app_context=app_context,
         registry=registry,
         worker="w1",
         note=_note,
@@ -203,14 +201,12 @@ async def acme(
     async with aclosing(api.pools):
         registry.freeze()
         db.transact(
-            lambda conn: contracts.register(
-                ledger_context.on(conn), worker_lives.RECIPIENT, contract
-            )
+            lambda conn: contracts.register(app_context.on(conn), worker_lives.RECIPIENT, contract)
         )
         rate_limiter = RateLimiter(
             worker_lives.RECIPIENT,
             contract,
-            clock=ledger_context.clock,
+            clock=app_context.clock,
             chance=worker_context.chance,
             worker_settings=worker_settings,
             note=_note,

@@ -11,7 +11,7 @@ from msgspec import structs
 from sqlalchemy import func, update
 
 from landed.effects.database import tables
-from landed.effects.database.session import LedgerContext, transact
+from landed.effects.database.session import AppContext, transact
 from landed.effects.publishing.publisher import Publisher
 from landed.effects.publishing.sink import Delivered, NotDelivered
 from landed.effects.queue import outbox, reviews
@@ -67,7 +67,7 @@ def acknowledged_before_commit(swap: Swap) -> None:
         answers: list[Any] = []
 
         def judged(conn: Any) -> None:
-            answers[:] = keep_all(self._ledger_context.on(conn), group, note=self._note)
+            answers[:] = keep_all(self._app_context.on(conn), group, note=self._note)
             raise _Undo
 
         with suppress(_Undo):
@@ -92,11 +92,11 @@ def receipt_without_outbox(swap: Swap) -> None:
     caught_by="an_acknowledged_event_is_handled_once",
 )
 def delivery_is_the_identity(swap: Swap) -> None:
-    def unique(self: LedgerContext, *parts: str) -> bytes:
+    def unique(self: AppContext, *parts: str) -> bytes:
         more = (str(self.new_id()),) if len(parts) == 3 else ()
         return keyed_digest(self.digest_key, *(part.encode() for part in (*parts, *more)))
 
-    swap(LedgerContext, "identity_digest", unique)
+    swap(AppContext, "identity_digest", unique)
 
 
 @_rule(
@@ -122,11 +122,11 @@ def identity_deleted_early(swap: Swap) -> None:
     caught_by="what_is_acknowledged_is_kept",
 )
 def identity_without_producer(swap: Swap) -> None:
-    def unscoped(self: LedgerContext, *parts: str) -> bytes:
+    def unscoped(self: AppContext, *parts: str) -> bytes:
         scoped = parts[1:] if len(parts) == 3 else parts
         return keyed_digest(self.digest_key, *(part.encode() for part in scoped))
 
-    swap(LedgerContext, "identity_digest", unscoped)
+    swap(AppContext, "identity_digest", unscoped)
 
 
 @_rule(

@@ -81,7 +81,7 @@ def list_(
         found = _find(db, devices, None)
         document: Json = {"total": len(found), "matters": found, "next": None, "retrying": []}
     else:
-        name = db.ledger_context.name
+        name = db.app_context.name
         document = db.read(lambda conn: _todo(db, conn, devices).document(name, "", after))
     total = document["total"]
     lines = [f"{total or 'No'} open incident{'s' * (total != 1)}"]
@@ -129,7 +129,7 @@ def show(
 
         def read(conn: Connection, id: str = incident["id"], db: OpenedDatabase = db) -> Any:
             ids = subjects_of(conn, id) if id == subject else subjects_named(conn, subject)
-            timelines = stories(db.ledger_context.on(conn), ids).values()
+            timelines = stories(db.app_context.on(conn), ids).values()
             return _todo(db, conn, devices).items(id)["items"], {
                 one.id: one.kind for one in timelines
             }
@@ -250,7 +250,7 @@ def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> DeviceQueu
 def _todo(db: OpenedDatabase, conn: Connection, devices: DeviceQueues) -> Todo:
     from landed.webhooks.todo import Todo
 
-    return Todo(db.ledger_context.on(conn), devices)
+    return Todo(db.app_context.on(conn), devices)
 
 
 def _find(db: OpenedDatabase | None, devices: DeviceQueues, subject: str | None) -> list[Json]:
@@ -303,7 +303,7 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> Answer:
         if contract is None:
             raise ActionRejectedError("This version of Landed cannot read the effect's contract.")
         result = effect_actions.reconcile(
-            db.ledger_context.on(conn),
+            db.app_context.on(conn),
             replace(action, reason=action.reason or "requested a lookup"),
             effect_actions.EffectToChange(effect.effect_id, contract, Delays()),
         )

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from sqlalchemy import Connection, Engine
 
     from landed.app import Landed
-    from landed.effects.database.session import LedgerContext
+    from landed.effects.database.session import AppContext
     from landed.effects.declaring.registry import Registry
     from landed.shared.ids import AggregateKey
     from landed.webhooks.operations.actions import Action, ActionResult
@@ -151,7 +151,7 @@ class OpenedDatabase(NamedTuple):
     """An opened database. ``app`` is ``None`` if it was named by its URL."""
 
     engine: Engine
-    ledger_context: LedgerContext
+    app_context: AppContext
     app: Landed | None
 
     def transact(self, work: Callable[[Connection], T], *, is_durable: bool = True) -> T:
@@ -168,7 +168,7 @@ class OpenedDatabase(NamedTuple):
 
     def act(self, act: Callable[..., T], *arguments: Any, **named: Any) -> T:
         """Call an operator's action in a transaction of its own."""
-        return self.transact(lambda conn: act(self.ledger_context.on(conn), *arguments, **named))
+        return self.transact(lambda conn: act(self.app_context.on(conn), *arguments, **named))
 
     @property
     def registry(self) -> Registry:
@@ -231,17 +231,17 @@ def opened(database: str | None, app: str | None = None) -> Iterator[OpenedDatab
         StorageError: It cannot be reached.
     """
     from landed.effects.database.metadata import digest_key
-    from landed.effects.database.session import LedgerContext
+    from landed.effects.database.session import AppContext
     from landed.shared.digest_key import load_digest_key
 
     with connected(database, app) as (engine, loaded):
         refuse_missing(engine)
         name = _name_of(engine)
         if loaded is None:
-            context = LedgerContext(name, load_digest_key(None) or digest_key(engine))
+            context = AppContext(name, load_digest_key(None) or digest_key(engine))
         else:
             loaded.runtime.open(auto_migrate=False)
-            context = loaded.runtime.ledger_context
+            context = loaded.runtime.app_context
         yield OpenedDatabase(engine, context, loaded)
 
 

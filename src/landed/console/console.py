@@ -162,7 +162,7 @@ class Console:
         runtime = self._runtime
 
         def work(conn: Connection) -> Json:
-            db = runtime.ledger_context.on(conn)
+            db = runtime.app_context.on(conn)
             return decide(db, runtime.registry, id, press, self._devices)
 
         try:
@@ -179,7 +179,7 @@ class Console:
         await asyncio.to_thread(self._runtime.prepare)
         runtime = self._runtime
         context = RunContext(
-            engine=runtime.engine, ledger_context=runtime.ledger_context, registry=runtime.registry
+            engine=runtime.engine, app_context=runtime.app_context, registry=runtime.registry
         )
         action = Action(action_id=uuid5(id, f"{who}/{key}"), actor=who, reason=why)
         try:
@@ -200,7 +200,7 @@ class Console:
         action = Action(action_id=uuid4(), actor=who, reason="on the page")
 
         def note(conn: Connection) -> None:
-            db = runtime.ledger_context.on(conn)
+            db = runtime.app_context.on(conn)
             told = stories(db, at(conn))
             note_stories(db, action, {story.id: story.kind for story in told.values()})
 

@@ -14,7 +14,7 @@ from uuid import UUID
 
 from sqlalchemy import Connection, Row, select, update
 
-from landed.effects.database.session import LedgerConnection, transact
+from landed.effects.database.session import AppConnection, transact
 from landed.effects.database.tables import (
     attempts,
     effect_causes,
@@ -98,7 +98,7 @@ class Events:
             if ids is not None:
                 newest = newest.where(receipts.c.receipt_id.in_(ids))
             rows = conn.execute(newest.order_by(receipts.c.received_at.desc()).limit(SHOWN)).all()
-            told = _stories(self._runtime.ledger_context.on(conn), rows)
+            told = _stories(self._runtime.app_context.on(conn), rows)
             return [self._event(row, told[row.receipt_id]) for row in rows]
 
         return await self._transact(work)
@@ -153,7 +153,7 @@ class Events:
         if first is None:
             return 404, {"title": "there is no such event"}
 
-        context = self._runtime.ledger_context
+        context = self._runtime.app_context
 
         def work(conn: Connection) -> None:
             mine = [first.receipt_id, *_caused(conn, [first.receipt_id])]
@@ -219,7 +219,7 @@ class Events:
             "state": state,
             "says": says,
             "payload": None if source is None else _document(source, row.body),
-            "story": format_timeline(told.lines, self._runtime.ledger_context.now_us()),
+            "story": format_timeline(told.lines, self._runtime.app_context.now_us()),
             "error": told.failure,
         }
 
@@ -229,7 +229,7 @@ class Events:
         return await asyncio.to_thread(transact, engine, work, is_durable=False)
 
 
-def _stories(db: LedgerConnection, rows: Sequence[Row[Any]]) -> Mapping[UUID, _Told]:
+def _stories(db: AppConnection, rows: Sequence[Row[Any]]) -> Mapping[UUID, _Told]:
     """Return each event's state, and its timeline merged with those of the effects that it caused."""
     conn = db.conn
     told = {row.receipt_id: _Told() for row in rows}

@@ -17,7 +17,7 @@ from typing import Any, Concatenate, Final, Generic, ParamSpec, TypeVar, Unpack,
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.declaring.findings import Found, InProgress, NotFound, Tombstoned
 from landed.effects.declaring.functions import Arguments, Taken, delay, taken, uses_parameter
 from landed.effects.declaring.limits import LimitOptions
@@ -365,7 +365,7 @@ class Effect(Task[Result], Generic[P]):
             )
         return asyncio.run(self.now(*args, **kwargs))
 
-    def _find(self, key: str, db: LedgerConnection) -> Result | None:
+    def _find(self, key: str, db: AppConnection) -> Result | None:
         found = view_by_key(db, self.recipient, self.name, key)
         return None if found is None else self.result(found)
 

@@ -24,7 +24,7 @@ from typing import (
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.declaring.cron import CronSchedule
 from landed.effects.declaring.functions import Arguments, Taken, delay, taken
 from landed.effects.declaring.limits import LimitOptions
@@ -138,7 +138,7 @@ class Task(ABC, Generic[S]):
     def _reschedule(self, tx: Tx, key: str, after: timedelta) -> bool: ...
 
     @abstractmethod
-    def _find(self, key: str, db: LedgerConnection) -> S | None: ...
+    def _find(self, key: str, db: AppConnection) -> S | None: ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -260,7 +260,7 @@ class Job(Task[JobStatus], Generic[P]):
             key = key.astimezone(UTC)
         return super()._stored_key(key)
 
-    def _find(self, key: str, db: LedgerConnection) -> JobStatus | None:
+    def _find(self, key: str, db: AppConnection) -> JobStatus | None:
         row = outbox.find(db.conn, destination=f"handler:{self.name}", message_id=key)
         if row is None:
             return None

@@ -28,11 +28,11 @@ from landed.effects.database.engines import (
     use_running_loop,
     watch_errors,
 )
-from landed.effects.database.ledger_database import LedgerDatabase
+from landed.effects.database.ledger_database import WorkerDatabase
 from landed.effects.database.migrations import migrate
 from landed.effects.database.session import (
-    LedgerConnection,
-    LedgerContext,
+    AppConnection,
+    AppContext,
     close_engine,
     open_engine,
     read,
@@ -103,13 +103,13 @@ class Runtime:
         """Callbacks that fill the registry. They are deferred because decorators add to a feature later."""
         self.secrets: dict[object, Secrets] = {}
         """By the object that needs them."""
-        self.on_open: list[Callable[[LedgerConnection, Registry], None]] = []
+        self.on_open: list[Callable[[AppConnection, Registry], None]] = []
         """Callbacks that ``open`` runs in one transaction."""
-        self.on_prepare: list[Callable[[LedgerConnection, Registry], None]] = []
+        self.on_prepare: list[Callable[[AppConnection, Registry], None]] = []
         """Callbacks that ``prepare`` runs in one transaction. Operator commands skip them."""
         self.run_queue: Callable[[str], Awaitable[object]] | None = None
         """Set by tests that have no background worker. Runs the due work of the named queue."""
-        self.borrowed: LedgerDatabase | None = None
+        self.borrowed: WorkerDatabase | None = None
         """A test's connection, which replaces the pool. See ``borrow``."""
         self.has_secrets = False
         self._worker_engine = worker_engine
@@ -155,10 +155,10 @@ class Runtime:
         return derive_engine(self._worker_engine, is_dedicated=True)
 
     @cached_property
-    def ledger_context(self) -> LedgerContext:
+    def app_context(self) -> AppContext:
         """The application's name, digest key and clock."""
         key = load_digest_key(None) or metadata.digest_key(self.engine)
-        return LedgerContext(self.name, key, self.clock)
+        return AppContext(self.name, key, self.clock)
 
     def load_secrets(self, environ: Mapping[str, str], *, is_sending: bool = True) -> None:
         """Load the secrets of all sources, and those of APIs and outboxes if this process sends.
@@ -197,11 +197,9 @@ class Runtime:
         with self._closing_on_error():
             if auto_migrate:
                 migrate(engine)
-            metadata.prepare(engine, self.ledger_context, auto_migrate=False)
+            metadata.prepare(engine, self.app_context, auto_migrate=False)
             transact(engine, partial(self._run_callbacks, self.on_open))
-            behind_us = transact(
-                engine, lambda conn: stored_time.resume(self.ledger_context.on(conn))
-            )
+            behind_us = transact(engine, lambda conn: stored_time.resume(self.app_context.on(conn)))
         for warning in self.registry.warnings:
             self.note("app.warned", {"message": warning})
         if behind_us > CLOCK_BEHIND_US:
@@ -240,10 +238,10 @@ class Runtime:
             close_engine(self.engine)
 
     @contextmanager
-    def borrow(self, database: LedgerDatabase) -> Iterator[None]:
+    def borrow(self, database: WorkerDatabase) -> Iterator[None]:
         """Run on a test's connection within the block, with a new registry that the test may patch."""
         self._reset()
-        self.borrowed, self.ledger_context = database, database.context
+        self.borrowed, self.app_context = database, database.context
         try:
             self.registry.freeze()
             yield
@@ -253,14 +251,14 @@ class Runtime:
 
     def _reset(self) -> None:
         self._is_open = self._is_prepared = False
-        for name in ("registry", "engine", "ledger_context"):
+        for name in ("registry", "engine", "app_context"):
             vars(self).pop(name, None)
 
     def _run_callbacks(
-        self, callbacks: list[Callable[[LedgerConnection, Registry], None]], conn: Connection
+        self, callbacks: list[Callable[[AppConnection, Registry], None]], conn: Connection
     ) -> None:
         for callback in callbacks:
-            callback(self.ledger_context.on(conn), self.registry)
+            callback(self.app_context.on(conn), self.registry)
 
     @contextmanager
     def _closing_on_error(self) -> Iterator[None]:
@@ -294,7 +292,7 @@ class Runtime:
         conn = session.connection()
         refuse_autocommit(conn)
         event.listen(session, "after_commit", lambda _: self.notify(), once=True)
-        return self._begin(self.ledger_context.on(conn), "local", session)
+        return self._begin(self.app_context.on(conn), "local", session)
 
     async def transact(self, work: Callable[[Tx], R], *, cause: str) -> R:
         """Run ``work`` in a new transaction, commit it, and wake the workers."""
@@ -303,24 +301,24 @@ class Runtime:
 
         def run() -> R:
             self.prepare()
-            context = self.ledger_context
+            context = self.app_context
             return transact(self.engine, lambda conn: work(self._begin(context.on(conn), cause)))
 
         result = await self.off_loop(run)
         self.notify()
         return result
 
-    async def query(self, work: Callable[[LedgerConnection], R]) -> R:
+    async def query(self, work: Callable[[AppConnection], R]) -> R:
         """Read committed data in a new transaction."""
         if self.borrowed is not None:
-            return await self.borrowed.read(lambda conn: work(self.ledger_context.on(conn)))
+            return await self.borrowed.read(lambda conn: work(self.app_context.on(conn)))
         return await self.off_loop(partial(self.query_sync, work))
 
-    def query_sync(self, work: Callable[[LedgerConnection], R]) -> R:
+    def query_sync(self, work: Callable[[AppConnection], R]) -> R:
         """Run ``query`` without an event loop."""
         self.prepare()
         run = self.borrowed.transact_blocking if self.borrowed else partial(read, self.engine)
-        return run(lambda conn: work(self.ledger_context.on(conn)))
+        return run(lambda conn: work(self.app_context.on(conn)))
 
     async def off_loop(self, function: Callable[[], R]) -> R:
         """Run blocking database work on a thread. Its connections may use this event loop."""
@@ -328,7 +326,7 @@ class Runtime:
             use_running_loop(engine)
         return await asyncio.to_thread(function)
 
-    def _begin(self, db: LedgerConnection, cause: str, session: Session | None = None) -> Tx:
+    def _begin(self, db: AppConnection, cause: str, session: Session | None = None) -> Tx:
         caused_by = Cause(kind=cause, id=str(db.context.new_id()))
         return Tx(db, cause=caused_by, session=session)
 

@@ -23,8 +23,8 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 
 from landed.app import Landed
 from landed.effects.database import metadata, migrations
-from landed.effects.database.ledger_database import LedgerDatabase
-from landed.effects.database.session import DATABASE_CLOCK, LedgerConnection, LedgerContext
+from landed.effects.database.ledger_database import WorkerDatabase
+from landed.effects.database.session import DATABASE_CLOCK, AppConnection, AppContext
 from landed.effects.database.tables import schedule
 from landed.effects.database.tables.sending import DIGEST_KEY
 from landed.effects.effect import Effect
@@ -206,7 +206,7 @@ class Harness:
             if agent.name != ALERT_QUEUE and not isinstance(agent, ReplayAgent)
         ]
 
-    def _create_tables(self, conn: Connection) -> LedgerContext:
+    def _create_tables(self, conn: Connection) -> AppContext:
         migrations.migrate_within(conn, migrations.CORE)
         # Python's SQLite driver begins a transaction at the first write. An earlier savepoint would commit.
         conn.execute(delete(schedule).where(false()))
@@ -214,7 +214,7 @@ class Harness:
         assert key is not None, "created with the tables"
         return _SimulatedContext(self._landed.name, key.encode(), self._clock)
 
-    def _register(self, db: LedgerConnection) -> None:
+    def _register(self, db: AppConnection) -> None:
         contracts.register_all(db, self._registry)
         subscriptions.register(db.conn, self._registry.subscriptions)
 
@@ -237,7 +237,7 @@ class Harness:
                     return rounds > 0
         raise AssertionError(f"The application still creates work after {_ROUNDS_MAX} rounds.")
 
-    def _next_us(self, end_us: int, step_us: int, db: LedgerConnection) -> int:
+    def _next_us(self, end_us: int, step_us: int, db: AppConnection) -> int:
         """Return the next time at which something may become due."""
         now_us = self._clock.us
         ready = select(func.min(schedule.c.ready_at)).where(schedule.c.queue != ALERT_QUEUE)
@@ -324,17 +324,17 @@ class _Clock:
         return statement.replace(str(DATABASE_CLOCK), f"{self.read_us()}::bigint"), parameters
 
 
-class _SimulatedContext(LedgerContext):
+class _SimulatedContext(AppContext):
     def now_us(self) -> int:
         return cast("_Clock", self.clock).read_us()
 
 
-class _SavepointDatabase(LedgerDatabase):
+class _SavepointDatabase(WorkerDatabase):
     """Runs each of the worker's transactions as a savepoint on the test's connection."""
 
     runs_inline = True
 
-    def __init__(self, conn: AsyncConnection | Connection, context: LedgerContext) -> None:
+    def __init__(self, conn: AsyncConnection | Connection, context: AppContext) -> None:
         super().__init__(_sync(conn).engine, context)
         self._conn = conn
         self._lock = asyncio.Lock()
@@ -348,9 +348,7 @@ class _SavepointDatabase(LedgerDatabase):
         with conn.begin_nested():
             return work(conn)
 
-    async def transact(
-        self, work: Callable[[LedgerConnection], R], *, is_durable: bool = True
-    ) -> R:
+    async def transact(self, work: Callable[[AppConnection], R], *, is_durable: bool = True) -> R:
         del is_durable
 
         def run(_: Connection) -> R:

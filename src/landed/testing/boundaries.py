@@ -27,7 +27,7 @@ from sqlalchemy.engine.default import DefaultDialect
 
 import landed as package
 from landed.app import Landed
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import outbox
 from landed.testing.crash import Crash
 from landed.testing.network import is_database_port, watch_network
@@ -284,7 +284,7 @@ async def _close(landed: Landed) -> None:
         await _call(lambda engine: engine.dispose(), landed.runtime.sessions.kw["bind"])
 
 
-def _unfinished(db: LedgerConnection) -> str | None:
+def _unfinished(db: AppConnection) -> str | None:
     """Describe a handler, job or ``done`` function that never committed, if there is one."""
     row = db.conn.execute(
         select(outbox.c.destination, outbox.c.last_error).where(

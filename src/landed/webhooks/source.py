@@ -492,7 +492,7 @@ class Intake:
             if self._app is None:
                 receiver = Receiver(
                     runtime.engine,
-                    runtime.ledger_context,
+                    runtime.app_context,
                     runtime.registry,
                     note=runtime.note,
                     is_grouping=is_grouping,

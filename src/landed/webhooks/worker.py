@@ -10,7 +10,7 @@ import os
 import socket
 from collections.abc import Iterable, Sequence
 
-from landed.effects.database.ledger_database import LedgerDatabase
+from landed.effects.database.ledger_database import WorkerDatabase
 from landed.effects.publishing import publishers
 from landed.effects.queue.agent import GRACE_S, Agent, WorkerRun, run
 from landed.effects.queue.wakeup import Wakeup
@@ -45,12 +45,12 @@ def create_worker(
     borrowed = runtime.borrowed
     context = WorkerContext(
         engine=runtime.engine if borrowed is None else borrowed.engine,
-        ledger_context=runtime.ledger_context,
+        app_context=runtime.app_context,
         registry=runtime.registry,
         worker=f"{socket.gethostname()}/{os.getpid()}",
         note=runtime.note,
         chance=runtime.chance,
-        make_database=LedgerDatabase if borrowed is None else lambda *_: borrowed,
+        make_database=WorkerDatabase if borrowed is None else lambda *_: borrowed,
     )
     agents = agents_of(context, queues=queues, slots=concurrency)
     return Worker(agents, note=runtime.note, grace_s=grace_s, wake_up=runtime.wakeup)
@@ -97,7 +97,7 @@ def agents_of(
         rate_limiter = RateLimiter(
             recipient,
             worker_context.registry.recipients[recipient],
-            clock=worker_context.ledger_context.clock,
+            clock=worker_context.app_context.clock,
             chance=worker_context.chance,
             worker_settings=worker_context.worker_settings,
             note=worker_context.note,

@@ -98,7 +98,7 @@ class Cards(Program):
 
     def assert_consistent(self) -> None:
         with self.db.engine.connect() as conn:
-            assert invariants.check(self.landed.runtime.ledger_context.on(conn)) == []
+            assert invariants.check(self.landed.runtime.app_context.on(conn)) == []
 
     def kill_at(self, point: str | None) -> None:
         def on_event(name, fields) -> None:

@@ -14,7 +14,7 @@ from sqlalchemy.exc import DBAPIError
 
 from landed.effects.database import metadata as meta
 from landed.effects.database import migrations
-from landed.effects.database.session import LedgerContext, open_engine
+from landed.effects.database.session import AppContext, open_engine
 from landed.effects.database.tables import metadata, quarantine
 from landed.idempotency import StoredResponse, create_tables, guard
 from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageError
@@ -22,7 +22,7 @@ from tests.both_databases import worker_lives
 from tests.support import forked
 from tests.support.lines import next_line
 
-CONTEXT = LedgerContext("tests", b"a key")
+CONTEXT = AppContext("tests", b"a key")
 
 
 @pytest.fixture(params=["sqlite", "postgres"])
@@ -63,10 +63,10 @@ def test_replicas_that_start_together_all_become_ready(empty_url):
 _START = """
 import sys
 from landed.effects.database import metadata as meta
-from landed.effects.database.session import LedgerContext, open_engine
+from landed.effects.database.session import AppContext, open_engine
 sys.stdout.write("ready\\n"); sys.stdout.flush()
 sys.stdin.readline()
-meta.prepare(open_engine(sys.argv[1]), LedgerContext("tests", b"a key"))
+meta.prepare(open_engine(sys.argv[1]), AppContext("tests", b"a key"))
 """
 
 
@@ -104,7 +104,7 @@ def test_a_database_of_a_newer_version_is_refused(ledger_db):
         lambda conn: conn.execute(insert(migrations.applied).values(tables="core", version=99))
     )
     with pytest.raises(IncompatibleStorageError, match="newer release"):
-        meta.prepare(ledger_db.engine, ledger_db.ledger_context)
+        meta.prepare(ledger_db.engine, ledger_db.app_context)
 
 
 def test_a_database_that_has_tables_goes_through_the_steps_it_lacks(empty_url):
@@ -173,14 +173,12 @@ def test_a_missing_right_is_named_with_its_table_and_what_to_grant(ledger_db):
 
 def test_another_ledger_name_refuses_to_start(ledger_db):
     with pytest.raises(ConfigurationError, match="belongs to the application 'tests'"):
-        meta.prepare(
-            ledger_db.engine, LedgerContext("renamed", ledger_db.ledger_context.digest_key)
-        )
+        meta.prepare(ledger_db.engine, AppContext("renamed", ledger_db.app_context.digest_key))
 
 
 def test_another_digest_key_refuses_to_start(ledger_db):
     with pytest.raises(ConfigurationError, match="digest key"):
-        meta.prepare(ledger_db.engine, LedgerContext("tests", b"lost and made anew"))
+        meta.prepare(ledger_db.engine, AppContext("tests", b"lost and made anew"))
 
 
 @pytest.mark.parametrize(
@@ -194,7 +192,7 @@ def test_another_digest_key_refuses_to_start(ledger_db):
     ],
 )
 def test_what_a_quarantine_recorded_cannot_be_changed_by_raw_sql(ledger_db, column, value):
-    receipt = ledger_db.ledger_context.new_id()
+    receipt = ledger_db.app_context.new_id()
     ledger_db.transact(
         lambda conn: conn.execute(
             insert(quarantine).values(
@@ -209,7 +207,7 @@ def test_what_a_quarantine_recorded_cannot_be_changed_by_raw_sql(ledger_db, colu
 
 
 def test_a_quarantined_payload_may_be_erased_and_a_decision_written(ledger_db):
-    receipt = ledger_db.ledger_context.new_id()
+    receipt = ledger_db.app_context.new_id()
     with ledger_db.engine.begin() as conn:
         conn.execute(
             insert(quarantine).values(

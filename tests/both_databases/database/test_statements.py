@@ -54,7 +54,7 @@ class Counted:
 
     def __init__(self, db):
         self.db = db
-        self.ledger_context = db.ledger_context
+        self.app_context = db.app_context
         self.seen: dict[str, tuple[int, int]] = {}
 
     def path(self, name, *works):
@@ -77,7 +77,7 @@ def test_every_path_takes_the_statements_that_the_table_states(ledger_db):
 
 
 def _receive(c):
-    keep = lambda *arrivals: lambda conn: receipts.keep(c.ledger_context.on(conn), arrivals)  # noqa: E731
+    keep = lambda *arrivals: lambda conn: receipts.keep(c.app_context.on(conn), arrivals)  # noqa: E731
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
     c.path("new event, one handler", keep(*(worker_lives.arrival(f"e{n}") for n in range(5))))
     c.path(
@@ -93,20 +93,18 @@ def _receive(c):
 def _handle(c):
     def handling(intent):
         claim = c.do(
-            lambda conn: schedule.claim(
-                c.ledger_context.on(conn), queue="handle", owner="w", limit=1
-            )
+            lambda conn: schedule.claim(c.app_context.on(conn), queue="handle", owner="w", limit=1)
         )
 
         def work(conn):
-            effects.request(c.ledger_context.on(conn), intent)
-            assert len(outbox.mark_done(c.ledger_context.on(conn), [claim[0].subject_id])) == 1
+            effects.request(c.app_context.on(conn), intent)
+            assert len(outbox.mark_done(c.app_context.on(conn), [claim[0].subject_id])) == 1
             assert schedule.finish(conn, claim) == 1
 
         return work
 
     order = effects.Ordered(domain="d", key="k", version=None, policy=OrderPolicy.STRICT)
-    c.do(lambda conn: metadata.installation(c.ledger_context.on(conn)))  # read once by a process
+    c.do(lambda conn: metadata.installation(c.app_context.on(conn)))  # read once by a process
     c.path("handling with one effect", handling(worker_lives.intent("plain")))
     c.path(
         "handling with one ordered effect", handling(worker_lives.intent("ordered", order=order))
@@ -126,22 +124,16 @@ def _handle(c):
         )
         for n in range(5)
     ]
-    c.do(lambda conn: outbox.add(c.ledger_context.on(conn), messages))
+    c.do(lambda conn: outbox.add(c.app_context.on(conn), messages))
     held = []
 
     def take(conn):
-        held.extend(
-            schedule.claim(c.ledger_context.on(conn), queue="publish:d", owner="w", limit=9)
-        )
+        held.extend(schedule.claim(c.app_context.on(conn), queue="publish:d", owner="w", limit=9))
         assert len(outbox.rows(conn, [claim.subject_id for claim in held])) == 5
 
     def hand_on(conn):
         assert (
-            len(
-                outbox.mark_done(
-                    c.ledger_context.on(conn), [h.subject_id for h in held], proof="ack"
-                )
-            )
+            len(outbox.mark_done(c.app_context.on(conn), [h.subject_id for h in held], proof="ack"))
             == 5
         )
         schedule.finish(conn, held)
@@ -151,29 +143,27 @@ def _handle(c):
 
 def _attempt(c):
     def asked(key):
-        made = c.do(
-            lambda conn: effects.request(c.ledger_context.on(conn), worker_lives.intent(key))
-        )
+        made = c.do(lambda conn: effects.request(c.app_context.on(conn), worker_lives.intent(key)))
         return c.do(lambda conn: worker_lives.seen(conn, made.effect_id))
 
     def begun(effect):
         return c.do(
             lambda conn: beginning.begin(
-                c.ledger_context.on(conn), effect, worker_lives.REPLAYS, worker="w"
+                c.app_context.on(conn), effect, worker_lives.REPLAYS, worker="w"
             )
         )
 
     def end(key, answer, delays=worker_lives.DELAYS):
         effect = begun(asked(key)).effect
         return lambda conn: ending.end(
-            c.ledger_context.on(conn), effect, worker_lives.REPLAYS, answer, delays=delays
+            c.app_context.on(conn), effect, worker_lives.REPLAYS, answer, delays=delays
         )
 
     first = asked("first")
     c.path(
         "attempt begins",
         lambda conn: beginning.begin(
-            c.ledger_context.on(conn), first, worker_lives.REPLAYS, worker="w"
+            c.app_context.on(conn), first, worker_lives.REPLAYS, worker="w"
         ),
     )
     success = Success(b"ok", "r", "200")
@@ -186,14 +176,14 @@ def _attempt(c):
     c.path(
         "rescued",
         lambda conn: ending.abandon(
-            c.ledger_context.on(conn), open_one, worker_lives.REPLAYS, delays=worker_lives.DELAYS
+            c.app_context.on(conn), open_one, worker_lives.REPLAYS, delays=worker_lives.DELAYS
         ),
     )
 
     def lookup(key, answer):
-        doubted = c.do(lambda conn: worker_lives.doubted(c.ledger_context.on(conn), key))
+        doubted = c.do(lambda conn: worker_lives.doubted(c.app_context.on(conn), key))
         return lambda conn: reconcile.record_lookup(
-            c.ledger_context.on(conn),
+            c.app_context.on(conn),
             doubted,
             worker_lives.REPLAYS,
             answer,
@@ -321,26 +311,24 @@ _WALKS = re.compile(
 AGES_US = 10**17
 """Longer than any row has been there."""
 _TIMED = {
-    "claim": lambda ledger_context: (
-        lambda conn: schedule.claim(ledger_context.on(conn), queue="handle", owner="w", limit=10)
+    "claim": lambda app_context: (
+        lambda conn: schedule.claim(app_context.on(conn), queue="handle", owner="w", limit=10)
     ),
-    "begin": lambda ledger_context: (
+    "begin": lambda app_context: (
         lambda conn: beginning.begin(
-            ledger_context.on(conn),
-            effect_view.view_by_key(
-                ledger_context.on(conn), worker_lives.RECIPIENT, "collect", "t"
-            ),
+            app_context.on(conn),
+            effect_view.view_by_key(app_context.on(conn), worker_lives.RECIPIENT, "collect", "t"),
             worker_lives.REPLAYS,
             worker="w",
         )
     ),
-    "several": lambda ledger_context: lambda conn: _send_several(ledger_context.on(conn)),
-    "supersede": lambda ledger_context: (
+    "several": lambda app_context: lambda conn: _send_several(app_context.on(conn)),
+    "supersede": lambda app_context: (
         lambda conn: settle.after_move(
-            ledger_context.on(conn),
+            app_context.on(conn),
             structs.replace(
                 effect_view.view_by_key(
-                    ledger_context.on(conn), worker_lives.RECIPIENT, "collect", "t"
+                    app_context.on(conn), worker_lives.RECIPIENT, "collect", "t"
                 ),
                 order_policy=OrderPolicy.LATEST_WINS.value,
             ),
@@ -349,23 +337,21 @@ _TIMED = {
             delays=worker_lives.DELAYS,
         )
     ),
-    "overdue": lambda ledger_context: (
-        lambda conn: ending.overdue(ledger_context.on(conn), limit=10)
+    "overdue": lambda app_context: lambda conn: ending.overdue(app_context.on(conn), limit=10),
+    "settle receipts": lambda app_context: (
+        lambda conn: retention.settle_receipts(app_context.on(conn))
     ),
-    "settle receipts": lambda ledger_context: (
-        lambda conn: retention.settle_receipts(ledger_context.on(conn))
-    ),
-    "erase": lambda ledger_context: (
+    "erase": lambda app_context: (
         lambda conn: retention.erase_due(
-            ledger_context.on(conn),
+            app_context.on(conn),
             retention.RetentionPolicy(
                 payload_us=1, receipts_us={"shop": 1}, effects_us={"acme": 1}
             ),
         )
     ),
-    "nothing to erase": lambda ledger_context: (
+    "nothing to erase": lambda app_context: (
         lambda conn: retention.erase_due(
-            ledger_context.on(conn),
+            app_context.on(conn),
             retention.RetentionPolicy(
                 payload_us=AGES_US,
                 receipts_us={"shop": AGES_US, "bank": 1},
@@ -373,11 +359,11 @@ _TIMED = {
             ),
         )
     ),
-    "deadlines": lambda ledger_context: lambda conn: _look_at_time(ledger_context.on(conn)),
-    "versions": lambda ledger_context: lambda conn: _look_at_versions(ledger_context.on(conn)),
-    "quarantine": lambda ledger_context: quarantine.open_events,
-    "evidence": lambda ledger_context: (
-        lambda conn: evidence.proof_of(conn, _doubted(ledger_context.on(conn)), ("paid",))
+    "deadlines": lambda app_context: lambda conn: _look_at_time(app_context.on(conn)),
+    "versions": lambda app_context: lambda conn: _look_at_versions(app_context.on(conn)),
+    "quarantine": lambda app_context: quarantine.open_events,
+    "evidence": lambda app_context: (
+        lambda conn: evidence.proof_of(conn, _doubted(app_context.on(conn)), ("paid",))
     ),
 }
 
@@ -412,22 +398,22 @@ def _doubted(db):
 
 
 def walks(db, rows, *, level="2"):
-    ledger_context = db.ledger_context
+    app_context = db.app_context
 
     def some(conn):
-        receipts.keep(ledger_context.on(conn), [worker_lives.arrival(f"e{n}") for n in range(20)])
-        worker_lives.doubted(ledger_context.on(conn), "d")
+        receipts.keep(app_context.on(conn), [worker_lives.arrival(f"e{n}") for n in range(20)])
+        worker_lives.doubted(app_context.on(conn), "d")
         order = effects.Ordered(domain="d", key="k", version=10**7, policy=OrderPolicy.STRICT)
-        asked = effects.request(ledger_context.on(conn), worker_lives.intent("s", order=order))
-        worker_lives.begun(ledger_context.on(conn), asked.effect_id)
-        worker_lives.confirmed(ledger_context.on(conn), "c")
+        asked = effects.request(app_context.on(conn), worker_lives.intent("s", order=order))
+        worker_lives.begun(app_context.on(conn), asked.effect_id)
+        worker_lives.confirmed(app_context.on(conn), "c")
         later = replace(order, version=10**7 + 1)
-        effects.request(ledger_context.on(conn), worker_lives.intent("t", order=later))
+        effects.request(app_context.on(conn), worker_lives.intent("t", order=later))
 
     db.transact(some)
     fill(db, rows, level=level)
     return {
-        name: [plan for plan in plans(db, timed(ledger_context)) if _WALKS.search(plan)]
+        name: [plan for plan in plans(db, timed(app_context)) if _WALKS.search(plan)]
         for name, timed in _TIMED.items()
     }
 
@@ -449,7 +435,7 @@ def test_nor_do_they_take_a_step_for_each_row_of_an_index(ledger_db, has_statist
         with ledger_db.engine.connect() as conn:
             driver = conn.connection.driver_connection
             driver.set_progress_handler(partial(steps.update, {name: 10}), 10)
-            _TIMED[name](ledger_db.ledger_context)(conn)
+            _TIMED[name](ledger_db.app_context)(conn)
             driver.set_progress_handler(None, 0)
     assert steps.keys() == _TIMED.keys() - {"erase"}
     assert {name: count for name, count in steps.items() if count > 2 * rows} == {}
@@ -459,7 +445,7 @@ def test_nor_do_they_take_a_step_for_each_row_of_an_index(ledger_db, has_statist
 @pytest.mark.parametrize("name", ["begin", "supersede"])
 def test_older_versions_are_looked_for_in_the_index_of_what_is_open(ledger_db, name):
     walks(ledger_db, 10)
-    found = "\n".join(plans(ledger_db, _TIMED[name](ledger_db.ledger_context)))
+    found = "\n".join(plans(ledger_db, _TIMED[name](ledger_db.app_context)))
     assert "effects_open_order" in found, found
 
 
@@ -467,7 +453,7 @@ def test_older_versions_are_looked_for_in_the_index_of_what_is_open(ledger_db, n
 def test_effects_are_found_by_their_ids_though_the_statistics_are_of_a_young_database(ledger_db):
     """Guards against a program that ran ANALYZE on its first day, and gets slower ever since."""
     walks(ledger_db, 20)
-    found = plans(ledger_db, _TIMED["several"](ledger_db.ledger_context))
+    found = plans(ledger_db, _TIMED["several"](ledger_db.app_context))
     assert [
         plan
         for plan in found
@@ -481,7 +467,7 @@ def test_what_an_event_caused_is_found_among_many_messages_that_have_no_cause(le
     with ledger_db.engine.begin() as conn:
         conn.execute(update(outbox_rows).values(cause_id=None))
         conn.exec_driver_sql("ANALYZE")
-    (plan,) = plans(ledger_db, _TIMED["settle receipts"](ledger_db.ledger_context))
+    (plan,) = plans(ledger_db, _TIMED["settle receipts"](ledger_db.app_context))
     assert "outbox_cause" in plan
 
 
@@ -500,7 +486,7 @@ def test_a_sqlite_engine_that_loses_commits_is_rejected(ledger_db, level):
         connection.execute(f"PRAGMA synchronous = {level}")
 
     with pytest.raises(ConfigurationError, match="may lose acknowledged commits"):
-        metadata.prepare(engine, ledger_db.ledger_context)
+        metadata.prepare(engine, ledger_db.app_context)
     engine.dispose()
 
 
@@ -513,7 +499,7 @@ def test_a_postgres_without_fsync_is_rejected(ledger_db):
             conn.exec_driver_sql("SELECT pg_reload_conf()")
             _until(conn, "fsync", "off")
             with pytest.raises(ConfigurationError, match="fsync=off"):
-                metadata.prepare(ledger_db.open(), ledger_db.ledger_context)
+                metadata.prepare(ledger_db.open(), ledger_db.app_context)
         finally:
             conn.exec_driver_sql("ALTER SYSTEM RESET fsync")
             conn.exec_driver_sql("SELECT pg_reload_conf()")

@@ -60,7 +60,7 @@ def life(folder: Path, host: Host, told: list[Any] | None = None) -> Iterator[An
 
 def receive(runtime: Any) -> None:
     given = arrival("e1", b'{"id":"i1","cents":1}', handlers=(f"shop.bill/{TYPE}",))
-    transact(runtime.engine, lambda conn: receipts.keep(runtime.ledger_context.on(conn), [given]))
+    transact(runtime.engine, lambda conn: receipts.keep(runtime.app_context.on(conn), [given]))
 
 
 def claim(runtime: Any, owner: str) -> int:
@@ -68,7 +68,7 @@ def claim(runtime: Any, owner: str) -> int:
         transact(
             runtime.engine,
             lambda conn: schedule.claim(
-                runtime.ledger_context.on(conn),
+                runtime.app_context.on(conn),
                 queue=HANDLE_QUEUE,
                 owner=owner,
                 limit=9,
@@ -106,15 +106,13 @@ def test_time_goes_on_from_the_newest_record_and_the_jump_is_told(tmp_path: Path
             case "receipt":
                 receive(first)
             case "beat":
-                transact(
-                    first.engine, lambda conn: receiving_time.beat(first.ledger_context.on(conn))
-                )
+                transact(first.engine, lambda conn: receiving_time.beat(first.app_context.on(conn)))
             case _:
-                transact(first.engine, lambda conn: stored_time.keep(first.ledger_context.on(conn)))
-        before_us = first.ledger_context.now_us()
+                transact(first.engine, lambda conn: stored_time.keep(first.app_context.on(conn)))
+        before_us = first.app_context.now_us()
     told: list[Any] = []
     with life(tmp_path, Host(off_ms=-HOUR_MS), told) as second:
-        assert second.ledger_context.now_us() >= before_us - 1000, "ids tell milliseconds"
+        assert second.app_context.now_us() >= before_us - 1000, "ids tell milliseconds"
         (behind,) = [fields for name, fields in told if name == "app.clock_behind"]
         assert 3595 < behind["seconds"] < 3605
 
@@ -123,10 +121,10 @@ async def test_workers_write_down_what_time_it_is(tmp_path: Path):
     host = Host(off_ms=HOUR_MS)
     with life(tmp_path, host) as first:
         await create_worker(first, queues=["housekeeping"]).run_until_idle()
-        before_us = first.ledger_context.now_us()
+        before_us = first.app_context.now_us()
         transact(first.engine, lambda conn: conn.execute(delete(ingest_clock)))
     with life(tmp_path, Host()) as second:
-        assert second.ledger_context.now_us() >= before_us
+        assert second.app_context.now_us() >= before_us
 
 
 def test_nothing_is_told_of_a_clock_that_is_right(tmp_path: Path):
@@ -144,9 +142,9 @@ async def test_a_signed_time_is_judged_by_the_hosts_clock_and_not_by_one_that_wa
     with life(tmp_path, Host(off_ms=HOUR_MS)) as first:
         receive(first)
     with life(tmp_path, Host()) as second:
-        assert second.ledger_context.now_us() > second.ledger_context.wall_us() + 3_000_000_000
+        assert second.app_context.now_us() > second.app_context.wall_us() + 3_000_000_000
         headers, body = StandardWebhooks(whsec()).sign(TYPE, {}, "e2")
-        receiver = Receiver(second.engine, second.ledger_context, second.registry)
+        receiver = Receiver(second.engine, second.app_context, second.registry)
         taken = await receiver.receive(
             "shop", {name.lower(): [value] for name, value in headers.items()}, body
         )

@@ -68,13 +68,13 @@ async def test_one_that_may_not_be_begun_hinders_no_other(ledger_db):
                 effect_rows.update().where(effect_rows.c.effect_id == effect_id).values(**values)
             )
             ledger_db.transact(lambda conn, change=change: conn.execute(change))
-        ledger_context = acme.worker_context.ledger_context
+        app_context = acme.worker_context.app_context
         ledger_db.transact(
-            lambda conn: worker_lives.begun(ledger_context.on(conn), taken, acme.contract)
+            lambda conn: worker_lives.begun(app_context.on(conn), taken, acme.contract)
         )
         begun = ledger_db.transact(
             lambda conn: beginning.begin_all(
-                ledger_context.on(conn), [(effect, acme.contract) for effect in read], worker="w1"
+                app_context.on(conn), [(effect, acme.contract) for effect in read], worker="w1"
             )
         )
         kinds = [type(one).__name__ for one in begun]

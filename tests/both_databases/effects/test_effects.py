@@ -9,7 +9,7 @@ from msgspec import structs
 from sqlalchemy import select, text, update
 from sqlalchemy.exc import DBAPIError
 
-from landed.effects.database.session import LedgerContext, as_retry, is_retryable, transact
+from landed.effects.database.session import AppContext, as_retry, is_retryable, transact
 from landed.effects.database.tables import effect_causes, order_heads
 from landed.effects.database.tables import effects as effect_rows
 from landed.effects.database.tables import outbox as outbox_rows
@@ -79,21 +79,21 @@ def test_spellings_of_one_payload_are_one_effect_and_large_integers_are_exact(le
 
 
 def test_a_revision_waits_until_the_one_before_can_act_no_more(ledger_db):
-    ledger_context = ledger_db.ledger_context
-    before = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_context.on(conn), "rev/1"))
+    app_context = ledger_db.app_context
+    before = ledger_db.transact(lambda conn: worker_lives.doubted(app_context.on(conn), "rev/1"))
     revision = worker_lives.intent("rev/2", {"cents": 900})
     with pytest.raises(EffectInProgressError):
         ledger_db.transact(
-            lambda conn: effects.revise(ledger_context.on(conn), before.effect_id, revision)
+            lambda conn: effects.revise(app_context.on(conn), before.effect_id, revision)
         )
     refused = ledger_db.transact(
         lambda conn: worker_lives.attempted(
-            ledger_context.on(conn), before.effect_id, RefusedByRecipient(b"no", "402")
+            app_context.on(conn), before.effect_id, RefusedByRecipient(b"no", "402")
         )
     )
     assert refused.state is EffectState.REFUSED
     made = ledger_db.transact(
-        lambda conn: effects.revise(ledger_context.on(conn), before.effect_id, revision)
+        lambda conn: effects.revise(app_context.on(conn), before.effect_id, revision)
     )
     with ledger_db.engine.connect() as conn:
         old, new = (
@@ -108,7 +108,7 @@ def test_a_revision_waits_until_the_one_before_can_act_no_more(ledger_db):
 
 def test_keys_come_from_the_meaning_and_the_database_alone(ledger_db):
     ours = ask(ledger_db, "invoice/1")
-    elsewhere = LedgerContext("another name", ledger_db.ledger_context.digest_key)
+    elsewhere = AppContext("another name", ledger_db.app_context.digest_key)
     again = ledger_db.transact(
         lambda conn: effects.request(elsewhere.on(conn), worker_lives.intent("invoice/1"))
     )
@@ -127,20 +127,16 @@ def test_a_rolled_back_transaction_leaves_nothing_at_all(ledger_db):
 
 
 def test_a_rolled_back_savepoint_takes_its_effects_and_numbers_with_it(ledger_db):
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     with ledger_db.engine.begin() as conn:
         one = outbox.next_seq(conn, domain="d", key="k")
-        kept = effects.request(
-            ledger_context.on(conn), worker_lives.intent("kept", order=ordered())
-        )
+        kept = effects.request(app_context.on(conn), worker_lives.intent("kept", order=ordered()))
         inner = conn.begin_nested()
         outbox.next_seq(conn, domain="d", key="k")
-        effects.request(ledger_context.on(conn), worker_lives.intent("gone", order=ordered()))
+        effects.request(app_context.on(conn), worker_lives.intent("gone", order=ordered()))
         inner.rollback()
         two = outbox.next_seq(conn, domain="d", key="k")
-        after = effects.request(
-            ledger_context.on(conn), worker_lives.intent("after", order=ordered())
-        )
+        after = effects.request(app_context.on(conn), worker_lives.intent("after", order=ordered()))
     with ledger_db.engine.connect() as conn:
         keys = conn.execute(select(effect_rows.c.effect_key)).scalars().all()
         versions = [worker_lives.seen(conn, e.effect_id).version for e in (kept, after)]
@@ -170,13 +166,13 @@ def test_an_old_decision_is_recorded_as_behind_the_head(ledger_db):
 
 
 def test_a_newer_strict_effect_begins_only_after_the_older_is_settled(ledger_db):
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     old = ask(ledger_db, "old", order=ordered())
     new = ask(ledger_db, "new", order=ordered())
 
     def begin(conn):
         return beginning.begin(
-            ledger_context.on(conn),
+            app_context.on(conn),
             worker_lives.seen(conn, new.effect_id),
             worker_lives.REPLAYS,
             worker="w",
@@ -185,27 +181,25 @@ def test_a_newer_strict_effect_begins_only_after_the_older_is_settled(ledger_db)
     assert isinstance(ledger_db.transact(begin), beginning.AttemptNotBegun)
     ledger_db.transact(
         lambda conn: worker_lives.attempted(
-            ledger_context.on(conn), old.effect_id, Success(b"", None, "200")
+            app_context.on(conn), old.effect_id, Success(b"", None, "200")
         )
     )
     assert isinstance(ledger_db.transact(begin), beginning.BegunAttempt)
 
 
 def test_what_is_newest_at_one_recipient_says_nothing_at_another(ledger_db):
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
 
     def _asked(recipient, version):
         intent = worker_lives.intent(recipient, order=ordered(version, OrderPolicy.LATEST_WINS))
         intent = structs.replace(intent, recipient=recipient)
         return ledger_db.transact(
-            lambda conn: effects.request(ledger_context.on(conn), intent)
+            lambda conn: effects.request(app_context.on(conn), intent)
         ).effect_id
 
     older, newer = _asked("elsewhere", 1), _asked(worker_lives.RECIPIENT, 2)
     ledger_db.transact(
-        lambda conn: worker_lives.attempted(
-            ledger_context.on(conn), newer, Success(b"", None, "200")
-        )
+        lambda conn: worker_lives.attempted(app_context.on(conn), newer, Success(b"", None, "200"))
     )
     with ledger_db.engine.connect() as conn:
         assert worker_lives.seen(conn, older).state is EffectState.PENDING
@@ -213,18 +207,18 @@ def test_what_is_newest_at_one_recipient_says_nothing_at_another(ledger_db):
 
 
 def test_latest_wins_cancels_older_ones_never_begun_and_asks_about_the_others(ledger_db):
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     asked = [
         ask(ledger_db, f"v{n}", order=ordered(n, OrderPolicy.LATEST_WINS)) for n in range(1, 6)
     ]
     ledger_db.transact(
         lambda conn: worker_lives.attempted(
-            ledger_context.on(conn), asked[1].effect_id, Ambiguous("reset")
+            app_context.on(conn), asked[1].effect_id, Ambiguous("reset")
         )
     )
     ledger_db.transact(
         lambda conn: worker_lives.attempted(
-            ledger_context.on(conn), asked[4].effect_id, Success(b"", None, "200")
+            app_context.on(conn), asked[4].effect_id, Success(b"", None, "200")
         )
     )
     with ledger_db.engine.connect() as conn:
@@ -275,16 +269,16 @@ def test_many_transactions_that_ask_for_one_new_key_share_one_row(ledger_db):
 def test_two_user_transactions_that_ask_for_one_key_at_once(ledger_db, level):
     """The second waits for the first; under the stricter levels it must run again."""
     engine = ledger_db.open().execution_options(isolation_level=level)
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     with engine.connect() as first, engine.connect() as second:
         with first.begin() as one:
             second_begun = second.begin()
             second.execute(select(effect_rows.c.state))
-            made = effects.request(ledger_context.on(first), worker_lives.intent("k"))
+            made = effects.request(app_context.on(first), worker_lives.intent("k"))
 
             def ask_second():
                 try:
-                    requested = effects.request(ledger_context.on(second), worker_lives.intent("k"))
+                    requested = effects.request(app_context.on(second), worker_lives.intent("k"))
                     second_begun.commit()
                 except DBAPIError as e:
                     second_begun.rollback()
@@ -303,7 +297,7 @@ def test_two_user_transactions_that_ask_for_one_key_at_once(ledger_db, level):
         assert is_retryable(result)
         assert as_retry(result).__cause__ is result
         with second.begin():
-            again = effects.request(ledger_context.on(second), worker_lives.intent("k"))
+            again = effects.request(app_context.on(second), worker_lives.intent("k"))
     assert (again.effect_id, again.is_created) == (made.effect_id, False)
 
 
@@ -313,11 +307,11 @@ def test_who_asks_whether_it_is_overtaken_waits_for_a_newer_version_that_begins(
 
     On SQLite there is one writer, so nobody asks meanwhile.
     """
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     older, newer = (
         ledger_db.transact(
             lambda conn, version=version: effects.request(
-                ledger_context.on(conn), worker_lives.intent(f"k{version}", order=ordered(version))
+                app_context.on(conn), worker_lives.intent(f"k{version}", order=ordered(version))
             )
         ).effect_id
         for version in (1, 2)
@@ -359,7 +353,7 @@ def _wait_for_a_lock(db, *, unless=lambda: False) -> None:
 
 
 def test_of_two_workers_that_hold_one_effect_only_one_begins(ledger_db):
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     asked = ask(ledger_db, "k")
     with ledger_db.engine.connect() as conn:
         effect = worker_lives.seen(conn, asked.effect_id)
@@ -369,7 +363,7 @@ def test_of_two_workers_that_hold_one_effect_only_one_begins(ledger_db):
             lambda engine=engine: transact(
                 engine,
                 lambda conn: beginning.begin(
-                    ledger_context.on(conn), effect, worker_lives.REPLAYS, worker="w"
+                    app_context.on(conn), effect, worker_lives.REPLAYS, worker="w"
                 ),
             )
             for engine in engines
@@ -380,18 +374,18 @@ def test_of_two_workers_that_hold_one_effect_only_one_begins(ledger_db):
 
 @pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
 def test_effects_of_one_transaction_become_due_together_at_commit(ledger_db):
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     other = ledger_db.open()
     queue = effects.effect_queue(worker_lives.RECIPIENT)
     with ledger_db.engine.begin() as conn:
-        effects.request(ledger_context.on(conn), worker_lives.intent("a"))
-        effects.request(ledger_context.on(conn), worker_lives.intent("b"))
+        effects.request(app_context.on(conn), worker_lives.intent("a"))
+        effects.request(app_context.on(conn), worker_lives.intent("b"))
         seen = transact(
-            other, lambda c: schedule.claim(ledger_context.on(c), queue=queue, owner="w", limit=9)
+            other, lambda c: schedule.claim(app_context.on(c), queue=queue, owner="w", limit=9)
         )
         assert seen == []
     claimed = transact(
-        other, lambda c: schedule.claim(ledger_context.on(c), queue=queue, owner="w", limit=9)
+        other, lambda c: schedule.claim(app_context.on(c), queue=queue, owner="w", limit=9)
     )
     assert len(claimed) == 2
 

@@ -387,9 +387,9 @@ async def test_a_workers_own_clock_moves_neither_leases_nor_due_times(ledger_db,
         def claim(db):
             return schedule.claim(db, queue=queue, owner="w", limit=5, lease_us=60_000_000)
 
-        ledger_context = acme.worker_context.ledger_context
-        assert len(ledger_db.transact(lambda conn: claim(ledger_context.on(conn)))) == 1
-        assert ledger_db.transact(lambda conn: claim(ledger_context.on(conn))) == []
+        app_context = acme.worker_context.app_context
+        assert len(ledger_db.transact(lambda conn: claim(app_context.on(conn)))) == 1
+        assert ledger_db.transact(lambda conn: claim(app_context.on(conn))) == []
         assert ledger_db.transact(lambda conn: claim(ledger_db.on(conn))) == []
 
 
@@ -415,9 +415,7 @@ async def test_a_recipient_that_hangs_keeps_no_other_queue_waiting(ledger_db, du
         await _until(lambda: _sending(ledger_db) == 4)
         intent = structs.replace(worker_lives.intent("q", contract=contract), recipient="quick")
         effect_id = ledger_db.transact(
-            lambda conn: (
-                effects.request(acme.worker_context.ledger_context.on(conn), intent).effect_id
-            )
+            lambda conn: effects.request(acme.worker_context.app_context.on(conn), intent).effect_id
         )
         await _until(lambda: acme.see(effect_id).state is EffectState.CONFIRMED)
         assert _sending(ledger_db) == 4, "the one that hangs has its own slots, and no more"
@@ -506,7 +504,7 @@ async def test_a_stopped_queue_is_not_worked_on(ledger_db):
             name = effect_queue(worker_lives.RECIPIENT)
             ledger_db.transact(
                 lambda conn: queues.stop(
-                    acme.worker_context.ledger_context.on(conn), name, by="ann", why="incident"
+                    acme.worker_context.app_context.on(conn), name, by="ann", why="incident"
                 )
             )
             assert await acme.executor.run_once() == 0
@@ -520,7 +518,7 @@ async def test_the_rescuer_leaves_alone_what_is_not_overdue_or_was_closed_meanwh
         effect_id = acme.ask("k1")
         begun = ledger_db.transact(
             lambda conn: worker_lives.begun(
-                acme.worker_context.ledger_context.on(conn), effect_id, acme.contract
+                acme.worker_context.app_context.on(conn), effect_id, acme.contract
             )
         )
         assert await acme.rescuer.run_once() == 0
@@ -529,7 +527,7 @@ async def test_the_rescuer_leaves_alone_what_is_not_overdue_or_was_closed_meanwh
         stale = acme.see(effect_id)
         ledger_db.transact(
             lambda conn: ending.end(
-                acme.worker_context.ledger_context.on(conn),
+                acme.worker_context.app_context.on(conn),
                 begun.effect,
                 acme.contract,
                 NotSent("refused"),
@@ -539,7 +537,7 @@ async def test_the_rescuer_leaves_alone_what_is_not_overdue_or_was_closed_meanwh
         before = acme.see(effect_id)
         rescued = ledger_db.transact(
             lambda conn: ending.abandon(
-                acme.worker_context.ledger_context.on(conn),
+                acme.worker_context.app_context.on(conn),
                 stale,
                 acme.contract,
                 delays=worker_lives.DELAYS,
@@ -556,7 +554,7 @@ async def test_the_rescuer_looks_again_before_it_closes_an_attempt(ledger_db, mo
         effect_id = acme.ask("k1")
         ledger_db.transact(
             lambda conn: worker_lives.begun(
-                acme.worker_context.ledger_context.on(conn), effect_id, acme.contract
+                acme.worker_context.app_context.on(conn), effect_id, acme.contract
             )
         )
         monkeypatch.setattr(ending, "overdue", lambda *_args, **_more: [effect_id])

@@ -87,7 +87,7 @@ def test_killed_after_its_commit_an_act_is_repeated_and_is_one_act(ledger_db: Le
     action_id = uuid4()
     given = (kept.receipt_id, action_id)
     assert cut_short.cut_short(cut_short.release, ledger_db.url, *given, at=AFTER)
-    again = cut_short.release(ledger_db.engine, ledger_db.ledger_context, *given)
+    again = cut_short.release(ledger_db.engine, ledger_db.app_context, *given)
     assert again.is_repeat
     assert again.after["decision"] == "released"
     assert count(ledger_db, action_rows) == 1
@@ -117,7 +117,7 @@ def test_killed_at_any_statement_an_erasure_took_the_whole_batch_or_nothing(ledg
         assert (levels(), count(ledger_db, erasure_reports)) == ({0}, 0)
     assert statement > 6, "there were statements to be killed at"
     assert (levels(), count(ledger_db, erasure_reports)) == ({1}, 1)
-    cut_short.erase(ledger_db.engine, ledger_db.ledger_context, policy)
+    cut_short.erase(ledger_db.engine, ledger_db.app_context, policy)
     assert (levels(), count(ledger_db, erasure_reports)) == ({1}, 1), "again is harmless"
     assert is_whole(ledger_db)
     again = ledger_db.transact(
@@ -171,8 +171,8 @@ def test_killed_at_any_statement_a_migration_is_whole_or_absent(empty: str):
     assert statement > 30, "there were statements to be killed at"
     with engine.connect() as conn:
         assert migrations.version(conn) == migrations.CORE.newest
-    ledger_context = cut_short.LedgerContext(LEDGER, DIGEST_KEY)
-    prepare(engine, ledger_context)
+    app_context = cut_short.AppContext(LEDGER, DIGEST_KEY)
+    prepare(engine, app_context)
     with engine.connect() as conn:
-        assert invariants.check(ledger_context.on(conn)) == []
+        assert invariants.check(app_context.on(conn)) == []
     engine.dispose()

@@ -18,20 +18,20 @@ async def test_a_late_success_that_meets_the_begin_of_another_attempt_is_not_los
     ledger_db, monkeypatch
 ):
     async with workers.acme(ledger_db) as acme:
-        ledger_context, contract = acme.worker_context.ledger_context, acme.contract
+        app_context, contract = acme.worker_context.app_context, acme.contract
         effect_id = acme.ask("k")
 
         def begin(worker):
             return ledger_db.transact(
                 lambda c: beginning.begin(
-                    ledger_context.on(c), view(c, effect_id), contract, worker=worker
+                    app_context.on(c), view(c, effect_id), contract, worker=worker
                 )
             )
 
         def end(effect, answer, **which):
             return ledger_db.transact(
                 lambda c: ending.end(
-                    ledger_context.on(c),
+                    app_context.on(c),
                     effect,
                     contract,
                     answer,
@@ -44,7 +44,7 @@ async def test_a_late_success_that_meets_the_begin_of_another_attempt_is_not_los
         acme.outdate(effect_id)
         assert ledger_db.transact(
             lambda c: ending.abandon(
-                ledger_context.on(c), view(c, effect_id), contract, delays=worker_lives.DELAYS
+                app_context.on(c), view(c, effect_id), contract, delays=worker_lives.DELAYS
             )
         )
         assert acme.see(effect_id).state is EffectState.UNKNOWN

@@ -41,11 +41,11 @@ from tests.both_databases import worker_lives
     ],
 )
 def test_the_answer_to_a_first_attempt_decides_the_state(ledger_db, answer, state, reason, doubt):
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
 
     def work(conn):
-        asked = effects.request(ledger_context.on(conn), worker_lives.intent("invoice/1"))
-        return worker_lives.attempted(ledger_context.on(conn), asked.effect_id, answer)
+        asked = effects.request(app_context.on(conn), worker_lives.intent("invoice/1"))
+        return worker_lives.attempted(app_context.on(conn), asked.effect_id, answer)
 
     effect = ledger_db.transact(work)
     assert (effect.state, effect.reason, effect.doubt_from) == (state, reason, doubt)
@@ -53,34 +53,34 @@ def test_the_answer_to_a_first_attempt_decides_the_state(ledger_db, answer, stat
 
 
 def test_smoke_of_claims_and_receipts(ledger_db):
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     taken = ledger_db.transact(
         lambda conn: receipts.keep(
-            ledger_context.on(conn), [worker_lives.arrival("e1"), worker_lives.arrival("e2")]
+            app_context.on(conn), [worker_lives.arrival("e1"), worker_lives.arrival("e2")]
         )
     )
     assert [type(t).__name__ for t in taken] == ["KeptReceipt", "KeptReceipt"]
     again = ledger_db.transact(
         lambda conn: receipts.keep(
-            ledger_context.on(conn), [worker_lives.arrival("e1"), worker_lives.arrival("e2", b"{}")]
+            app_context.on(conn), [worker_lives.arrival("e1"), worker_lives.arrival("e2", b"{}")]
         )
     )
     assert [type(t).__name__ for t in again] == ["SeenBefore", "Conflicting"]
     claims = ledger_db.transact(
-        lambda conn: schedule.claim(ledger_context.on(conn), queue="handle", owner="w", limit=10)
+        lambda conn: schedule.claim(app_context.on(conn), queue="handle", owner="w", limit=10)
     )
     assert len(claims) == 2
     rows = ledger_db.transact(lambda conn: outbox.rows(conn, [c.subject_id for c in claims]))
     assert {row.kind for row in rows} == {"handle"}
-    assert ledger_db.transact(lambda conn: schedule.renew(ledger_context.on(conn), claims[:1]))
+    assert ledger_db.transact(lambda conn: schedule.renew(app_context.on(conn), claims[:1]))
     assert ledger_db.transact(
-        lambda conn: schedule.rearm(ledger_context.on(conn), claims[0], delay_us=0)
+        lambda conn: schedule.rearm(app_context.on(conn), claims[0], delay_us=0)
     )
     assert ledger_db.transact(lambda conn: schedule.finish(conn, claims)) == 1
-    effect = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_context.on(conn), "k"))
+    effect = ledger_db.transact(lambda conn: worker_lives.doubted(app_context.on(conn), "k"))
     asked = ledger_db.transact(
         lambda conn: reconcile.record_lookup(
-            ledger_context.on(conn),
+            app_context.on(conn),
             effect,
             worker_lives.REPLAYS,
             Present(b"ok"),
@@ -89,4 +89,4 @@ def test_smoke_of_claims_and_receipts(ledger_db):
         )
     )
     assert asked.state is EffectState.CONFIRMED
-    assert ledger_db.transact(lambda conn: ending.overdue(ledger_context.on(conn), limit=5)) == []
+    assert ledger_db.transact(lambda conn: ending.overdue(app_context.on(conn), limit=5)) == []

@@ -26,7 +26,7 @@ def story(db, id):
 
 
 def in_state(db, state):
-    ledger_context = db.ledger_context
+    app_context = db.app_context
     answers = {
         EffectState.RETRY: NotSent("refused"),
         EffectState.ACCEPTED: Accepted("r", "202"),
@@ -36,18 +36,18 @@ def in_state(db, state):
     }
 
     def work(conn):
-        contracts.register(ledger_context.on(conn), worker_lives.RECIPIENT, worker_lives.REPLAYS)
-        asked = effects.request(ledger_context.on(conn), worker_lives.intent("k"))
+        contracts.register(app_context.on(conn), worker_lives.RECIPIENT, worker_lives.REPLAYS)
+        asked = effects.request(app_context.on(conn), worker_lives.intent("k"))
         if state in answers:
             # Not due again while the test looks, however slow the machine.
             later = settle.Delays(retry_us=60_000_000, question_us=60_000_000)
             answer = answers[state]
-            worker_lives.attempted(ledger_context.on(conn), asked.effect_id, answer, delays=later)
+            worker_lives.attempted(app_context.on(conn), asked.effect_id, answer, delays=later)
         elif state is EffectState.SENDING:
-            worker_lives.begun(ledger_context.on(conn), asked.effect_id)
+            worker_lives.begun(app_context.on(conn), asked.effect_id)
         elif state is EffectState.CANCELLED:
             effect_actions.cancel(
-                ledger_context.on(conn),
+                app_context.on(conn),
                 actions.Action(action_id=uuid4(), actor="ann", reason="not wanted"),
                 effect_actions.EffectToChange(
                     asked.effect_id, worker_lives.REPLAYS, worker_lives.DELAYS
@@ -87,16 +87,16 @@ def test_an_effect_says_why_it_stands_there_and_what_comes_next(ledger_db, state
 
 
 def test_a_receipt_tells_of_its_quarantine_and_what_came_of_it(ledger_db):
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
 
     def work(conn):
-        kept = receipts.keep(
-            ledger_context.on(conn), [worker_lives.arrival("e", disposition=aside)]
-        )[0]
-        plain = receipts.keep(ledger_context.on(conn), [worker_lives.arrival("p")])[0]
+        kept = receipts.keep(app_context.on(conn), [worker_lives.arrival("e", disposition=aside)])[
+            0
+        ]
+        plain = receipts.keep(app_context.on(conn), [worker_lives.arrival("p")])[0]
         cause = Cause(kind="receipt", id=str(plain.receipt_id))
-        asked = effects.request(ledger_context.on(conn), worker_lives.intent("k", cause=cause))
+        asked = effects.request(app_context.on(conn), worker_lives.intent("k", cause=cause))
         return kept.receipt_id, plain.receipt_id, asked.effect_id
 
     first, second, effect_id = ledger_db.transact(work)
@@ -146,17 +146,17 @@ def broken(db):
     ],
 )
 def test_each_breach_is_noticed(ledger_db, rule, damage):
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
 
     def fill(conn):
         receipts.keep(
-            ledger_context.on(conn),
+            app_context.on(conn),
             [worker_lives.arrival("e"), worker_lives.arrival("q", disposition=aside)],
         )
-        worker_lives.doubted(ledger_context.on(conn), "d")
-        worker_lives.confirmed(ledger_context.on(conn), "c")
-        effects.request(ledger_context.on(conn), worker_lives.intent("p"))
+        worker_lives.doubted(app_context.on(conn), "d")
+        worker_lives.confirmed(app_context.on(conn), "c")
+        effects.request(app_context.on(conn), worker_lives.intent("p"))
 
     ledger_db.transact(fill)
     assert broken(ledger_db) == set()

@@ -68,7 +68,7 @@ def agent_of(landed: Landed, queue: str, *, note: Any = None, clock: Any = None)
     if note is not None:
         landed.runtime.note = note
     if clock is not None:
-        object.__setattr__(landed.runtime.ledger_context, "clock", clock)
+        object.__setattr__(landed.runtime.app_context, "clock", clock)
     (agent,) = landed.worker(queues=[queue]).agents
     return agent
 

@@ -91,7 +91,7 @@ async def test_with_neither_key_nor_lookup_it_stays_unknown_and_a_person_is_aske
                 # As a rebuilt schedule would: due again.
                 ledger_db.transact(
                     lambda conn: schedule.move(
-                        acme.worker_context.ledger_context.on(conn),
+                        acme.worker_context.app_context.on(conn),
                         kind="effect",
                         subject_id=effect_id,
                         queue="reconcile:acme",
@@ -261,7 +261,7 @@ async def test_a_late_success_confirms_what_was_rescued(ledger_db):
             effect_id = acme.ask("k1")
             begun = ledger_db.transact(
                 lambda conn: worker_lives.begun(
-                    acme.worker_context.ledger_context.on(conn), effect_id, acme.contract
+                    acme.worker_context.app_context.on(conn), effect_id, acme.contract
                 )
             )
             acme.outdate(effect_id)
@@ -270,7 +270,7 @@ async def test_a_late_success_confirms_what_was_rescued(ledger_db):
             far.act(str(begun.effect.idempotency_key), "", "", begun.effect.payload)
             ended = ledger_db.transact(
                 lambda conn: ending.end(
-                    acme.worker_context.ledger_context.on(conn),
+                    acme.worker_context.app_context.on(conn),
                     begun.effect,
                     acme.contract,
                     Success(b"ok", None, "200"),
@@ -333,7 +333,7 @@ async def test_an_event_proves_only_the_type_of_effect_that_it_is_about(ledger_d
                 type="refund.succeeded", handlers=(),
             )  # fmt: skip
             ledger_db.transact(
-                lambda conn: receipts.keep(acme.worker_context.ledger_context.on(conn), [event])
+                lambda conn: receipts.keep(acme.worker_context.app_context.on(conn), [event])
             )
             far.hides = True
             await acme.reconciler.run_once()
@@ -371,7 +371,7 @@ async def test_an_event_about_one_refund_does_not_settle_another_of_the_order(
                 type="refund.succeeded", handlers=(),
             )  # fmt: skip
             ledger_db.transact(
-                lambda conn: receipts.keep(acme.worker_context.ledger_context.on(conn), [arrival])
+                lambda conn: receipts.keep(acme.worker_context.app_context.on(conn), [arrival])
             )
             far.hides = True
             for _ in range(2):
@@ -406,7 +406,7 @@ async def test_an_event_settles_a_doubt_at_once_however_many_others_came(ledger_
                 for number in range(77, 300)
             ]  # fmt: skip
             ledger_db.transact(
-                lambda conn: receipts.keep(acme.worker_context.ledger_context.on(conn), arrivals)
+                lambda conn: receipts.keep(acme.worker_context.app_context.on(conn), arrivals)
             )
             await acme.reconciler.run_once()
             assert acme.see(effect_id).state is EffectState.CONFIRMED
@@ -434,7 +434,7 @@ async def test_an_event_of_the_recipient_settles_a_doubt_without_a_call(ledger_d
                 )
                 ledger_db.transact(
                     lambda conn, arrival=arrival: receipts.keep(
-                        acme.worker_context.ledger_context.on(conn), [arrival]
+                        acme.worker_context.app_context.on(conn), [arrival]
                     )
                 )
             far.hides = True
@@ -502,13 +502,13 @@ async def test_a_cancel_in_doubt_seals_and_the_seal_says_what_it_was(ledger_db, 
             await acme.executor.run_once()
             case = effect_actions.EffectToChange(effect_id, acme.contract, worker_lives.DELAYS)
             action = Action(
-                action_id=acme.worker_context.ledger_context.new_id(),
+                action_id=acme.worker_context.app_context.new_id(),
                 actor="ann",
                 reason="the customer called",
             )
             ledger_db.transact(
                 lambda conn: effect_actions.cancel(
-                    acme.worker_context.ledger_context.on(conn), action, case
+                    acme.worker_context.app_context.on(conn), action, case
                 )
             )
             await acme.reconciler.run_once()
@@ -544,7 +544,7 @@ async def test_a_stopped_recipient_is_asked_and_not_sent_to(ledger_db):
             queue = effect_queue(worker_lives.RECIPIENT)
             ledger_db.transact(
                 lambda conn: stopped_queues.stop(
-                    acme.worker_context.ledger_context.on(conn), queue, by="ann", why="incident"
+                    acme.worker_context.app_context.on(conn), queue, by="ann", why="incident"
                 )
             )
             await acme.reconciler.run_once()
@@ -836,12 +836,12 @@ async def test_a_recipient_that_is_left_alone_pauses_the_runs(ledger_db):
     worker_settings = replace(workers.QUICK, breaker_after=2, breaker_s=60.0, breaker_max_s=60.0)
     plan = runs.RunPlan(kind=runs.BACKFILL, label="old", namespace="shop", source="file")
     async with workers.acme(ledger_db, worker_settings=worker_settings) as acme:
-        ledger_context = acme.worker_context.ledger_context
+        app_context = acme.worker_context.app_context
 
         def begin(conn):
-            run_id = runs.create(ledger_context.on(conn), plan, by="bob", why="an outage")
-            runs.approve(ledger_context.on(conn), run_id, by="ann", plan_digest=plan.digest())
-            runs.start(ledger_context.on(conn), run_id)
+            run_id = runs.create(app_context.on(conn), plan, by="bob", why="an outage")
+            runs.approve(app_context.on(conn), run_id, by="ann", plan_digest=plan.digest())
+            runs.start(app_context.on(conn), run_id)
             return run_id
 
         run_id = ledger_db.transact(begin)

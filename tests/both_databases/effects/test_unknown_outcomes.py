@@ -406,31 +406,31 @@ def test_a_question_answered_after_the_effect_was_settled_changes_nothing(ledger
 
 
 def test_a_lease_that_ran_out_is_another_workers_and_its_old_holder_finishes_nothing(ledger_db):
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     ask(ledger_db)
 
     def claim(owner, lease_us):
         return ledger_db.transact(
             lambda conn: schedule.claim(
-                ledger_context.on(conn), queue=QUEUE, owner=owner, limit=5, lease_us=lease_us
+                app_context.on(conn), queue=QUEUE, owner=owner, limit=5, lease_us=lease_us
             )
         )
 
     (old,) = claim("old", -1)
     (new,) = claim("new", 60_000_000)
     assert claim("third", 60_000_000) == []
-    assert not ledger_db.transact(lambda conn: schedule.renew(ledger_context.on(conn), [old]))
+    assert not ledger_db.transact(lambda conn: schedule.renew(app_context.on(conn), [old]))
     assert not ledger_db.transact(
-        lambda conn: schedule.rearm(ledger_context.on(conn), old, delay_us=0)
+        lambda conn: schedule.rearm(app_context.on(conn), old, delay_us=0)
     )
     assert ledger_db.transact(lambda conn: schedule.finish(conn, [old])) == 0
     assert queues(ledger_db) == [QUEUE]
     assert ledger_db.transact(lambda conn: schedule.finish(conn, [new])) == 1
-    ledger_db.transact(lambda conn: rebuild.rebuild_schedule(ledger_context.on(conn)))
+    ledger_db.transact(lambda conn: rebuild.rebuild_schedule(app_context.on(conn)))
 
 
 def test_claims_of_many_workers_never_overlap_and_keep_to_their_limit(ledger_db):
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     for n in range(40):
         ask(ledger_db, f"k{n}")
     engines = [ledger_db.open() for _ in range(4)]
@@ -438,9 +438,7 @@ def test_claims_of_many_workers_never_overlap_and_keep_to_their_limit(ledger_db)
         *(
             lambda engine=engine: transact(
                 engine,
-                lambda conn: schedule.claim(
-                    ledger_context.on(conn), queue=QUEUE, owner="w", limit=7
-                ),
+                lambda conn: schedule.claim(app_context.on(conn), queue=QUEUE, owner="w", limit=7),
             )
             for engine in engines
         )
@@ -452,20 +450,20 @@ def test_claims_of_many_workers_never_overlap_and_keep_to_their_limit(ledger_db)
 
 
 def test_an_emptied_schedule_is_rebuilt_from_what_remembers(ledger_db):
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
 
     def fill(conn):
         receipts.keep(
-            ledger_context.on(conn),
+            app_context.on(conn),
             [worker_lives.arrival("e1"), worker_lives.arrival("e2", order_key="s")],
         )
-        effects.request(ledger_context.on(conn), worker_lives.intent("pending"))
-        worker_lives.doubted(ledger_context.on(conn), "doubted")
-        worker_lives.confirmed(ledger_context.on(conn), "confirmed")
-        asked = effects.request(ledger_context.on(conn), worker_lives.intent("retry"))
-        worker_lives.attempted(ledger_context.on(conn), asked.effect_id, NotSent("refused"))
-        asked = effects.request(ledger_context.on(conn), worker_lives.intent("sending"))
-        worker_lives.begun(ledger_context.on(conn), asked.effect_id)
+        effects.request(app_context.on(conn), worker_lives.intent("pending"))
+        worker_lives.doubted(app_context.on(conn), "doubted")
+        worker_lives.confirmed(app_context.on(conn), "confirmed")
+        asked = effects.request(app_context.on(conn), worker_lives.intent("retry"))
+        worker_lives.attempted(app_context.on(conn), asked.effect_id, NotSent("refused"))
+        asked = effects.request(app_context.on(conn), worker_lives.intent("sending"))
+        worker_lives.begun(app_context.on(conn), asked.effect_id)
 
     ledger_db.transact(fill)
     columns = (
@@ -491,13 +489,13 @@ def test_an_emptied_schedule_is_rebuilt_from_what_remembers(ledger_db):
         before = rows(conn)
     ledger_db.transact(lambda conn: conn.execute(schedule_rows.delete()))
     with ledger_db.engine.connect() as conn:
-        broken = {b.rule for b in invariants.check(ledger_context.on(conn))}
+        broken = {b.rule for b in invariants.check(app_context.on(conn))}
     assert broken == {"E36"}
-    rebuilt = ledger_db.transact(lambda conn: rebuild.rebuild_schedule(ledger_context.on(conn)))
+    rebuilt = ledger_db.transact(lambda conn: rebuild.rebuild_schedule(app_context.on(conn)))
     with ledger_db.engine.connect() as conn:
         assert rows(conn) == before
     assert rebuilt.put == rebuilt.total == len(before) == 5
-    again = ledger_db.transact(lambda conn: rebuild.rebuild_schedule(ledger_context.on(conn)))
+    again = ledger_db.transact(lambda conn: rebuild.rebuild_schedule(app_context.on(conn)))
     assert (again.removed, again.put) == (0, 0)
 
 
@@ -522,11 +520,11 @@ def test_an_answer_about_an_earlier_attempt_does_not_move_a_later_one(ledger_db)
 
 @pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
 def test_a_claim_waits_for_no_other_claim(ledger_db):
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     for n in range(6):
         ask(ledger_db, f"k{n}")
     with ledger_db.engine.begin() as slow, ledger_db.engine.begin() as quick:
         quick.exec_driver_sql("SET LOCAL statement_timeout = '5s'")
-        first = schedule.claim(ledger_context.on(slow), queue=QUEUE, owner="slow", limit=3)
-        second = schedule.claim(ledger_context.on(quick), queue=QUEUE, owner="quick", limit=3)
+        first = schedule.claim(app_context.on(slow), queue=QUEUE, owner="slow", limit=3)
+        second = schedule.claim(app_context.on(quick), queue=QUEUE, owner="quick", limit=3)
     assert len({claim.work_id for claim in [*first, *second]}) == 6

@@ -107,7 +107,7 @@ async def run_worker(landed: Landed, *queues: str) -> int:
     runtime = landed.runtime
     context = WorkerContext(
         engine=runtime.engine,
-        ledger_context=runtime.ledger_context,
+        app_context=runtime.app_context,
         registry=runtime.registry,
         worker="w",
         note=runtime.note,

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import psutil
 
-from landed.effects.database.session import LedgerContext, open_engine
+from landed.effects.database.session import AppContext, open_engine
 from landed.testing import FaultyRecipient, crash_at
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.crash_child import _import_path, _processes
@@ -62,7 +62,7 @@ def killed(
 def _main(
     crash: tuple[str, int], dialect: str, url: str, port: int, bus: str, n: int, told: Connection
 ) -> None:
-    db = LedgerDb(dialect, url, LedgerContext(LEDGER, DIGEST_KEY), open_engine(url))
+    db = LedgerDb(dialect, url, AppContext(LEDGER, DIGEST_KEY), open_engine(url))
     asyncio.run(_live(crash, db, port, Path(bus), n, told))
 
 
@@ -118,7 +118,7 @@ def _sleeper(point: str, dialect: str, url: str, port: int, bus: str, terms: int
             os.kill(os.getpid(), signal.SIGSTOP)
 
     async def live() -> None:
-        db = LedgerDb(dialect, url, LedgerContext(LEDGER, DIGEST_KEY), open_engine(url))
+        db = LedgerDb(dialect, url, AppContext(LEDGER, DIGEST_KEY), open_engine(url))
         bank = FaultyRecipient()
         bank.port = port
         async with billing(db, bank, Path(bus), note=note) as service:

@@ -143,8 +143,8 @@ async def test_a_schedule_that_is_lost_with_the_process_costs_nothing(
     killed(point, ledger_db, bank, bus)
     ledger_db.transact(lambda conn: conn.execute(delete(schedule)))
     async with billing(ledger_db, bank, bus) as service:
-        ledger_context = service.landed.runtime.ledger_context
-        ledger_db.transact(lambda conn: rebuild.rebuild_schedule(ledger_context.on(conn)))
+        app_context = service.landed.runtime.app_context
+        ledger_db.transact(lambda conn: rebuild.rebuild_schedule(app_context.on(conn)))
         await service.recover()
         await is_done_once(service)
 

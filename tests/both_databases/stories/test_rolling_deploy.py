@@ -278,11 +278,11 @@ MUTATIONS = {
 
 @pytest.mark.long
 @pytest.mark.parametrize("mutation", MUTATIONS)
-async def test_a_broken_mechanism_is_detected(mutation, monkeypatch, ledger_context, tmp_path):
+async def test_a_broken_mechanism_is_detected(mutation, monkeypatch, app_context, tmp_path):
     async def roll_out_many() -> None:
         for seed in range(12):
             url = f"sqlite:///{tmp_path}/{seed}.db"
-            with closing(LedgerDb("sqlite", url, ledger_context, open_engine(url))) as db:
+            with closing(LedgerDb("sqlite", url, app_context, open_engine(url))) as db:
                 await roll_out(db, None, "rollback", seed)
 
     monkeypatch.setattr(*MUTATIONS[mutation])

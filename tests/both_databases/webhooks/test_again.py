@@ -58,9 +58,9 @@ async def test_handled_events_go_once_more_through_the_corrected_function_and_ch
         await program.work()
         assert (len(program.notes()), len(program.asked)) == (2, 2)
         ledger = program.landed.runtime
-        context = ledger.ledger_context
+        context = ledger.app_context
         run_context = RunContext(
-            engine=ledger.engine, ledger_context=context, registry=ledger.registry
+            engine=ledger.engine, app_context=context, registry=ledger.registry
         )
         selection = {"since_us": 0, "until_us": context.now_us() + 1000, "handler": "refunded"}
         plan = runs.RunPlan(

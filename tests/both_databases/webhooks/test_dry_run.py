@@ -50,7 +50,7 @@ async def test_a_dry_run_reports_effects_and_failures(ledger_db, driver, tmp_pat
         )
         ledger = app.landed.runtime
         context = RunContext(
-            engine=ledger.engine, ledger_context=ledger.ledger_context, registry=ledger.registry
+            engine=ledger.engine, app_context=ledger.app_context, registry=ledger.registry
         )
         plan = runs.RunPlan(
             kind="backfill",

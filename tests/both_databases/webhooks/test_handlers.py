@@ -155,7 +155,7 @@ def test_work_that_comes_up_again_after_its_commit_finds_the_done_mark(ledger_db
         with pytest.raises(Killed):
             work(made, note=killing("crash-8"))
         again = ScheduledWork("handle", OUTBOX, row_of(made).outbox_id)
-        made.db.transact(lambda conn: put(made.ledger_context.on(conn), [again]))
+        made.db.transact(lambda conn: put(made.app_context.on(conn), [again]))
         assert work(made) == 0
         with made.engine.connect() as conn:
             queues = list(conn.execute(select(schedule.c.queue)).scalars())
@@ -312,7 +312,7 @@ def test_a_failed_handler_waits_longer_each_time(ledger_db: LedgerDb):
         longest = []
         for _ in range(5):
             with made.engine.connect() as conn:
-                before = conn.execute(select(made.ledger_context.on(conn).now)).scalar_one()
+                before = conn.execute(select(made.app_context.on(conn).now)).scalar_one()
             work(made, settings=slow)
             with made.engine.connect() as conn:
                 ready = conn.execute(select(schedule.c.ready_at)).scalar_one()
@@ -606,9 +606,9 @@ def test_a_run_that_may_cause_no_more_effects_is_paused_and_its_item_kept(ledger
                 source="file",
                 ceilings=runs.Ceilings(effects=1),
             )
-            run_id = runs.create(made.ledger_context.on(conn), plan, by="ann", why="we were down")
-            runs.approve(made.ledger_context.on(conn), run_id, by="bob", plan_digest=plan.digest())
-            runs.start(made.ledger_context.on(conn), run_id)
+            run_id = runs.create(made.app_context.on(conn), plan, by="ann", why="we were down")
+            runs.approve(made.app_context.on(conn), run_id, by="bob", plan_digest=plan.digest())
+            runs.start(made.app_context.on(conn), run_id)
             return run_id
 
         run_id = made.db.transact(begin)
@@ -745,9 +745,9 @@ def test_a_lease_is_renewed_while_a_handler_runs_and_ends_with_its_worker(ledger
     def handler(event, _db):
         if ledger_db.is_postgres and not taken:
             taken.append(event)
-            deadline = made.ledger_context.clock.monotonic_ms() + 1000
+            deadline = made.app_context.clock.monotonic_ms() + 1000
             other = made.agent(owner="w2", settings=settings)
-            while made.ledger_context.clock.monotonic_ms() < deadline:
+            while made.app_context.clock.monotonic_ms() < deadline:
                 assert asyncio.run(other.take(100)) == []
 
     with shop(ledger_db, handler) as made:
@@ -756,7 +756,7 @@ def test_a_lease_is_renewed_while_a_handler_runs_and_ends_with_its_worker(ledger
         made.receive("i2")
         first, second = made.agent(settings=settings), made.agent(owner="w2", settings=settings)
         assert len(asyncio.run(first.take(9))) == 1, "and it is killed"
-        deadline = made.ledger_context.clock.monotonic_ms() + 20_000
+        deadline = made.app_context.clock.monotonic_ms() + 20_000
         while not (found := asyncio.run(second.take(9))):
-            assert made.ledger_context.clock.monotonic_ms() < deadline
+            assert made.app_context.clock.monotonic_ms() < deadline
         assert found[0].event.data.id == "i2"

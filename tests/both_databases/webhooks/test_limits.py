@@ -112,13 +112,13 @@ async def test_backoff_is_the_first_delay_and_doubles(ledger_db):
     async with LimitedApp(ledger_db, "job", lambda _: 1 / 0, backoff=timedelta(minutes=2)) as app:
         await app.trigger()
         for expected_s in (120, 240, 480, 600):
-            before_us = ledger_db.ledger_context.now_us()
+            before_us = ledger_db.app_context.now_us()
             await app.work()
             with ledger_db.engine.begin() as conn:
                 ready_us = conn.scalar(select(schedule.c.ready_at))
                 conn.execute(update(schedule).values(ready_at=1))
             assert ready_us - before_us >= expected_s * 1e6
-            assert ready_us - ledger_db.ledger_context.now_us() <= expected_s * 1.25e6
+            assert ready_us - ledger_db.app_context.now_us() <= expected_s * 1.25e6
 
 
 @pytest.mark.parametrize("is_async", [False, True])

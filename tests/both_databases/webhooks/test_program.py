@@ -185,7 +185,7 @@ async def test_what_is_to_be_done_after_a_while_waits_also_when_the_schedule_is_
         with program.sessions.begin() as db:
             remind.later(db, 7, after=timedelta(hours=1))
         ledger = program.landed.runtime
-        ledger_db.transact(lambda conn: rebuild_schedule(ledger.ledger_context.on(conn)))
+        ledger_db.transact(lambda conn: rebuild_schedule(ledger.app_context.on(conn)))
         await program.work()
         assert not program.asked
         ledger_db.transact(lambda conn: conn.execute(update(effects).values(not_before=1)))
@@ -220,7 +220,7 @@ async def test_a_job_is_done_once_in_the_programs_database_or_cancelled_for_good
             assert not expire.cancel(db, 4), "there is none"
             assert expire.later(db, 3, after=timedelta(hours=1)).state == "cancelled"
         ledger = program.landed.runtime
-        ledger_db.transact(lambda conn: rebuild_schedule(ledger.ledger_context.on(conn)))
+        ledger_db.transact(lambda conn: rebuild_schedule(ledger.app_context.on(conn)))
         await program.work()
         assert program.notes() == ["1 late"]
         ledger_db.transact(lambda conn: conn.execute(update(outbox).values(not_before=1)))

@@ -149,15 +149,13 @@ def test_many_deliveries_of_one_event_at_once_are_one_receipt(ledger_db):
 
 
 def test_handlings_with_a_serial_key_wait_for_each_other_in_receipt_order(ledger_db):
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     keep(ledger_db, *(worker_lives.arrival(f"e{n}", order_key="inv-1") for n in range(3)))
     keep(ledger_db, worker_lives.arrival("other", order_key="inv-2"), worker_lives.arrival("free"))
 
     def claim():
         return ledger_db.transact(
-            lambda conn: schedule.claim(
-                ledger_context.on(conn), queue="handle", owner="w", limit=10
-            )
+            lambda conn: schedule.claim(app_context.on(conn), queue="handle", owner="w", limit=10)
         )
 
     first = claim()

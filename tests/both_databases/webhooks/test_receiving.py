@@ -356,7 +356,7 @@ async def test_a_batch_with_one_repeat_blames_the_right_one(ledger_db: LedgerDb)
 
 async def test_an_event_older_than_the_replay_floor_is_refused(ledger_db: LedgerDb):
     async with door(ledger_db, cloudevents()) as at:
-        now_us = at.runtime.ledger_context.now_us()
+        now_us = at.runtime.app_context.now_us()
         old = "2001-02-03T04:05:06Z"
         assert (await at.post(at.cloudevent("e1", time=old))).status_code == 200
         ledger_db.transact(

@@ -8,7 +8,7 @@ from uuid import UUID
 import pytest
 from sqlalchemy import func, select, update
 
-from landed.effects.database.ledger_database import LedgerDatabase
+from landed.effects.database.ledger_database import WorkerDatabase
 from landed.effects.database.tables import receipts, reviews
 from landed.webhooks.handling.handlers import HandlerAgent
 from landed.webhooks.operations import actions
@@ -27,7 +27,7 @@ async def handle(at) -> int:
     """Let the handlers run; returns how many events they saw."""
     runtime = at.runtime
     agent = HandlerAgent(
-        LedgerDatabase(runtime.engine, runtime.ledger_context),
+        WorkerDatabase(runtime.engine, runtime.app_context),
         runtime.registry,
         owner="w1",
         chance=random.Random(1),
@@ -111,9 +111,9 @@ async def test_what_waits_for_a_person_is_remembered_until_it_was_decided(ledger
 
         def release(conn):
             return actions.release_quarantine(
-                at.runtime.ledger_context.on(conn),
+                at.runtime.app_context.on(conn),
                 Action(
-                    action_id=at.runtime.ledger_context.new_id(), actor="ann", reason="declared now"
+                    action_id=at.runtime.app_context.new_id(), actor="ann", reason="declared now"
                 ),
                 UUID(receipt_id),
                 producer=producer,

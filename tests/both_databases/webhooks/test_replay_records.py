@@ -223,11 +223,9 @@ def test_a_run_that_is_over_is_over(ledger_db):
 
 def test_gaps_are_exact_against_a_manifest_and_not_measured_without(ledger_db):
     run_id = running(ledger_db)
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     keep = lambda *ids: ledger_db.transact(  # noqa: E731
-        lambda conn: receipts.keep(
-            ledger_context.on(conn), [worker_lives.arrival(id) for id in ids]
-        )
+        lambda conn: receipts.keep(app_context.on(conn), [worker_lives.arrival(id) for id in ids])
     )
     keep("a", "b", "extra")
     manifest = [("/shop", id) for id in ("a", "b", "c", "d", "d")]
@@ -236,7 +234,7 @@ def test_gaps_are_exact_against_a_manifest_and_not_measured_without(ledger_db):
     def measure(phase, listed=manifest):
         return ledger_db.transact(
             lambda conn: gaps.measure(
-                ledger_context.on(conn),
+                app_context.on(conn),
                 namespace="shop",
                 manifest=listed,
                 phase=phase,

@@ -17,7 +17,7 @@ from sqlalchemy import select, update
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, ApiClient, Landed, ReceivedEvent
-from landed.effects.database.ledger_database import LedgerDatabase
+from landed.effects.database.ledger_database import WorkerDatabase
 from landed.effects.database.session import transact
 from landed.effects.database.tables import effects as effect_rows
 from landed.effects.database.tables import quarantine, receipts, schedule
@@ -73,7 +73,7 @@ class Shop:
 
     def line(self, id: str, *, cents: Any = 1200, age_s: int = 0, key: bytes = KEY.secret) -> str:
         body = json.dumps({"type": TYPE, "data": {"id": id, "cents": cents}})
-        at_s = self.landed.runtime.ledger_context.now_us() // 1_000_000 - age_s
+        at_s = self.landed.runtime.app_context.now_us() // 1_000_000 - age_s
         headers = {
             "Webhook-Id": id,
             "Webhook-Timestamp": str(at_s),
@@ -100,10 +100,10 @@ class Shop:
 
         def work(conn):
             run_id = runs.create(
-                self.landed.runtime.ledger_context.on(conn), plan, by="bob", why="an outage"
+                self.landed.runtime.app_context.on(conn), plan, by="bob", why="an outage"
             )
             runs.approve(
-                self.landed.runtime.ledger_context.on(conn),
+                self.landed.runtime.app_context.on(conn),
                 run_id,
                 by="ann",
                 plan_digest=plan.digest(),
@@ -115,7 +115,7 @@ class Shop:
     def run_context(self, **more: Any) -> RunContext:
         return RunContext(
             engine=self.landed.runtime.engine,
-            ledger_context=self.landed.runtime.ledger_context,
+            app_context=self.landed.runtime.app_context,
             registry=self.landed.runtime.registry,
             **more,
         )
@@ -131,7 +131,7 @@ class Shop:
     def handle(self) -> list[str]:
         """Let the handlers run; returns the keys of all effects."""
         agent = HandlerAgent(
-            LedgerDatabase(self.landed.runtime.engine, self.landed.runtime.ledger_context),
+            WorkerDatabase(self.landed.runtime.engine, self.landed.runtime.app_context),
             self.landed.runtime.registry,
             owner="w1",
             chance=random.Random(1),
@@ -206,7 +206,7 @@ def test_an_unapproved_run_takes_nothing(shop: Shop):
     plan = shop.plan()
     run_id = shop.db.transact(
         lambda conn: runs.create(
-            shop.landed.runtime.ledger_context.on(conn), plan, by="bob", why="an outage"
+            shop.landed.runtime.app_context.on(conn), plan, by="bob", why="an outage"
         )
     )
     with pytest.raises(ApprovalMissingError):
@@ -235,16 +235,16 @@ def test_the_rate_holds_over_two_workers_and_a_restart(shop: Shop):
             return float(self.ms)
 
     clock = Turned()
-    ledger_context = replace(shop.landed.runtime.ledger_context, clock=clock)
+    app_context = replace(shop.landed.runtime.app_context, clock=clock)
     run_id = shop.approved(rate_per_s=20.0, is_stale_approved=True)
     source = shop.source(*[shop.line(f"i{n}") for n in range(100)])
     taken: list[int] = []
-    workers = [replace(shop.run_context(), ledger_context=ledger_context) for _ in range(2)]
+    workers = [replace(shop.run_context(), app_context=app_context) for _ in range(2)]
     housekeepers = [worker.verifier() for worker in workers]
-    transact(shop.landed.runtime.engine, lambda conn: runs.start(ledger_context.on(conn), run_id))
+    transact(shop.landed.runtime.engine, lambda conn: runs.start(app_context.on(conn), run_id))
     for tick in range(30):
         if tick == 15:
-            workers = [replace(shop.run_context(), ledger_context=ledger_context) for _ in range(2)]
+            workers = [replace(shop.run_context(), app_context=app_context) for _ in range(2)]
         for worker, housekeeper in zip(workers, housekeepers, strict=True):
             progress = step(worker, housekeeper, run_id, source)
         taken.append(progress.done)
@@ -257,9 +257,9 @@ def test_the_rate_holds_over_two_workers_and_a_restart(shop: Shop):
 def test_a_run_in_doubt_is_paused_with_the_numbers_and_goes_on_once_it_is_settled(shop: Shop):
     run_id = shop.approved()
     source = shop.source(*[shop.line(f"i{n}") for n in range(40)])
-    worker, ledger_context = shop.run_context(batch=20), shop.landed.runtime.ledger_context
+    worker, app_context = shop.run_context(batch=20), shop.landed.runtime.app_context
     housekeeper = worker.verifier()
-    transact(shop.landed.runtime.engine, lambda conn: runs.start(ledger_context.on(conn), run_id))
+    transact(shop.landed.runtime.engine, lambda conn: runs.start(app_context.on(conn), run_id))
     assert step(worker, housekeeper, run_id, source).done == 20
     shop.handle()
     with shop.db.engine.connect() as conn:
@@ -267,7 +267,7 @@ def test_a_run_in_doubt_is_paused_with_the_numbers_and_goes_on_once_it_is_settle
     for effect_id in ids[:5]:
         shop.db.transact(
             lambda conn, effect_id=effect_id: worker_lives.attempted(
-                ledger_context.on(conn), effect_id, Ambiguous("reset"), ACME
+                app_context.on(conn), effect_id, Ambiguous("reset"), ACME
             )
         )
     paused = step(worker, housekeeper, run_id, source)
@@ -275,7 +275,7 @@ def test_a_run_in_doubt_is_paused_with_the_numbers_and_goes_on_once_it_is_settle
     assert paused.why == "5 of its 20 effects are in doubt"
     shop.db.transact(
         lambda conn: worker_lives.attempted(
-            ledger_context.on(conn), ids[0], Success(b"", None, "200"), ACME
+            app_context.on(conn), ids[0], Success(b"", None, "200"), ACME
         )
     )
     assert shop.run(run_id, source).state == "completed", "four of twenty are no alarm"
@@ -301,7 +301,7 @@ def test_killed_anywhere_a_run_neither_skips_nor_recounts(shop: Shop):
         housekeeper = worker.verifier()
         transact(
             shop.landed.runtime.engine,
-            lambda conn: runs.start(shop.landed.runtime.ledger_context.on(conn), run_id),
+            lambda conn: runs.start(shop.landed.runtime.app_context.on(conn), run_id),
         )
         try:
             while step(worker, housekeeper, run_id, source).state == "running":
@@ -368,7 +368,7 @@ def test_a_run_yields_to_live_events_that_wait(shop: Shop):
     source = shop.source(shop.line("old"))
     run_context = shop.run_context()
     housekeeper = run_context.verifier()
-    shop.db.transact(lambda conn: runs.start(shop.landed.runtime.ledger_context.on(conn), run_id))
+    shop.db.transact(lambda conn: runs.start(shop.landed.runtime.app_context.on(conn), run_id))
     assert step(run_context, housekeeper, run_id, source)[2:] == ("running", "live traffic")
     shop.handle()
     assert step(run_context, housekeeper, run_id, source).done == 1
@@ -376,7 +376,7 @@ def test_a_run_yields_to_live_events_that_wait(shop: Shop):
 
 def test_a_run_refuses_what_is_older_than_the_replay_floor(shop: Shop):
     producer = shop.landed.runtime.registry.producers["shop"]
-    now_us = shop.landed.runtime.ledger_context.now_us()
+    now_us = shop.landed.runtime.app_context.now_us()
     shop.db.transact(lambda conn: retention.raise_floor(conn, producer, now_us - DAY_US))
     body = json.dumps(
         {"type": TYPE, "data": {"id": "a", "cents": 1}, "timestamp": "2001-02-03T04:05:06Z"}

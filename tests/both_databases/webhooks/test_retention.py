@@ -48,7 +48,7 @@ def aged(db, *, wall_us, received_us):
             conn.execute(
                 update(table)
                 .where(table.c.settled_at.is_not(None))
-                .values(settled_at=db.ledger_context.on(conn).now - wall_us, settled_ingest_us=0)
+                .values(settled_at=db.app_context.on(conn).now - wall_us, settled_ingest_us=0)
             )
 
     db.transact(work)
@@ -165,9 +165,7 @@ def test_the_ingest_clock_stands_still_while_nobody_beats(ledger_db):
     def beat_after(passed_us):
         def work(conn):
             conn.execute(
-                update(ingest_clock).values(
-                    beat_at=ledger_db.ledger_context.on(conn).now - passed_us
-                )
+                update(ingest_clock).values(beat_at=ledger_db.app_context.on(conn).now - passed_us)
             )
             receiving_time.beat(ledger_db.on(conn))
             return conn.execute(select(ingest_clock.c.ticked_us)).scalar()
@@ -182,15 +180,15 @@ def test_the_ingest_clock_stands_still_while_nobody_beats(ledger_db):
 
 
 def test_what_is_still_needed_is_not_erased_at_any_age(ledger_db):
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     held = handled_event(ledger_db, "held", "held")
     reviewed = handled_event(ledger_db, "reviewed", "reviewed")
     contradicted = handled_event(ledger_db, "contradicted", "contradicted")
 
     def more(conn):
-        receipts.keep(ledger_context.on(conn), [worker_lives.arrival("unhandled")])
+        receipts.keep(app_context.on(conn), [worker_lives.arrival("unhandled")])
         receipts.keep(
-            ledger_context.on(conn),
+            app_context.on(conn),
             [
                 worker_lives.arrival(
                     "aside", disposition=QuarantinedEvent(QuarantineReason.SCHEMA_INVALID, "x")
@@ -198,13 +196,11 @@ def test_what_is_still_needed_is_not_erased_at_any_age(ledger_db):
             ],
         )
         doubted = receipts.keep(
-            ledger_context.on(conn), [worker_lives.arrival("doubted", handlers=())]
+            app_context.on(conn), [worker_lives.arrival("doubted", handlers=())]
         )[0]
         cause = Cause(kind="receipt", id=str(doubted.receipt_id))
-        asked = effects.request(
-            ledger_context.on(conn), worker_lives.intent("doubted", cause=cause)
-        )
-        worker_lives.attempted(ledger_context.on(conn), asked.effect_id, Ambiguous("reset"))
+        asked = effects.request(app_context.on(conn), worker_lives.intent("doubted", cause=cause))
+        worker_lives.attempted(app_context.on(conn), asked.effect_id, Ambiguous("reset"))
         conn.execute(
             update(effect_rows)
             .where(effect_rows.c.effect_id == held[1])
@@ -212,7 +208,7 @@ def test_what_is_still_needed_is_not_erased_at_any_age(ledger_db):
         )
         for kind, id in (("receipt", reviewed[0]), ("effect", reviewed[1])):
             reviews.open_review(
-                ledger_context.on(conn),
+                app_context.on(conn),
                 reviews.Review(
                     kind="look",
                     subject_kind=kind,
@@ -223,7 +219,7 @@ def test_what_is_still_needed_is_not_erased_at_any_age(ledger_db):
                 ),
             )
         effect = worker_lives.seen(conn, contradicted[1])
-        ending.settle.contradict(ledger_context.on(conn), effect, "it acted")
+        ending.settle.contradict(app_context.on(conn), effect, "it acted")
 
     ledger_db.transact(more)
     settle(ledger_db)
@@ -312,7 +308,7 @@ def test_digests_of_a_producer_without_a_signed_event_time_stay(ledger_db):
 
 def test_erasure_leaves_no_readable_trace_of_a_subject(ledger_db):
     secret = "erika-mustermann"
-    ledger_context = ledger_db.ledger_context
+    app_context = ledger_db.app_context
     arrival = worker_lives.arrival(f"evt-{secret}", f'{{"name":"{secret}"}}'.encode())
     arrival = replace(
         arrival,
@@ -326,10 +322,10 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(ledger_db):
     )
 
     def work(conn):
-        kept, set_aside = receipts.keep(ledger_context.on(conn), [arrival, aside])
+        kept, set_aside = receipts.keep(app_context.on(conn), [arrival, aside])
         cause = Cause(kind="receipt", id=str(kept.receipt_id))
         asked = effects.request(
-            ledger_context.on(conn),
+            app_context.on(conn),
             worker_lives.intent(
                 f"user/{secret}",
                 {"name": secret},
@@ -338,10 +334,10 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(ledger_db):
             ),
         )
         worker_lives.attempted(
-            ledger_context.on(conn), asked.effect_id, Ambiguous(f"{secret} hung up")
+            app_context.on(conn), asked.effect_id, Ambiguous(f"{secret} hung up")
         )
         reconcile.record_lookup(
-            ledger_context.on(conn),
+            app_context.on(conn),
             worker_lives.seen(conn, asked.effect_id),
             worker_lives.REPLAYS,
             Present(secret.encode(), secret),
@@ -349,7 +345,7 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(ledger_db):
             delays=worker_lives.DELAYS,
         )
         outbox.add(
-            ledger_context.on(conn),
+            app_context.on(conn),
             [
                 outbox.OutboxMessage(
                     kind="event",
@@ -365,7 +361,7 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(ledger_db):
             ],
         )
         actions.reject_quarantine(
-            ledger_context.on(conn),
+            app_context.on(conn),
             actions.Action(action_id=uuid4(), actor="ann", reason="not ours"),
             set_aside.receipt_id,
         )
@@ -387,33 +383,31 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(ledger_db):
     assert len(traces()) > 12
     with pytest.raises(ActionRejectedError, match="not settled"):
         ledger_db.transact(
-            lambda conn: retention.erase(ledger_context.on(conn), namespace="shop", subject=secret)
+            lambda conn: retention.erase(app_context.on(conn), namespace="shop", subject=secret)
         )
 
     def finish(conn):
         rows = conn.execute(
             select(outbox_rows.c.outbox_id).where(outbox_rows.c.cause_id == receipt_id)
         )
-        outbox.mark_done(ledger_context.on(conn), rows.scalars().all())
+        outbox.mark_done(app_context.on(conn), rows.scalars().all())
         alerts = conn.execute(select(outbox_rows.c.outbox_id).where(outbox_rows.c.kind == "alert"))
-        outbox.mark_done(ledger_context.on(conn), alerts.scalars().all())
+        outbox.mark_done(app_context.on(conn), alerts.scalars().all())
 
     ledger_db.transact(finish)
     settle(ledger_db)
     erased = ledger_db.transact(
-        lambda conn: retention.erase(ledger_context.on(conn), namespace="shop", subject=secret)
+        lambda conn: retention.erase(app_context.on(conn), namespace="shop", subject=secret)
     )
     assert (len(erased[0]), erased[1]) == (2, [effect_id])
     assert traces() == []
-    again = ledger_db.transact(
-        lambda conn: receipts.keep(ledger_context.on(conn), [arrival, aside])
-    )
+    again = ledger_db.transact(lambda conn: receipts.keep(app_context.on(conn), [arrival, aside]))
     assert [type(t) for t in again] == [SeenBefore, SeenBefore]
 
 
 async def test_counts_of_refused_deliveries_are_dropped_after_ninety_days(ledger_db):
     """Guards against a table that grows for as long as strangers send."""
-    context = ledger_db.ledger_context
+    context = ledger_db.app_context
 
     def count(conn):
         for reason in ("old", "new"):

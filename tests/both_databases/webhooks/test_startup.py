@@ -47,7 +47,7 @@ def create_app(url: str, name: str = LEDGER) -> Landed:
 async def digest_key_of(landed: Landed) -> bytes:
     await landed.start()
     await landed.close()
-    return landed.runtime.ledger_context.digest_key
+    return landed.runtime.app_context.digest_key
 
 
 async def collect(api, key: str):

@@ -61,7 +61,7 @@ def doubt(conn: Connection, db: LedgerDb) -> None:
 
 
 def parked_row(conn: Connection, db: LedgerDb) -> None:
-    context = db.ledger_context
+    context = db.app_context
     receipts.keep(context.on(conn), [worker_lives.arrival("evt_1")])
     (id,) = conn.execute(outbox_rows.select().where(outbox_rows.c.kind == "handle")).scalars()
     outbox.park(context.on(conn), id, error="KeyError: 'x'", where="paid, in shop.py line 3")
@@ -124,7 +124,7 @@ def parked_again(conn: Connection, db: LedgerDb) -> None:
 
 def test_forged_deliveries_need_a_person_only_while_none_fits(ledger_db: LedgerDb) -> None:
     """Guards against an alarm for each forger, and silence when the secret was changed."""
-    context = ledger_db.ledger_context
+    context = ledger_db.app_context
 
     def refuse(conn: Connection) -> None:
         rejections.count(
@@ -140,7 +140,7 @@ def test_forged_deliveries_need_a_person_only_while_none_fits(ledger_db: LedgerD
 
 def test_work_that_no_worker_takes_is_listed(ledger_db: LedgerDb) -> None:
     """Guards against a list that says "nothing" while nobody works at all."""
-    context = ledger_db.ledger_context
+    context = ledger_db.app_context
     ledger_db.transact(lambda conn: receipts.keep(context.on(conn), [worker_lives.arrival("e1")]))
     assert listed(ledger_db) == []
     ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))

@@ -47,7 +47,7 @@ def effect_after(*answers: Any, contract: Any = NOTHING, **delays: Any) -> Make:
     """An effect at a recipient that promises nothing, so that nothing but a person ends a doubt."""
 
     def make(conn: Connection, db: LedgerDb) -> Any:
-        context = db.ledger_context
+        context = db.app_context
         contracts.register(context.on(conn), worker_lives.RECIPIENT, contract)
         id = effects.request(
             context.on(conn), worker_lives.intent("k", contract=contract)
@@ -62,7 +62,7 @@ def effect_after(*answers: Any, contract: Any = NOTHING, **delays: Any) -> Make:
 
 def by_hand(conn: Connection, db: LedgerDb, make: Make, act: Any, **more: Any) -> Any:
     target = make(conn, db)
-    action = actions.Action(action_id=db.ledger_context.new_id(), actor="bob", reason="their list")
+    action = actions.Action(action_id=db.app_context.new_id(), actor="bob", reason="their list")
     act(db.on(conn), action, target, **more)
     return target
 
@@ -95,7 +95,7 @@ def row_that(kind: str, of: str, state: str) -> Make:
     """A row of the outbox that was not done, as its worker leaves it."""
 
     def make(conn: Connection, db: LedgerDb) -> None:
-        context = db.ledger_context
+        context = db.app_context
         if of == "settled":
             effect_after(Success(b"", None, "200"), settled_handlers=("collect.done",))(conn, db)
         elif of == "handle":
@@ -154,7 +154,7 @@ def no_worker(conn: Connection, db: LedgerDb) -> None:
 
 def run_in(state: str) -> Make:
     def make(conn: Connection, db: LedgerDb) -> None:
-        context = db.ledger_context
+        context = db.app_context
         plan = runs.RunPlan(kind=runs.REPROCESS, label="old", namespace="shop", source="quarantine")
         id = runs.create(context.on(conn), plan, by="bob", why="outage")
         if state != "draft":

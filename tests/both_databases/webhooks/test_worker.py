@@ -342,14 +342,14 @@ async def test_work_is_done_until_nothing_is_due(ledger_db):
 
 
 def test_a_claim_that_was_taken_over_is_neither_renewed_nor_finished(ledger_db):
-    ledger_context = ledger_db.ledger_context
-    work = schedule.ScheduledWork("effect:acme", "effect", ledger_context.new_id())
-    ledger_db.transact(lambda conn: schedule.put(ledger_context.on(conn), [work]))
+    app_context = ledger_db.app_context
+    work = schedule.ScheduledWork("effect:acme", "effect", app_context.new_id())
+    ledger_db.transact(lambda conn: schedule.put(app_context.on(conn), [work]))
 
     def claim(owner, lease_us):
         (found,) = ledger_db.transact(
             lambda conn: schedule.claim(
-                ledger_context.on(conn), queue=work.queue, owner=owner, limit=1, lease_us=lease_us
+                app_context.on(conn), queue=work.queue, owner=owner, limit=1, lease_us=lease_us
             )
         )
         return found
@@ -357,12 +357,10 @@ def test_a_claim_that_was_taken_over_is_neither_renewed_nor_finished(ledger_db):
     a = claim("a", -1)  # its lease is over
     b = claim("b", 60_000_000)
     assert b.token != a.token
-    assert not ledger_db.transact(lambda conn: schedule.renew(ledger_context.on(conn), [a]))
+    assert not ledger_db.transact(lambda conn: schedule.renew(app_context.on(conn), [a]))
     assert ledger_db.transact(lambda conn: schedule.finish(conn, [a])) == 0
-    assert not ledger_db.transact(
-        lambda conn: schedule.rearm(ledger_context.on(conn), a, delay_us=0)
-    )
-    assert ledger_db.transact(lambda conn: schedule.renew(ledger_context.on(conn), [b]))
+    assert not ledger_db.transact(lambda conn: schedule.rearm(app_context.on(conn), a, delay_us=0))
+    assert ledger_db.transact(lambda conn: schedule.renew(app_context.on(conn), [b]))
     assert ledger_db.transact(lambda conn: schedule.finish(conn, [b])) == 1
 
 
@@ -439,7 +437,7 @@ def test_a_rate_is_a_bucket_that_is_given_back_what_was_not_used():
 def test_questions_come_ever_more_slowly_up_to_a_cap(ledger_db):
     worker_context = WorkerContext(
         engine=ledger_db.engine,
-        ledger_context=ledger_db.ledger_context,
+        app_context=ledger_db.app_context,
         registry=Registry(),
         worker="w",
         chance=random.Random(3),
@@ -499,7 +497,7 @@ def forgetful(
 def test_a_worker_does_not_start_under_limits_that_forget_too_early(ledger_db, registry, numbers):
     worker_context = WorkerContext(
         engine=ledger_db.engine,
-        ledger_context=ledger_db.ledger_context,
+        app_context=ledger_db.app_context,
         registry=registry,
         worker="w",
     )
@@ -512,7 +510,7 @@ def test_the_housekeeper_erases_by_the_periods_of_what_is_declared(ledger_db):
     def policy(registry: Registry) -> RetentionPolicy:
         worker_context = WorkerContext(
             engine=ledger_db.engine,
-            ledger_context=ledger_db.ledger_context,
+            app_context=ledger_db.app_context,
             registry=registry,
             worker="w",
         )

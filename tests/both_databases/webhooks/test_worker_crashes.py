@@ -100,7 +100,7 @@ async def test_a_worker_killed_while_it_asks_or_rescues_is_followed_by_one_that_
             if point == "crash-25":
                 acme.db.transact(
                     lambda conn: worker_lives.begun(
-                        acme.worker_context.ledger_context.on(conn), effect_id, contract
+                        acme.worker_context.app_context.on(conn), effect_id, contract
                     )
                 )
                 acme.outdate(effect_id)

@@ -15,7 +15,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, ApiClient, Contract, Found, Landed, NotFound, ReceivedEvent, Tombstoned
-from landed.effects.database.session import LedgerContext
+from landed.effects.database.session import AppContext
 from landed.effects.sending.context import WorkerContext
 from landed.providers import CloudEvents
 from landed.shared.instrumentation import EventCallback, ignore_event
@@ -174,7 +174,7 @@ class Shop:
 
     def _start(self, clock: SimulatedClock, note: EventCallback) -> None:
         runtime = self.landed.runtime
-        runtime.ledger_context = LedgerContext(runtime.name, DIGEST_KEY, clock)
+        runtime.app_context = AppContext(runtime.name, DIGEST_KEY, clock)
         runtime.note = note
         runtime.engine = self.engine = database_file().engine
         runtime.chance.seed(0)
@@ -187,11 +187,11 @@ class Shop:
             )
         self.landed.runtime.load_secrets({})
         self.landed.runtime.prepare()
-        self.context = runtime.ledger_context
+        self.context = runtime.app_context
         self.worker = self.landed.worker(concurrency=1)
         other = WorkerContext(
             engine=self.engine,
-            ledger_context=self.context,
+            app_context=self.context,
             registry=registry,
             worker="another",
             chance=runtime.chance,

@@ -9,7 +9,7 @@ from typing import Final
 
 from sqlalchemy import Connection, Engine, select
 
-from landed.effects.database.session import LedgerContext
+from landed.effects.database.session import AppContext
 from landed.effects.database.tables import (
     attempts,
     effects,
@@ -32,7 +32,7 @@ SOURCE: Final = "/invoices"
 
 
 def find_violations(
-    seen: Observations, engine: Engine, context: LedgerContext
+    seen: Observations, engine: Engine, context: AppContext
 ) -> list[tuple[str, str]]:
     """Every breach: the check's name, and a sentence."""
     with engine.connect() as conn:

@@ -13,7 +13,7 @@ from sqlalchemy import Engine, create_engine, event
 from sqlalchemy.ext.asyncio import AsyncEngine
 
 from landed.effects.database.metadata import prepare
-from landed.effects.database.session import LedgerContext, open_engine, transact
+from landed.effects.database.session import AppContext, open_engine, transact
 from tests.simulation.shop.checks import DIGEST_KEY
 from tests.simulation.shop.clock import StoppedClock
 from tests.simulation.shop.scenario import own
@@ -60,7 +60,7 @@ def _template() -> Path:
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
     path = folder / "ledger.db"
     engine = open_engine(f"sqlite:///{path}")
-    prepare(engine, LedgerContext(APPLICATION_NAME, DIGEST_KEY, StoppedClock()))
+    prepare(engine, AppContext(APPLICATION_NAME, DIGEST_KEY, StoppedClock()))
     transact(engine, own.create_all)
     engine.dispose()
     return path

@@ -17,7 +17,7 @@ from uuid import UUID
 from sqlalchemy import delete, select
 
 from landed.effects.database import receiving_time
-from landed.effects.database.session import LedgerContext, transact
+from landed.effects.database.session import AppContext, transact
 from landed.effects.database.tables import effects, schedule
 from landed.effects.errors import ActionRejectedError
 from landed.effects.publishing.sink import Delivered, NotDelivered, OutgoingMessage, SendResult
@@ -299,7 +299,7 @@ def run(scenario: Scenario) -> tuple[Observations, list[tuple[str, str]]]:
             patch.object(
                 logging.getLogger("landed"), "disabled", new=True
             ),  # the faults are intended
-            patch.object(LedgerContext, "new_id", _counted()),
+            patch.object(AppContext, "new_id", _counted()),
         ):
             return _run_on_loop(_whole())
     finally:
@@ -332,12 +332,12 @@ async def _on_thread(work: Callable[[], R], *, name: str) -> R:
         raise
 
 
-def _counted() -> Callable[[LedgerContext], UUID]:
+def _counted() -> Callable[[AppContext], UUID]:
     """Ids that rise as the product's do, without chance: a seed has the same story every time."""
     numbers = count(1)
 
-    def new_id(ledger_context: LedgerContext) -> UUID:
-        stamp = ledger_context.now_us() // 1000 & ((1 << 48) - 1)
+    def new_id(app_context: AppContext) -> UUID:
+        stamp = app_context.now_us() // 1000 & ((1 << 48) - 1)
         return UUID(int=stamp << 80 | 7 << 76 | 2 << 62 | next(numbers))
 
     return new_id

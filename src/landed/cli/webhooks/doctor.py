@@ -89,7 +89,7 @@ def _database(db: OpenedDatabase, open_s: float) -> Answer:
     from landed.webhooks.operations import invariants
     from landed.webhooks.todo import Todo
 
-    broken = db.read(lambda conn: invariants.check(db.ledger_context.on(conn)))
+    broken = db.read(lambda conn: invariants.check(db.app_context.on(conn)))
     schema = db.read(migrations.version)
     settings: list[str] = []
     try:
@@ -109,9 +109,9 @@ def _database(db: OpenedDatabase, open_s: float) -> Answer:
         remarks = list(registry.warnings)
         stranded = db.read(lambda conn: _stranded(conn, registry))
     needed = keys_needed(db.engine) if held().newest is not None else Counter()
-    total = db.read(lambda conn: Todo(db.ledger_context.on(conn)).total())
+    total = db.read(lambda conn: Todo(db.app_context.on(conn)).total())
     found = {
-        "application": db.ledger_context.name,
+        "application": db.app_context.name,
         "schema": schema,
         "broken": [item._asdict() for item in broken],
         "settings": settings,
@@ -121,7 +121,7 @@ def _database(db: OpenedDatabase, open_s: float) -> Answer:
         "keys": dict(needed),
         "todo": total,
     }
-    lines = [f"application {db.ledger_context.name}, schema {schema}"]
+    lines = [f"application {db.app_context.name}, schema {schema}"]
     lines += [f"broken {item.rule}: {item.detail}: {item.subject}" for item in broken]
     lines += [f"setting: {text}" for text in settings]
     lines += [f"work waits for handler {name}, which is not declared" for name in stranded]

@@ -64,7 +64,7 @@ def _erase(
     """
     from landed.shared.errors import ConfigurationError
 
-    name = program or (None if db is None else db.ledger_context.name)
+    name = program or (None if db is None else db.app_context.name)
     if name is None or (db is None and log is None):
         raise ConfigurationError(
             "say where to look: --database URL, --app MODULE:APP, or --log URL with --program NAME"
@@ -141,7 +141,7 @@ def _in_database(
             remarks.append(STILL_IN_FILE)
     else:
         newest = sorted(kept.ids, reverse=True)[:SHOWN]
-        told = db.read(lambda conn: stories(db.ledger_context.on(conn), newest))
+        told = db.read(lambda conn: stories(db.app_context.on(conn), newest))
         lines += [f"  {story.kind} {story.id} about {story.about}" for story in told.values()]
         lines += [f"  and {len(kept.ids) - SHOWN:,} more"] if len(kept.ids) > SHOWN else []
     if found["needed"]:

@@ -39,7 +39,7 @@ def _explain(
     from landed.webhooks.operations.lookup import subjects_named
 
     def told(conn: Connection) -> list[Story]:
-        return list(stories(db.ledger_context.on(conn), subjects_named(conn, what)).values())
+        return list(stories(db.app_context.on(conn), subjects_named(conn, what)).values())
 
     found = db.read(told)
     if not found:

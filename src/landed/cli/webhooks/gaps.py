@@ -41,7 +41,7 @@ def measure(opened_database: OpenedDatabase, row: RowMapping, phase: str) -> Non
     manifest = None if path is None else _manifest(Path(path), selection["manifest_sha256"])
     opened_database.transact(
         lambda conn: gaps.measure(
-            opened_database.ledger_context.on(conn),
+            opened_database.app_context.on(conn),
             namespace=row["namespace"],
             manifest=manifest,
             phase=phase,

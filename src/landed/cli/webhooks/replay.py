@@ -279,7 +279,7 @@ def _run_context(db: OpenedDatabase, **options: Any) -> RunContext:
 
     return RunContext(
         engine=db.engine,
-        ledger_context=db.ledger_context,
+        app_context=db.app_context,
         registry=db.registry,
         **options,
     )
@@ -342,7 +342,7 @@ def _selected(db: OpenedDatabase, since: str, until: str | None) -> dict[str, An
         zoned = moment if moment.tzinfo else moment.replace(tzinfo=UTC)
         return int(zoned.timestamp()) * 1_000_000
 
-    now_us = db.ledger_context.now_us()
+    now_us = db.app_context.now_us()
     return {"since_us": read(since), "until_us": now_us if until is None else read(until)}
 
 
@@ -351,7 +351,7 @@ def _dry_run(db: OpenedDatabase, plan: RunPlan, file: DeliveryFile | None = None
     from landed.webhooks.replays.dry_run import preview
 
     source = file or HandledEvents(
-        db.engine, plan.namespace, plan.selection, not_after=db.ledger_context.new_id()
+        db.engine, plan.namespace, plan.selection, not_after=db.app_context.new_id()
     )
     result = asyncio.run(preview(_run_context(db), plan, source))
     lines = ["Would handle: " + ", ".join(f"{n} {name}" for name, n in result.counts.items())]

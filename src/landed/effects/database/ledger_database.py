@@ -12,12 +12,12 @@ from typing import TypeVar
 
 from sqlalchemy import Connection, Engine
 
-from landed.effects.database.session import LedgerConnection, LedgerContext, read, transact
+from landed.effects.database.session import AppConnection, AppContext, read, transact
 
 T = TypeVar("T")
 
 
-class LedgerDatabase:
+class WorkerDatabase:
     """What the agents of one event loop share: the database, and who of them writes next.
 
     SQLite has one writer. Those that meet at its lock sleep for longer than the one before them takes,
@@ -27,7 +27,7 @@ class LedgerDatabase:
     runs_inline = False
     """Whether synchronous handlers run on the event loop's thread, as in the test harness."""
 
-    def __init__(self, engine: Engine, context: LedgerContext) -> None:
+    def __init__(self, engine: Engine, context: AppContext) -> None:
         self.engine = engine
         self.context = context
         self._lock = asyncio.Lock() if engine.dialect.name == "sqlite" else None
@@ -43,9 +43,7 @@ class LedgerDatabase:
         """For durations."""
         return float(self.context.clock.monotonic_ms())
 
-    async def transact(
-        self, work: Callable[[LedgerConnection], T], *, is_durable: bool = True
-    ) -> T:
+    async def transact(self, work: Callable[[AppConnection], T], *, is_durable: bool = True) -> T:
         """Run one transaction on a thread, and commit it.
 
         Raises:

@@ -9,8 +9,8 @@ from sqlalchemy import Connection, Engine, delete, select
 
 from landed.effects.database.migrations import check_version, migrate
 from landed.effects.database.session import (
-    LedgerConnection,
-    LedgerContext,
+    AppConnection,
+    AppContext,
     check_durability,
     insert_into,
     transact,
@@ -23,7 +23,7 @@ APP_NAME: Final = "app_name"
 DIGEST_KEY_CHECK: Final = "digest_key_check"
 
 
-def prepare(engine: Engine, ledger_context: LedgerContext, *, auto_migrate: bool = True) -> None:
+def prepare(engine: Engine, app_context: AppContext, *, auto_migrate: bool = True) -> None:
     """Check that the database is durable and belongs to this application. Safe to call concurrently.
 
     The first start stores the application's name and a check value of its digest key.
@@ -35,7 +35,7 @@ def prepare(engine: Engine, ledger_context: LedgerContext, *, auto_migrate: bool
     """
     if auto_migrate:
         migrate(engine)
-    transact(engine, lambda conn: _check(ledger_context.on(conn)))
+    transact(engine, lambda conn: _check(app_context.on(conn)))
 
 
 def read(conn: Connection, name: str) -> str | None:
@@ -43,7 +43,7 @@ def read(conn: Connection, name: str) -> str | None:
     return conn.execute(select(meta.c.value).where(meta.c.name == name)).scalar()
 
 
-def installation(db: LedgerConnection) -> str:
+def installation(db: AppConnection) -> str:
     """Return the id by which recipients distinguish this database from others. It is read once."""
     if not db.context.remembered:
         db.context.remembered.append(_drawn(db.conn, INSTALLATION))
@@ -78,12 +78,12 @@ def _drawn(conn: Connection, name: str) -> str:
     return found
 
 
-def has_digest_key(db: LedgerConnection) -> bool:
+def has_digest_key(db: AppConnection) -> bool:
     """Whether this process digests contents and identities as the program does."""
     return read(db.conn, DIGEST_KEY_CHECK) in (None, _digest_key_check(db))
 
 
-def _digest_key_check(db: LedgerConnection) -> str:
+def _digest_key_check(db: AppConnection) -> str:
     return db.context.identity_digest("landed digest key check").hex()
 
 
@@ -104,7 +104,7 @@ def remember_once(conn: Connection, name: str, value: str) -> str:
     return stands
 
 
-def _check(db: LedgerConnection) -> None:
+def _check(db: AppConnection) -> None:
     check_durability(db.conn)
     check_version(db.conn)
     name = remember_once(db.conn, APP_NAME, db.context.name)

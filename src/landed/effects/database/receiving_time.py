@@ -10,7 +10,7 @@ from typing import Final
 
 from sqlalchemy import ColumnElement, and_, case, func, select
 
-from landed.effects.database.session import LedgerConnection, insert_into
+from landed.effects.database.session import AppConnection, insert_into
 from landed.effects.database.tables import ingest_clock
 
 BEAT_US: Final = 60_000_000
@@ -23,7 +23,7 @@ def ingest_us() -> ColumnElement[int]:
     return func.coalesce(ticked, 0)
 
 
-def beat(db: LedgerConnection, *, apart_max_us: int = BEAT_US) -> None:
+def beat(db: AppConnection, *, apart_max_us: int = BEAT_US) -> None:
     """Let the ingest clock go on: called regularly by each process that can receive.
 
     A longer silence than ``apart_max_us`` counts as downtime, and downtime ages nothing.

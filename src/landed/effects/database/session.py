@@ -94,7 +94,7 @@ _RIGHTS: Final = (
 
 
 @dataclass(frozen=True, slots=True)
-class LedgerContext:
+class AppContext:
     """The application's name, digest key and clock, which all of its records depend on.
 
     The name is part of every derived key, and the digest key of every identity. Both are checked against
@@ -111,9 +111,9 @@ class LedgerContext:
     def __post_init__(self) -> None:
         object.__setattr__(self, "_time", NonDecreasingClock(self.clock))
 
-    def on(self, conn: Connection) -> LedgerConnection:
+    def on(self, conn: Connection) -> AppConnection:
         """Bind this context to a connection that is in a transaction."""
-        return LedgerConnection(conn, self)
+        return AppConnection(conn, self)
 
     def now_us(self) -> int:
         """This process's clock, microseconds since 1970; never below what it said before.
@@ -152,11 +152,11 @@ class LedgerContext:
 
 
 @dataclass(frozen=True, slots=True)
-class LedgerConnection:
+class AppConnection:
     """A connection in a transaction, with the context of the application that owns the records."""
 
     conn: Connection
-    context: LedgerContext
+    context: AppContext
 
     @property
     def now(self) -> ColumnElement[int]:
@@ -174,7 +174,7 @@ class LedgerConnection:
         return int(self.conn.execute(select(self.now)).scalar_one())
 
     def new_id(self) -> UUID:
-        """See ``LedgerContext.new_id``."""
+        """See ``AppContext.new_id``."""
         return self.context.new_id()
 
 

@@ -45,7 +45,7 @@ from landed.effects.database.id_type import Id
 from landed.effects.database.payload_type import PAYLOAD, PAYLOAD_TEXT
 from landed.effects.database.session import (
     DATABASE_CLOCK,
-    LedgerConnection,
+    AppConnection,
     is_postgres,
 )
 from landed.shared.payload_keys import held
@@ -97,7 +97,7 @@ class StatementParts:
         self.at: ColumnElement[int] = (
             DATABASE_CLOCK if is_postgres else bindparam(_AT, type_=NUMBER)
         )
-        """Now, by the clock that orders leases and due times (see ``LedgerConnection.now``)."""
+        """Now, by the clock that orders leases and due times (see ``AppConnection.now``)."""
         self._columns: dict[str, ColumnElement[Any]] = {
             name: bindparam(f"its_{name}", type_=kind) for name, kind in types.items()
         }
@@ -185,9 +185,9 @@ class Prepared:
         self._types = types
         self._built: dict[tuple[bool, bool], Executable] = {}
 
-    def execute(self, db: LedgerConnection | Connection, **values: Any) -> CursorResult[Any]:
+    def execute(self, db: AppConnection | Connection, **values: Any) -> CursorResult[Any]:
         """Run it. A connection alone will do where it does not ask for the time."""
-        conn, context = (db.conn, db.context) if isinstance(db, LedgerConnection) else (db, None)
+        conn, context = (db.conn, db.context) if isinstance(db, AppConnection) else (db, None)
         given = {
             f"its_{name}": _ids_for(conn.dialect, value) if isinstance(value, list) else value
             for name, value in values.items()
@@ -254,15 +254,15 @@ class Each(Prepared):
         types: what every row brings along, by name.
     """
 
-    def run(self, db: LedgerConnection, rows: Sequence[Values]) -> int:
+    def run(self, db: AppConnection, rows: Sequence[Values]) -> int:
         """Run it for all rows; returns how many were written."""
         return sum(result.rowcount for result in self._results(db, rows))
 
-    def returned(self, db: LedgerConnection, rows: Sequence[Values]) -> list[Any]:
+    def returned(self, db: AppConnection, rows: Sequence[Values]) -> list[Any]:
         """Run it for all rows; returns what it returned of those it wrote, in no order."""
         return [row for result in self._results(db, rows) for row in result.all()]
 
-    def _results(self, db: LedgerConnection, rows: Sequence[Values]) -> Iterator[CursorResult[Any]]:
+    def _results(self, db: AppConnection, rows: Sequence[Values]) -> Iterator[CursorResult[Any]]:
         if not rows:
             return
         if is_postgres(db.conn.dialect):

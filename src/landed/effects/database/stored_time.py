@@ -13,13 +13,13 @@ from uuid import UUID
 from sqlalchemy import Connection, func, select
 
 from landed.effects.database.metadata import read, write
-from landed.effects.database.session import LedgerConnection, is_postgres
+from landed.effects.database.session import AppConnection, is_postgres
 from landed.effects.database.tables import effects, ingest_clock, outbox, receipts
 
 NEWEST: Final = "newest_us"
 
 
-def keep(db: LedgerConnection) -> None:
+def keep(db: AppConnection) -> None:
     """Write down what time it is; called every few seconds by each worker, which so gives a sign of life.
 
     Attempts carry no id that tells their time, and reading all of them at a start would take too long:
@@ -29,7 +29,7 @@ def keep(db: LedgerConnection) -> None:
     write(db.conn, NEWEST, str(max(now_us, _marked(db.conn))))
 
 
-def resume(db: LedgerConnection) -> int:
+def resume(db: AppConnection) -> int:
     """Go on from the newest time on record; returns by how much the clock is behind it, microseconds."""
     if is_postgres(db.conn.dialect):
         return 0

@@ -13,8 +13,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple, assert_never, cast
 
-from landed.effects.database.ledger_database import LedgerDatabase
-from landed.effects.database.session import LedgerConnection, jittered_us
+from landed.effects.database.ledger_database import WorkerDatabase
+from landed.effects.database.session import AppConnection, jittered_us
 from landed.effects.declaring.limits import Limits
 from landed.effects.declaring.registry import Registry
 from landed.effects.publishing.alerts import AllSinks
@@ -65,7 +65,7 @@ class Publisher:
 
     def __init__(
         self,
-        database: LedgerDatabase,
+        database: WorkerDatabase,
         *,
         queue: str,
         sink: AsyncSink,
@@ -129,7 +129,7 @@ class Publisher:
         """Let go of the sink's connections."""
         await self._sink.close()
 
-    def _claim(self, db: LedgerConnection) -> list[tuple[schedule.Claim, outbox.OutboxRow]]:
+    def _claim(self, db: AppConnection) -> list[tuple[schedule.Claim, outbox.OutboxRow]]:
         if stopped_queues.why_stopped(db.conn, self.queue) is not None:
             return []
         claims = schedule.claim(
@@ -204,7 +204,7 @@ class Publisher:
                 until_ms = self._database.monotonic_ms() + one.handed.retry_after_s * 1000
                 self._paused_until_ms = max(self._paused_until_ms, until_ms)
 
-    def _write(self, db: LedgerConnection, sent: Sequence[_Sent]) -> None:
+    def _write(self, db: AppConnection, sent: Sequence[_Sent]) -> None:
         taken = {
             claim: (row.outbox_id, json.dumps(handed.proof))
             for claim, row, handed in sent
@@ -240,7 +240,7 @@ class Publisher:
             delay = jittered_us(settings.backoff_us, tries, settings.backoff_max_us, self._chance)
         return delay if wait_s is None else max(delay, int(wait_s * 1_000_000))
 
-    def _park(self, db: LedgerConnection, row: outbox.OutboxRow, error: str) -> None:
+    def _park(self, db: AppConnection, row: outbox.OutboxRow, error: str) -> None:
         """Set a row aside: it blocks its group until a person decides, unless skipping is allowed."""
         if not outbox.park(db, row.outbox_id, error=error, is_skipping=self._is_skipping):
             return
@@ -257,7 +257,7 @@ class Publisher:
             ),
         )
 
-    def _stop(self, db: LedgerConnection, error: str) -> None:
+    def _stop(self, db: AppConnection, error: str) -> None:
         if not stopped_queues.stop(db, self.queue, by="publish", why=error):
             return
         reviews.open_review(
@@ -273,7 +273,7 @@ class Publisher:
 
 
 def publishers(
-    database: LedgerDatabase,
+    database: WorkerDatabase,
     registry: Registry,
     *,
     owner: str,

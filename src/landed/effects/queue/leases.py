@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager, suppress
 from typing import Final
 from uuid import UUID
 
-from landed.effects.database.ledger_database import LedgerDatabase
+from landed.effects.database.ledger_database import WorkerDatabase
 from landed.effects.queue import schedule
 from landed.shared.errors import StorageError
 
@@ -21,7 +21,7 @@ _RENEWALS: Final = 3
 class Leases:
     """The claims that one agent works on. A lost lease costs work done twice, no effect."""
 
-    def __init__(self, database: LedgerDatabase, *, lease_s: float) -> None:
+    def __init__(self, database: WorkerDatabase, *, lease_s: float) -> None:
         self._database = database
         self._lease_s = lease_s
         self._held: dict[UUID, schedule.Claim] = {}

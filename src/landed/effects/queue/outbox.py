@@ -11,7 +11,7 @@ from msgspec import Struct
 from sqlalchemy import Connection, select, update
 
 from landed.effects.database.payload_type import PAYLOAD, PAYLOAD_TEXT
-from landed.effects.database.session import LedgerConnection, insert_into
+from landed.effects.database.session import AppConnection, insert_into
 from landed.effects.database.statements import ID, NUMBER, TEXT, Each, Prepared
 from landed.effects.database.tables import order_heads, outbox
 from landed.effects.database.text import storable
@@ -69,7 +69,7 @@ class OutboxRow(Struct, frozen=True, gc=False):
     not_before: int | None
 
 
-def add(db: LedgerConnection, messages: Sequence[OutboxMessage]) -> list[UUID]:
+def add(db: AppConnection, messages: Sequence[OutboxMessage]) -> list[UUID]:
     """Write rows and their schedule rows: two statements, however many rows.
 
     Returns the ids in the order given. A row whose destination and message id exist already is a
@@ -116,7 +116,7 @@ def add(db: LedgerConnection, messages: Sequence[OutboxMessage]) -> list[UUID]:
 
 
 def add_once(
-    db: LedgerConnection, message: OutboxMessage, *, after_us: int | None = None
+    db: AppConnection, message: OutboxMessage, *, after_us: int | None = None
 ) -> tuple[OutboxRow, bool]:
     """Find or create the one row of a destination and message id; returns it, and whether it is new.
 
@@ -147,7 +147,7 @@ def add_once(
     return found, is_new
 
 
-def reschedule(db: LedgerConnection, *, destination: str, message_id: str, after_us: int) -> bool:
+def reschedule(db: AppConnection, *, destination: str, message_id: str, after_us: int) -> bool:
     """Make a queued job due ``after_us`` from now, even if it is claimed. Return whether there was one."""
     outbox_id = db.conn.scalar(
         update(outbox)
@@ -293,7 +293,7 @@ _HANDED_ON: Final = Each(
 
 
 def mark_done(
-    db: LedgerConnection, outbox_ids: Collection[UUID], *, proof: str | None = None
+    db: AppConnection, outbox_ids: Collection[UUID], *, proof: str | None = None
 ) -> set[UUID]:
     """Mark rows done, all with the same proof; returns those that were still queued.
 
@@ -305,12 +305,12 @@ def mark_done(
     return set(_DONE.execute(db, ids=list(outbox_ids), proof=proof).scalars().all())
 
 
-def mark_job_done(db: LedgerConnection, row: OutboxRow) -> bool:
+def mark_job_done(db: AppConnection, row: OutboxRow) -> bool:
     """Mark a job as done. Return ``False`` if it was finished or rescheduled since ``row`` was read."""
     return _JOB_DONE.execute(db, outbox_id=row.outbox_id, not_before=row.not_before).rowcount == 1
 
 
-def mark_handed_on(db: LedgerConnection, proofs: Mapping[UUID, str]) -> int:
+def mark_handed_on(db: AppConnection, proofs: Mapping[UUID, str]) -> int:
     """Mark rows done, each with the proof of its hand-off; returns how many were still queued."""
     return _HANDED_ON.run(
         db, [{"outbox_id": row, "proof": proof} for row, proof in sorted(proofs.items())]
@@ -338,7 +338,7 @@ def count_lost(conn: Connection, claims: Sequence[schedule.Claim]) -> None:
 
 
 def park(
-    db: LedgerConnection,
+    db: AppConnection,
     outbox_id: UUID,
     *,
     error: str,
@@ -377,7 +377,7 @@ def park(
     return True
 
 
-def retry(db: LedgerConnection, outbox_ids: Collection[UUID]) -> int:
+def retry(db: AppConnection, outbox_ids: Collection[UUID]) -> int:
     """Have rows tried again now, with a fresh budget of tries; returns how many were parked or queued."""
     count = 0
     for page in _pages(outbox_ids):

@@ -22,7 +22,7 @@ from sqlalchemy import (
     update,
 )
 
-from landed.effects.database.session import LedgerConnection, insert_into
+from landed.effects.database.session import AppConnection, insert_into
 from landed.effects.database.tables import alerts, reviews
 from landed.effects.database.text import storable
 from landed.effects.queue import outbox
@@ -56,7 +56,7 @@ def cause_of(*parts: str) -> str:
     return hashlib.sha256("\n".join(parts).encode()).hexdigest()[:12]
 
 
-def open_review(db: LedgerConnection, review: Review) -> bool:
+def open_review(db: AppConnection, review: Review) -> bool:
     """Ask for a person and raise the alert, unless the subject has one already.
 
     Repeats of one cause join one alert, raised again at 1, 10, 100, ....
@@ -135,14 +135,14 @@ def hand_over(conn: Connection, subject_id: UUID, to: UUID, decision_id: UUID) -
 
 
 def close_subject(
-    db: LedgerConnection, *, subject_id: UUID | str, by: str = "", note: str = ""
+    db: AppConnection, *, subject_id: UUID | str, by: str = "", note: str = ""
 ) -> int:
     """A subject needs nobody any more; see ``close_subjects``."""
     return close_subjects(db, [subject_id], by=by, note=note)
 
 
 def close_subjects(
-    db: LedgerConnection,
+    db: AppConnection,
     subject_ids: Collection[UUID | str],
     *,
     by: str = "",
@@ -181,7 +181,7 @@ def _pages(subject_ids: Collection[UUID | str]) -> list[list[str]]:
     return [texts[start : start + _PAGE] for start in range(0, len(texts), _PAGE)]
 
 
-def _raise(db: LedgerConnection, review: Review) -> None:
+def _raise(db: AppConnection, review: Review) -> None:
     at = db.now
     key = f"{review.kind}/{review.owner}/{review.cause}"
     # "critical" sorts before "warning": a joined alert keeps the worse of the two.

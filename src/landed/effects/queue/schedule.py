@@ -29,7 +29,7 @@ from sqlalchemy import (
     update,
 )
 
-from landed.effects.database.session import LedgerConnection, is_postgres
+from landed.effects.database.session import AppConnection, is_postgres
 from landed.effects.database.statements import ID, NUMBER, TEXT, Each, Prepared, StatementParts
 from landed.effects.database.tables import effects, outbox, schedule
 
@@ -82,7 +82,7 @@ class ExcludedEffects:
     names: tuple[str, ...]
 
 
-def put(db: LedgerConnection, works: Sequence[ScheduledWork]) -> None:
+def put(db: AppConnection, works: Sequence[ScheduledWork]) -> None:
     """Put work on the schedule; work that is there already is left as it is."""
     if not works:
         return
@@ -104,7 +104,7 @@ def put(db: LedgerConnection, works: Sequence[ScheduledWork]) -> None:
 
 
 def claim(
-    db: LedgerConnection,
+    db: AppConnection,
     *,
     queue: str,
     owner: str,
@@ -312,7 +312,7 @@ _DROP: Final = Prepared(
 
 
 def rearm(
-    db: LedgerConnection,
+    db: AppConnection,
     claim: Claim,
     *,
     delay_us: int | None,
@@ -341,7 +341,7 @@ def rearm(
     return result.rowcount == 1
 
 
-def renew(db: LedgerConnection, claims: Sequence[Claim], *, lease_us: int = LEASE_US) -> int:
+def renew(db: AppConnection, claims: Sequence[Claim], *, lease_us: int = LEASE_US) -> int:
     """Hold on to claims for longer; returns how many are still ours."""
     if not claims:
         return 0
@@ -349,7 +349,7 @@ def renew(db: LedgerConnection, claims: Sequence[Claim], *, lease_us: int = LEAS
 
 
 def move(
-    db: LedgerConnection,
+    db: AppConnection,
     *,
     kind: str,
     subject_id: UUID,
@@ -391,7 +391,7 @@ def move(
         )
 
 
-def due_now(db: LedgerConnection, kind: str, subject_ids: Collection[UUID]) -> None:
+def due_now(db: AppConnection, kind: str, subject_ids: Collection[UUID]) -> None:
     """What these subjects wait for is due at once, if it is not being worked on."""
     if subject_ids:
         _DUE_NOW.execute(db, kind=kind, subjects=list(subject_ids))
@@ -416,7 +416,7 @@ class Rebuilt(NamedTuple):
     total: int
 
 
-def replace_all(db: LedgerConnection, works: Sequence[ScheduledWork]) -> Rebuilt:
+def replace_all(db: AppConnection, works: Sequence[ScheduledWork]) -> Rebuilt:
     """Make the schedule hold exactly this work; claims wait meanwhile.
 
     Rows that are right already keep their claims and due times.

@@ -6,12 +6,12 @@ from typing import Final
 
 from sqlalchemy import Connection, delete, select
 
-from landed.effects.database.session import LedgerConnection, insert_into
+from landed.effects.database.session import AppConnection, insert_into
 from landed.effects.database.statements import TEXT, Prepared
 from landed.effects.database.tables import stopped_queues
 
 
-def stop(db: LedgerConnection, queue: str, *, by: str, why: str) -> bool:
+def stop(db: AppConnection, queue: str, *, by: str, why: str) -> bool:
     """Stop a queue; its work stays where it is. Returns whether it was going."""
     stopped = db.conn.execute(
         insert_into(db.conn, stopped_queues)

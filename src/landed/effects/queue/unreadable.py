@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.queue import outbox, reviews, schedule
 
 NO_KEY: Final = "no_key"
@@ -13,7 +13,7 @@ _LATER_US: Final = 60_000_000
 """How long until it is looked at again."""
 
 
-def wait_for_key(db: LedgerConnection, claim: schedule.Claim, why: str) -> None:
+def wait_for_key(db: AppConnection, claim: schedule.Claim, why: str) -> None:
     """Put claimed work off; it goes on by itself once the program has the key."""
     if claim.kind == outbox.OUTBOX:
         outbox.note_failure(db.conn, claim.subject_id, why, tries=0)

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.queue import schedule, stopped_queues
 from landed.effects.queue.agent import shielded
 from landed.effects.reconciling import evidence
@@ -96,7 +96,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         declared = worker_context.registry.recipients[recipient]
         proving = tuple({event.type for event in declared.evidence_events})
         self._new_evidence = evidence.NewEvidence(
-            recipient, proving, now_us=worker_context.ledger_context.now_us()
+            recipient, proving, now_us=worker_context.app_context.now_us()
         )
 
     async def take(self, limit: int) -> Sequence[ClaimedEffect]:
@@ -109,7 +109,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         self.is_alone = any(claimed.claim.lost for claimed in taken)
         return taken
 
-    def _wake_proven(self, db: LedgerConnection) -> None:
+    def _wake_proven(self, db: AppConnection) -> None:
         ids = self._new_evidence.doubts(db.conn)
         schedule.due_now(db, EFFECT, ids)
 
@@ -151,7 +151,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
 
     # --- What is known before the question -----------------------------------------------------
 
-    def _open_doubt(self, db: LedgerConnection, claimed: ClaimedEffect) -> OpenDoubt | None:
+    def _open_doubt(self, db: AppConnection, claimed: ClaimedEffect) -> OpenDoubt | None:
         worker_context, claim = self._worker_context, claimed.claim
         effect = view(db.conn, claim.subject_id)
         if effect is None or effect.state in TERMINAL:
@@ -248,7 +248,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
                 answer.finality, so_far=None if so_far is None else Certainty(so_far)
             )
 
-        def _work(db: LedgerConnection) -> reconcile.QuestionResult:
+        def _work(db: AppConnection) -> reconcile.QuestionResult:
             asked = reconcile.record_lookup(
                 db,
                 doubt.effect,
@@ -315,7 +315,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         answer = await self._sealed(doubt)
         worker_context.crash_point("crash-24")
 
-        def _work(db: LedgerConnection) -> reconcile.QuestionResult:
+        def _work(db: AppConnection) -> reconcile.QuestionResult:
             return reconcile.record_seal(
                 db,
                 doubt.effect,
@@ -333,7 +333,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
 
     # --- A person ------------------------------------------------------------------------------
 
-    def _set_aside(self, db: LedgerConnection, claimed: ClaimedEffect, doubt: OpenDoubt) -> None:
+    def _set_aside(self, db: AppConnection, claimed: ClaimedEffect, doubt: OpenDoubt) -> None:
         """Its sender or its look-up ends the process each time: it stays unknown, for a person."""
         settle.ask_person(
             db,
@@ -343,7 +343,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         schedule.rearm(db, claimed.claim, delay_us=None)
 
     def _left(
-        self, db: LedgerConnection, claimed: ClaimedEffect, doubt: OpenDoubt, *, has_asked: bool
+        self, db: AppConnection, claimed: ClaimedEffect, doubt: OpenDoubt, *, has_asked: bool
     ) -> None:
         """Nothing settled it now: say why, ask a person, and come again later."""
         worker_context = self._worker_context

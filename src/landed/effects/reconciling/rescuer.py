@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Final
 from uuid import UUID
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.records import ending
 from landed.effects.records.effect_view import view
 from landed.effects.sending.context import WorkerContext
@@ -39,7 +39,7 @@ class Rescuer:
     async def _rescued(self, effect_id: UUID) -> bool:
         worker_context = self._worker_context
 
-        def _work(db: LedgerConnection) -> bool:
+        def _work(db: AppConnection) -> bool:
             effect = view(db.conn, effect_id)
             if effect is None or effect.send_deadline is None:
                 return False

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import Any, Final, TypeVar
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.text import storable
 from landed.effects.rules.answers import (
     Abandoned,
@@ -79,7 +79,7 @@ def outcome_of(answer: AttemptAnswer) -> str:
             return "ambiguous"
 
 
-def evidence_of(db: LedgerConnection, answer: AttemptAnswer) -> dict[str, object]:
+def evidence_of(db: AppConnection, answer: AttemptAnswer) -> dict[str, object]:
     """The columns of evidence; None where the answer has none."""
     result = getattr(answer, "result", None)
     return {

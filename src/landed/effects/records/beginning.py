@@ -20,7 +20,7 @@ from sqlalchemy import (
     update,
 )
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.statements import (
     ID,
     NUMBER,
@@ -77,7 +77,7 @@ class _Opened(Struct, frozen=True):
 
 
 def begin(
-    db: LedgerConnection, effect: EffectView, contract: Contract, *, worker: str
+    db: AppConnection, effect: EffectView, contract: Contract, *, worker: str
 ) -> BegunAttempt | AttemptNotBegun:
     """Open the next attempt of an effect that was read a moment ago.
 
@@ -87,7 +87,7 @@ def begin(
 
 
 def begin_all(
-    db: LedgerConnection, asked: Sequence[tuple[EffectView, Contract]], *, worker: str
+    db: AppConnection, asked: Sequence[tuple[EffectView, Contract]], *, worker: str
 ) -> list[BegunAttempt | AttemptNotBegun]:
     """Open the next attempt of several effects, each under its own guard.
 
@@ -149,7 +149,7 @@ def begin_all(
     ]
 
 
-def _open(db: LedgerConnection, rows: Sequence[Values]) -> list[_Opened]:
+def _open(db: AppConnection, rows: Sequence[Values]) -> list[_Opened]:
     """Move effects to ``sending``; those whose guard no longer holds are left alone."""
     # In one order everywhere, or two workers that meet could wait for each other.
     in_order = sorted(rows, key=lambda row: row["effect_id"].int)

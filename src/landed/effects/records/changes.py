@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sqlalchemy import update
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import effects as effect_rows
 from landed.effects.errors import EffectInProgressError, NotReplaceableError
 from landed.effects.queue import reviews, schedule
@@ -15,7 +15,7 @@ from landed.effects.rules.states import TERMINAL, EffectState
 _WAITING = (EffectState.PENDING, EffectState.RETRY)
 
 
-def reschedule(db: LedgerConnection, recipient: str, name: str, key: str, *, after_us: int) -> bool:
+def reschedule(db: AppConnection, recipient: str, name: str, key: str, *, after_us: int) -> bool:
     """Set the time of the next attempt. Return ``False`` if the effect is not waiting for one."""
     effect = _locked(db, recipient, name, key)
     if effect is None or effect.state not in _WAITING:
@@ -29,9 +29,7 @@ def reschedule(db: LedgerConnection, recipient: str, name: str, key: str, *, aft
     return True
 
 
-def replace(
-    db: LedgerConnection, old_key: str, request: effects.EffectRequest
-) -> effects.EffectRef:
+def replace(db: AppConnection, old_key: str, request: effects.EffectRequest) -> effects.EffectRef:
     """Cancel an effect and enqueue another in its place, so that at most one of them is executed.
 
     Raises:
@@ -67,7 +65,7 @@ def replace(
     return effects.revise(db, old.effect_id, request)
 
 
-def _locked(db: LedgerConnection, recipient: str, name: str, key: str) -> EffectView | None:
+def _locked(db: AppConnection, recipient: str, name: str, key: str) -> EffectView | None:
     """Read an effect, and keep workers from changing it until the transaction ends."""
     found = view_by_key(db, recipient, name, key)
     if found is None:

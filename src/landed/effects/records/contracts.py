@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from sqlalchemy import Connection, select
 
-from landed.effects.database.session import LedgerConnection, insert_into
+from landed.effects.database.session import AppConnection, insert_into
 from landed.effects.database.tables import contracts
 from landed.effects.declaring.registry import Registry
 from landed.effects.rules.contract import Contract, contract_of
 from landed.shared.errors import ConfigurationError
 
 
-def register(db: LedgerConnection, recipient: str, contract: Contract) -> bytes:
+def register(db: AppConnection, recipient: str, contract: Contract) -> bytes:
     """Remember a contract, once; returns its digest."""
     digest = contract.digest()
     db.conn.execute(
@@ -41,7 +41,7 @@ def load_all(conn: Connection) -> dict[bytes, Contract]:
     return {row.digest: contract_of(row.declaration) for row in rows}
 
 
-def register_all(db: LedgerConnection, registry: Registry) -> None:
+def register_all(db: AppConnection, registry: Registry) -> None:
     """Store the application's contracts, and load the earlier ones that open effects are bound to."""
     own = [(effect.recipient, effect.contract) for effect in registry.effect_types.values()]
     for recipient, contract in dict.fromkeys([*registry.recipients.items(), *own]):

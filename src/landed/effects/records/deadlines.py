@@ -11,7 +11,7 @@ from uuid import UUID
 
 from sqlalchemy import ColumnElement, Connection, and_, exists, func, select, update
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.statements import spelled_out
 from landed.effects.database.tables import effects, order_heads, outbox, schedule
 from landed.effects.records import settle
@@ -30,7 +30,7 @@ _IS_CONFIRMED: Final = effects.c.state.in_(spelled_out("confirmed"))
 _IS_UNSETTLED: Final = is_unsettled(effects.c.state)
 
 
-def expired(db: LedgerConnection, *, limit: int) -> list[UUID]:
+def expired(db: AppConnection, *, limit: int) -> list[UUID]:
     """Effects without doubt whose business deadline has passed, oldest deadline first."""
     rows = db.conn.execute(
         select(effects.c.effect_id)
@@ -46,7 +46,7 @@ def expired(db: LedgerConnection, *, limit: int) -> list[UUID]:
 
 
 def expire(
-    db: LedgerConnection,
+    db: AppConnection,
     effect: EffectView,
     contract: Contract,
     *,
@@ -96,7 +96,7 @@ def is_key_forgotten(effect: EffectView, contract: Contract, *, now_us: int) -> 
     )
 
 
-def report_forgotten_key(db: LedgerConnection, effect: EffectView, contract: Contract) -> bool:
+def report_forgotten_key(db: AppConnection, effect: EffectView, contract: Contract) -> bool:
     """Say that no resend can settle this doubt any more, and ask a person.
 
     Transaction: reason, review and alert, or nothing. Returns whether it was news.
@@ -175,7 +175,7 @@ def is_newer_waiting(conn: Connection, effect: EffectView) -> bool:
     return _any_newer(conn, effect, and_(_IS_UNSETTLED, waiting))
 
 
-def wake_older(db: LedgerConnection, effect: EffectView) -> int:
+def wake_older(db: AppConnection, effect: EffectView) -> int:
     """Have older doubts of the same order key asked about that only waited for a person.
 
     Now that a newer effect waits for them, a seal may settle them. Returns how many were woken.
@@ -209,7 +209,7 @@ class DoubtAge(NamedTuple):
     doubts: int
 
 
-def doubt_ages(db: LedgerConnection) -> Sequence[DoubtAge]:
+def doubt_ages(db: AppConnection) -> Sequence[DoubtAge]:
     """The oldest doubt per recipient, counted from the first attempt that may have acted."""
     since = func.min(func.coalesce(effects.c.key_known_since, effects.c.created_at))
     rows = db.conn.execute(
@@ -224,7 +224,7 @@ def doubt_ages(db: LedgerConnection) -> Sequence[DoubtAge]:
     return [DoubtAge(row.recipient, max(0, int(row.age)), row.n) for row in rows]
 
 
-def alert_age_us(db: LedgerConnection) -> int:
+def alert_age_us(db: AppConnection) -> int:
     """How old the oldest alert is that was not sent yet; 0: none."""
     age = db.conn.execute(
         select(db.now - func.min(outbox.c.created_at)).where(

@@ -13,7 +13,7 @@ from msgspec import Struct
 from sqlalchemy import ColumnElement, Connection, Row, select, update
 
 from landed.effects.database.metadata import installation
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.statements import ID, Prepared, spelled_out
 from landed.effects.database.tables import effects
 from landed.effects.rules.doubt import Doubt
@@ -102,7 +102,7 @@ def views(conn: Connection, effect_ids: list[UUID]) -> list[EffectView]:
 
 
 def view_by_key(
-    db: LedgerConnection, recipient: str, effect_type: str, effect_key: str
+    db: AppConnection, recipient: str, effect_type: str, effect_key: str
 ) -> EffectView | None:
     """Read the effect of a type and key, also after its readable key was erased."""
     return view_by_identity(

@@ -19,7 +19,7 @@ from sqlalchemy.types import TypeEngine
 
 from landed.effects.database.metadata import installation
 from landed.effects.database.payload_type import PAYLOAD
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.statements import (
     BYTES,
     FLAG,
@@ -88,7 +88,7 @@ class EffectRef(NamedTuple):
     """False: it was there already, and is shared."""
 
 
-def request(db: LedgerConnection, intent: EffectRequest) -> EffectRef:
+def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
     """Find or create the one effect of a type and key, before any call can exist.
 
     Transaction: effect, cause, order head and schedule row, or nothing; inside the caller's.
@@ -153,7 +153,7 @@ def request(db: LedgerConnection, intent: EffectRequest) -> EffectRef:
     return EffectRef(effect_id, intent.effect_key, identity, EffectState.PENDING, is_created=True)
 
 
-def revise(db: LedgerConnection, previous: UUID, intent: EffectRequest) -> EffectRef:
+def revise(db: AppConnection, previous: UUID, intent: EffectRequest) -> EffectRef:
     """Record a changed intention as an effect of its own, linked to the one before.
 
     Raises:
@@ -182,7 +182,7 @@ def revise(db: LedgerConnection, previous: UUID, intent: EffectRequest) -> Effec
     return requested
 
 
-def repeat(db: LedgerConnection, refused: EffectView, cause: Cause) -> EffectRef:
+def repeat(db: AppConnection, refused: EffectView, cause: Cause) -> EffectRef:
     """Do again what its recipient refused: an effect of its own, which everybody who asks for the key gets.
 
     It has a new idempotency key, since under the old one the recipient may give its old answer again.
@@ -215,21 +215,21 @@ def repeat(db: LedgerConnection, refused: EffectView, cause: Cause) -> EffectRef
     return requested
 
 
-def _identity(db: LedgerConnection, intent: EffectRequest) -> UUID:
+def _identity(db: AppConnection, intent: EffectRequest) -> UUID:
     if intent.after is not None:
         return key_after(intent.after.idempotency_key)
     made_at = installation(db)
     return idempotency_key(made_at, intent.recipient, intent.effect_type, intent.effect_key)
 
 
-def _fingerprint(db: LedgerConnection, intent: EffectRequest) -> bytes:
+def _fingerprint(db: AppConnection, intent: EffectRequest) -> bytes:
     """What the payload is compared by; of one that is done again it is known."""
     if intent.after is not None:
         return intent.after.fingerprint
     return db.context.content_digest(intent.fingerprint.digest)
 
 
-def _insert_once(db: LedgerConnection, values: Mapping[str, object]) -> bool:
+def _insert_once(db: AppConnection, values: Mapping[str, object]) -> bool:
     return _INSERT.execute(db, **values).first() is not None
 
 
@@ -278,7 +278,7 @@ _CAUSE: Final = Each(
 )
 
 
-def _found(db: LedgerConnection, intent: EffectRequest, found: EffectView) -> EffectRef:
+def _found(db: AppConnection, intent: EffectRequest, found: EffectView) -> EffectRef:
     fingerprint = _fingerprint(db, intent)
     if found.fingerprint != fingerprint:
         raise PayloadMismatchError(
@@ -297,7 +297,7 @@ def _found(db: LedgerConnection, intent: EffectRequest, found: EffectView) -> Ef
     )
 
 
-def _add_causes(db: LedgerConnection, added: Sequence[tuple[UUID, Cause]]) -> None:
+def _add_causes(db: AppConnection, added: Sequence[tuple[UUID, Cause]]) -> None:
     _CAUSE.run(
         db,
         [

@@ -21,7 +21,7 @@ from sqlalchemy import (
 
 from landed.effects.database.payload_type import PAYLOAD, PAYLOAD_TEXT
 from landed.effects.database.receiving_time import ingest_us
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.statements import (
     BYTES,
     FLAG,
@@ -91,7 +91,7 @@ class AttemptEnd(NamedTuple):
 
 
 def end(
-    db: LedgerConnection,
+    db: AppConnection,
     effect: EffectView,
     contract: Contract,
     answer: AttemptAnswer,
@@ -112,7 +112,7 @@ def end(
     return end_all(db, [AnsweredAttempt(effect, contract, answer, delays, number)])[0]
 
 
-def end_all(db: LedgerConnection, answered: Sequence[AnsweredAttempt]) -> list[AttemptEnd]:
+def end_all(db: AppConnection, answered: Sequence[AnsweredAttempt]) -> list[AttemptEnd]:
     """Close several attempts, each by its own answer and under its own guard.
 
     Transaction: attempt, effect, result, doubt, schedule, settlement, review, or nothing.
@@ -132,7 +132,7 @@ def end_all(db: LedgerConnection, answered: Sequence[AnsweredAttempt]) -> list[A
     return ended
 
 
-def _move_again(db: LedgerConnection, one: AnsweredAttempt) -> EffectState | None:
+def _move_again(db: AppConnection, one: AnsweredAttempt) -> EffectState | None:
     """A late success of an earlier attempt was recorded since ``begin``: read the effect again, once."""
     fresh = view(db.conn, one.effect.effect_id)
     if fresh is None or fresh.has_late_success == one.effect.has_late_success:
@@ -140,7 +140,7 @@ def _move_again(db: LedgerConnection, one: AnsweredAttempt) -> EffectState | Non
     return _move(db, [replace(one, effect=fresh)]).get(fresh.effect_id)
 
 
-def _late(db: LedgerConnection, one: AnsweredAttempt) -> AttemptEnd:
+def _late(db: AppConnection, one: AnsweredAttempt) -> AttemptEnd:
     stands = end_late(
         db,
         one.effect.effect_id,
@@ -153,7 +153,7 @@ def _late(db: LedgerConnection, one: AnsweredAttempt) -> AttemptEnd:
 
 
 def abandon(
-    db: LedgerConnection, effect: EffectView, contract: Contract, *, delays: settle.Delays
+    db: AppConnection, effect: EffectView, contract: Contract, *, delays: settle.Delays
 ) -> bool:
     """Close an attempt that its worker did not close in time: the effect is unknown, never sendable.
 
@@ -168,7 +168,7 @@ def abandon(
     return effect.effect_id in _move(db, [one])
 
 
-def overdue(db: LedgerConnection, *, limit: int) -> list[UUID]:
+def overdue(db: AppConnection, *, limit: int) -> list[UUID]:
     """Effects whose open attempt is past its deadline and grace, oldest first."""
     rows = db.conn.execute(
         select(effects.c.effect_id)
@@ -182,7 +182,7 @@ def overdue(db: LedgerConnection, *, limit: int) -> list[UUID]:
     return list(rows.scalars())
 
 
-def _close(db: LedgerConnection, answered: Sequence[AnsweredAttempt]) -> set[tuple[UUID, int]]:
+def _close(db: AppConnection, answered: Sequence[AnsweredAttempt]) -> set[tuple[UUID, int]]:
     """Write answers to open attempts; returns which were open."""
     rows = [
         {
@@ -266,7 +266,7 @@ def _target(one: AnsweredAttempt) -> _Target:
     )
 
 
-def _move(db: LedgerConnection, answered: Sequence[AnsweredAttempt]) -> dict[UUID, EffectState]:
+def _move(db: AppConnection, answered: Sequence[AnsweredAttempt]) -> dict[UUID, EffectState]:
     """Write what the table says of answers to open attempts; left out: what has moved meanwhile."""
     targets = {one.effect.effect_id: _target(one) for one in answered}
     rows = [

@@ -7,7 +7,7 @@ from uuid import UUID
 
 from sqlalchemy import update
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import attempts
 from landed.effects.errors import RetryTransactionError
 from landed.effects.records import settle
@@ -24,7 +24,7 @@ _READS_MAX: Final = 8
 
 
 def end_late(
-    db: LedgerConnection,
+    db: AppConnection,
     effect_id: UUID,
     contract: Contract,
     answer: AttemptAnswer,
@@ -57,7 +57,7 @@ def end_late(
 
 
 def _apply(
-    db: LedgerConnection,
+    db: AppConnection,
     effect: EffectView,
     contract: Contract,
     answer: AttemptAnswer,

@@ -8,7 +8,7 @@ from uuid import UUID
 
 from sqlalchemy import insert, select, update
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import reconciliations
 from landed.effects.records import settle
 from landed.effects.records.effect_view import EffectView, moved, view
@@ -58,7 +58,7 @@ class QuestionResult(NamedTuple):
 
 
 def record_lookup(
-    db: LedgerConnection,
+    db: AppConnection,
     effect: EffectView,
     contract: Contract,
     answer: LookupAnswer,
@@ -107,7 +107,7 @@ def record_lookup(
 
 
 def record_seal(
-    db: LedgerConnection,
+    db: AppConnection,
     effect: EffectView,
     contract: Contract,
     answer: SealAnswer,
@@ -155,7 +155,7 @@ def _happening(answer: LookupAnswer) -> Happening:
 
 
 def _late(
-    db: LedgerConnection,
+    db: AppConnection,
     effect: EffectView,
     contract: Contract,
     happening: Happening,
@@ -171,7 +171,7 @@ def _late(
 
 
 def _ask_again(
-    db: LedgerConnection, effect: EffectView, contract: Contract, delays: settle.Delays
+    db: AppConnection, effect: EffectView, contract: Contract, delays: settle.Delays
 ) -> None:
     """Come back later, ever more slowly: a doubt is never given up."""
     if effect.state in TERMINAL:
@@ -185,7 +185,7 @@ def _ask_again(
 
 
 def _note(
-    db: LedgerConnection,
+    db: AppConnection,
     effect: EffectView,
     evidence: Evidence,
     answer: LookupAnswer | SealAnswer,

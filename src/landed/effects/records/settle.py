@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from sqlalchemy import Connection, func, select, update
 
 from landed.effects.database.receiving_time import ingest_us
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import attempts, effect_causes, effects
 from landed.effects.queue import outbox, reviews, schedule
 from landed.effects.queue.subscriptions import Subscribers, effect_topic
@@ -48,7 +48,7 @@ class Delays(Struct, frozen=True, kw_only=True):
 
 
 def terminal_values(
-    db: LedgerConnection, result: bytes | None, certainty: Certainty
+    db: AppConnection, result: bytes | None, certainty: Certainty
 ) -> dict[str, object]:
     """The columns that a terminal state brings with it."""
     values: dict[str, object] = {
@@ -75,7 +75,7 @@ class Moved(Struct, frozen=True, gc=False):
 
 
 def after_move(
-    db: LedgerConnection,
+    db: AppConnection,
     effect: EffectView,
     contract: Contract,
     to: EffectState,
@@ -87,7 +87,7 @@ def after_move(
     after_moves(db, [Moved(effect, contract, to, delays, answer)])
 
 
-def after_moves(db: LedgerConnection, moves: Sequence[Moved]) -> None:
+def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
     """Write what several moves bring with them; those that settle share their statements."""
     settled = _with_subscribers(db.conn, [move for move in moves if move.to in TERMINAL])
     schedule.drop_all(db.conn, kind=EFFECT, subject_ids=[move.effect.effect_id for move in settled])
@@ -119,7 +119,7 @@ def _with_subscribers(conn: Connection, moves: Sequence[Moved]) -> list[Moved]:
     return found
 
 
-def _tell_refused(db: LedgerConnection, move: Moved) -> None:
+def _tell_refused(db: AppConnection, move: Moved) -> None:
     """A refusal that no function of the program hears of, and no caller waits for, needs a person."""
     effect, kind = move.effect, EffectState.REFUSED.value
     called = select(effect_causes.c.effect_id).where(
@@ -146,7 +146,7 @@ def _may_need_person(effect: EffectView) -> bool:
     return not is_first_answer or effect.questions > 0 or effect.supersedes is not None
 
 
-def _go_on(db: LedgerConnection, move: Moved) -> None:
+def _go_on(db: AppConnection, move: Moved) -> None:
     """Say when, and in which queue, an effect comes again that is not settled."""
     effect, contract, to = move.effect, move.contract, move.to
     delays, answer = move.delays, move.answer
@@ -190,14 +190,14 @@ def _shared_cause(effect: EffectView, answer: AttemptAnswer | None) -> str:
     )
 
 
-def ask_person(db: LedgerConnection, effect: EffectView, *, why: str, cause: str = "") -> bool:
+def ask_person(db: AppConnection, effect: EffectView, *, why: str, cause: str = "") -> bool:
     """Open the review of a doubt that nothing settles by itself. Returns whether it was opened."""
     note = f"{effect.recipient}: {why}"
     return review(db, effect, DOUBT, note, severity="warning", cause=cause)
 
 
 def review(
-    db: LedgerConnection,
+    db: AppConnection,
     effect: EffectView,
     kind: str,
     note: str,
@@ -219,7 +219,7 @@ def review(
     )
 
 
-def _cancel_if_asked(db: LedgerConnection, effect: EffectView, delays: Delays) -> bool:
+def _cancel_if_asked(db: AppConnection, effect: EffectView, delays: Delays) -> bool:
     """A cancel asked for while it was being sent takes place now that it did not act."""
     verdict = decide(Happening.CANCEL, EffectSituation(state=effect.state, is_in_doubt=False))
     assert verdict.kind is VerdictKind.MOVE, "what may be sent again may be cancelled"
@@ -246,7 +246,7 @@ def _cancel_if_asked(db: LedgerConnection, effect: EffectView, delays: Delays) -
 
 
 def cancel(
-    db: LedgerConnection, recipient: str, effect_type: str, key: str, *, has_tombstone: bool = False
+    db: AppConnection, recipient: str, effect_type: str, key: str, *, has_tombstone: bool = False
 ) -> bool:
     """Give up an effect for the program that asked for it; returns whether it never happens.
 
@@ -278,7 +278,7 @@ def cancel(
 
 
 def announce(
-    db: LedgerConnection, effect: EffectView, to: EffectState, handlers: tuple[str, ...]
+    db: AppConnection, effect: EffectView, to: EffectState, handlers: tuple[str, ...]
 ) -> None:
     """Tell the settlement handlers, through the outbox, in this very transaction."""
     topic = effect_topic(effect.effect_type)
@@ -308,7 +308,7 @@ def _messages(
     ]
 
 
-def contradict(db: LedgerConnection, effect: EffectView, what: str) -> None:
+def contradict(db: AppConnection, effect: EffectView, what: str) -> None:
     """A proof that contradicts a terminal state: an incident, and the state stands."""
     db.conn.execute(
         update(effects).where(effects.c.effect_id == effect.effect_id).values(is_contradicted=True)
@@ -318,7 +318,7 @@ def contradict(db: LedgerConnection, effect: EffectView, what: str) -> None:
 
 
 def _come_again(
-    db: LedgerConnection,
+    db: AppConnection,
     effect: EffectView,
     queue: str,
     delay_us: int,
@@ -348,7 +348,7 @@ def _non_acts(conn: Connection, effect_id: UUID) -> int:
     ).scalar_one()
 
 
-def _park(db: LedgerConnection, effect: EffectView) -> None:
+def _park(db: AppConnection, effect: EffectView) -> None:
     """The budget of proven non-acts is spent: no doubt, but a person must look.
 
     ``effect`` is in the state ``retry`` by now.
@@ -372,7 +372,7 @@ def _park(db: LedgerConnection, effect: EffectView) -> None:
 
 
 def _supersede_older(
-    db: LedgerConnection, newer: EffectView, contract: Contract, delays: Delays
+    db: AppConnection, newer: EffectView, contract: Contract, delays: Delays
 ) -> None:
     """A newer version is confirmed: older ones never begun are moot, others are asked about."""
     rows = db.conn.execute(

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from sqlalchemy import Connection, select
 from sqlalchemy.exc import InterfaceError, InternalError, OperationalError
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import attempts as attempt_rows
 from landed.effects.records import beginning, ending, reconcile
 from landed.effects.records.answers import kept, outcome_of
@@ -173,7 +173,7 @@ class Attempts:
     ) -> BegunAttempt | AttemptNotBegun:
         worker_context = self._worker_context
 
-        def _work(db: LedgerConnection) -> BegunAttempt | AttemptNotBegun:
+        def _work(db: AppConnection) -> BegunAttempt | AttemptNotBegun:
             begun = beginning.begin(db, effect, contract, worker=worker_context.worker)
             if isinstance(begun, BegunAttempt):
                 worker_context.crash_point("crash-14")
@@ -237,7 +237,7 @@ class Attempts:
         worker_context, answered = self._worker_context, waiting.answered
         effect_id = answered.effect.effect_id
 
-        def _work(db: LedgerConnection) -> AttemptEnd:
+        def _work(db: AppConnection) -> AttemptEnd:
             if is_again:
                 found = _closed(db.conn, effect_id, answered.attempt_no)
                 if found is not None:
@@ -262,7 +262,7 @@ class Attempts:
                 return ended
         raise AssertionError("unreachable")
 
-    def _written(self, db: LedgerConnection, group: Sequence[Waiting]) -> list[AttemptEnd]:
+    def _written(self, db: AppConnection, group: Sequence[Waiting]) -> list[AttemptEnd]:
         ended = ending.end_all(db, [one.answered for one in group])
         for one, end in zip(group, ended, strict=True):
             if one.is_resend and end.state is EffectState.UNKNOWN and not end.was_late:
@@ -270,7 +270,7 @@ class Attempts:
         self._worker_context.crash_point("crash-19")
         return ended
 
-    def _count_question(self, db: LedgerConnection, answered: ending.AnsweredAttempt) -> None:
+    def _count_question(self, db: AppConnection, answered: ending.AnsweredAttempt) -> None:
         """A resend that settled nothing is a question without a verdict."""
         fresh = view(db.conn, answered.effect.effect_id)
         assert fresh is not None, "effects are never deleted"

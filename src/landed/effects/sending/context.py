@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from sqlalchemy import Connection, Engine
 
-from landed.effects.database.ledger_database import LedgerDatabase
-from landed.effects.database.session import LedgerConnection, LedgerContext, jittered_us
+from landed.effects.database.ledger_database import WorkerDatabase
+from landed.effects.database.session import AppConnection, AppContext, jittered_us
 from landed.effects.declaring.registry import Registry
 from landed.effects.records import contracts, settle
 from landed.effects.records.effect_view import EffectView
@@ -48,22 +48,20 @@ class WorkerContext:
     """Everything that an agent of effects is handed."""
 
     engine: Engine
-    ledger_context: LedgerContext
+    app_context: AppContext
     registry: Registry
     worker: str
     """Written to attempts and leases; shown, never compared with anything."""
     note: EventCallback = ignore_event
     chance: random.Random = field(default_factory=random.Random)
     worker_settings: WorkerSettings = field(default_factory=WorkerSettings)
-    make_database: Callable[[Engine, LedgerContext], LedgerDatabase] = LedgerDatabase
-    database: LedgerDatabase = field(init=False, repr=False)
+    make_database: Callable[[Engine, AppContext], WorkerDatabase] = WorkerDatabase
+    database: WorkerDatabase = field(init=False, repr=False)
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "database", self.make_database(self.engine, self.ledger_context))
+        object.__setattr__(self, "database", self.make_database(self.engine, self.app_context))
 
-    async def transact(
-        self, work: Callable[[LedgerConnection], T], *, is_durable: bool = True
-    ) -> T:
+    async def transact(self, work: Callable[[AppConnection], T], *, is_durable: bool = True) -> T:
         """Run one transaction on a thread, and commit it."""
         return await self.database.transact(work, is_durable=is_durable)
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeGuard, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.queue import reviews, schedule, stopped_queues
 from landed.effects.queue.agent import QueueAgent
 from landed.effects.queue.unreadable import wait_for_key
@@ -102,7 +102,7 @@ class RecipientAgent(QueueAgent[W]):
         self._lease_us = int(lease_s * 1_000_000)
 
     def _claim(
-        self, db: LedgerConnection, limit: int, excluded: tuple[str, ...] = ()
+        self, db: AppConnection, limit: int, excluded: tuple[str, ...] = ()
     ) -> list[ClaimedEffect]:
         """Claim and read the oldest due effects of the queue, except those with an excluded name."""
         if stopped_queues.why_stopped(db.conn, self.name) is not None:
@@ -200,7 +200,7 @@ class Executor(RecipientAgent[AttemptToSend]):
             self._rate_limiter.release_types({effect.effect_type: 1})
 
     def _begun(
-        self, db: LedgerConnection, limit: int, free: Mapping[str, int], started_ms: float
+        self, db: AppConnection, limit: int, free: Mapping[str, int], started_ms: float
     ) -> list[AttemptToSend]:
         """Claim effects, and begin an attempt of each that may be sent."""
         worker_context = self._worker_context
@@ -239,7 +239,7 @@ class Executor(RecipientAgent[AttemptToSend]):
         return list(made.values())
 
     def _inspect(
-        self, db: LedgerConnection, claimed: ClaimedEffect, started_ms: float
+        self, db: AppConnection, claimed: ClaimedEffect, started_ms: float
     ) -> AttemptToSend:
         """Load what an attempt needs, and check whether it can be made."""
         effect = claimed.effect
@@ -257,7 +257,7 @@ class Executor(RecipientAgent[AttemptToSend]):
             is_host_blocked=self._rate_limiter.is_host_blocked(effect.effect_id),
         )
 
-    def _postpone(self, db: LedgerConnection, claim: schedule.Claim, seen: EffectView) -> None:
+    def _postpone(self, db: AppConnection, claim: schedule.Claim, seen: EffectView) -> None:
         """Leave an effect that this release does not have to another release."""
         effect = view(db.conn, seen.effect_id)
         if effect is None or effect.state in TERMINAL:
@@ -266,13 +266,13 @@ class Executor(RecipientAgent[AttemptToSend]):
         if self._retry_soon(db, claim) and claim.claims - effect.attempt_no > UNDECLARED_CLAIMS:
             report_undeclared(db, effect)
 
-    def _retry_soon(self, db: LedgerConnection, claim: schedule.Claim) -> bool:
+    def _retry_soon(self, db: AppConnection, claim: schedule.Claim) -> bool:
         # Soon at first: during a rolling deploy, a worker of the other release can execute it.
         longest_us = min(WAIT_US << min(claim.claims - 1, 32), UNDECLARED_US)
         delay_us = self._worker_context.chance.randint(longest_us // 2, longest_us)
         return schedule.rearm(db, claim, delay_us=delay_us)
 
-    def _reschedule(self, db: LedgerConnection, attempt: AttemptToSend, seen: EffectView) -> None:
+    def _reschedule(self, db: AppConnection, attempt: AttemptToSend, seen: EffectView) -> None:
         """Say where claimed work belongs that could not be begun, by what stands now."""
         worker_context, claim = self._worker_context, attempt.claim
         effect = view(db.conn, seen.effect_id)
@@ -316,7 +316,7 @@ class Executor(RecipientAgent[AttemptToSend]):
 
 
 def _within_limits(
-    db: LedgerConnection, claimed: Sequence[ClaimedEffect], free: dict[str, int]
+    db: AppConnection, claimed: Sequence[ClaimedEffect], free: dict[str, int]
 ) -> list[ClaimedEffect]:
     """Release the claims that exceed an effect's own ``concurrency``, and return the others."""
     kept, excess = [], []
@@ -332,7 +332,7 @@ def _within_limits(
     return kept
 
 
-def report_undeclared(db: LedgerConnection, effect: EffectView) -> None:
+def report_undeclared(db: AppConnection, effect: EffectView) -> None:
     """Open an incident for an effect that this release does not have. Effects of one type share it."""
     note = f"This release has no effect {effect.effect_type} for {effect.recipient}. Deploy one that has it"
     cause = reviews.cause_of(MISMATCH, effect.recipient, effect.effect_type)

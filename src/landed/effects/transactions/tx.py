@@ -9,7 +9,7 @@ from msgspec import Struct
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import Session
 
-from landed.effects.database.session import LedgerConnection, as_retry
+from landed.effects.database.session import AppConnection, as_retry
 from landed.effects.declaring.events import ReceivedEvent
 
 R = TypeVar("R")
@@ -29,7 +29,7 @@ class Tx:
 
     def __init__(
         self,
-        db: LedgerConnection,
+        db: AppConnection,
         *,
         cause: Cause,
         event: ReceivedEvent[Any] | None = None,

@@ -5,8 +5,8 @@ from __future__ import annotations
 import random
 from collections.abc import Callable
 
-from landed.effects.database.ledger_database import LedgerDatabase
-from landed.effects.database.session import LedgerConnection, jittered_us
+from landed.effects.database.ledger_database import WorkerDatabase
+from landed.effects.database.session import AppConnection, jittered_us
 from landed.effects.errors import (
     CeilingReachedError,
     OrderConflictError,
@@ -29,7 +29,7 @@ class FailedJobs:
 
     def __init__(
         self,
-        database: LedgerDatabase,
+        database: WorkerDatabase,
         *,
         settings: HandlingSettings,
         chance: random.Random,
@@ -83,7 +83,7 @@ class FailedJobs:
         if job.row.tries + 1 >= self._attempts_max(job):
             return await self._set_aside(job, QuarantineReason.HANDLER_POISON, failure)
 
-        def _later(db: LedgerConnection) -> None:
+        def _later(db: AppConnection) -> None:
             outbox.note_failure(db.conn, job.row.outbox_id, failure.error, where=failure.where)
             delay_us = job.handler.limits.retry_delay_us(job.row.tries, self._chance)
             if delay_us is None:
@@ -105,7 +105,7 @@ class FailedJobs:
     async def put_off(self, job: Job, error: str) -> str:
         """Not the handler's fault: it comes again, and no try is counted."""
 
-        def _later(db: LedgerConnection) -> None:
+        def _later(db: AppConnection) -> None:
             outbox.note_failure(db.conn, job.row.outbox_id, error, tries=0)
             self._give_back(db, job, delay_us=self._delay_us(0))
 
@@ -118,7 +118,7 @@ class FailedJobs:
         return reason.value
 
     def _park(
-        self, db: LedgerConnection, job: Job, reason: QuarantineReason, failure: Failure
+        self, db: AppConnection, job: Job, reason: QuarantineReason, failure: Failure
     ) -> None:
         """Set it aside: row, review, alert."""
         if not outbox.park(db, job.row.outbox_id, error=failure.error, where=failure.where):
@@ -136,7 +136,7 @@ class FailedJobs:
             ),
         )
 
-    def _pause_run(self, db: LedgerConnection, job: Job, error: str) -> None:
+    def _pause_run(self, db: AppConnection, job: Job, error: str) -> None:
         run_id = run_of(job.row.origin)
         if run_id is not None:
             runs.pause(db, run_id, because=error)
@@ -147,7 +147,7 @@ class FailedJobs:
         """Return a job that was not started to the queue."""
         await self._record(lambda db: self._give_back(db, job, delay_us=0))
 
-    def _give_back(self, db: LedgerConnection, job: Job, *, delay_us: int) -> None:
+    def _give_back(self, db: AppConnection, job: Job, *, delay_us: int) -> None:
         schedule.rearm(db, job.claim, delay_us=delay_us)
 
     def _delay_us(self, tries: int) -> int:
@@ -155,7 +155,7 @@ class FailedJobs:
             self._settings.backoff_us, tries, self._settings.backoff_max_us, self._chance
         )
 
-    async def _record(self, work: Callable[[LedgerConnection], object]) -> None:
+    async def _record(self, work: Callable[[AppConnection], object]) -> None:
         """Record what became of a handling; if that fails too, its lease ends and it comes again."""
         try:
             await self._database.transact(work)

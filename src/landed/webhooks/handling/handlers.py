@@ -12,8 +12,8 @@ from typing import Final
 
 from sqlalchemy.exc import DBAPIError, SQLAlchemyError
 
-from landed.effects.database.ledger_database import LedgerDatabase
-from landed.effects.database.session import LedgerConnection, is_retryable
+from landed.effects.database.ledger_database import WorkerDatabase
+from landed.effects.database.session import AppConnection, is_retryable
 from landed.effects.declaring.registry import Registry
 from landed.effects.errors import RetryTransactionError
 from landed.effects.queue import schedule
@@ -38,7 +38,7 @@ class HandlerAgent(QueueAgent[Job]):
 
     def __init__(
         self,
-        database: LedgerDatabase,
+        database: WorkerDatabase,
         registry: Registry,
         *,
         owner: str,
@@ -78,7 +78,7 @@ class HandlerAgent(QueueAgent[Job]):
         if paused is not None and paused[0] == only and claimed_ms < paused[1]:
             return []
 
-        def claim(db: LedgerConnection) -> list[Job]:
+        def claim(db: AppConnection) -> list[Job]:
             claims = schedule.claim(
                 db,
                 queue=HANDLE_QUEUE,
@@ -103,7 +103,7 @@ class HandlerAgent(QueueAgent[Job]):
         self.is_alone = any(job.claim.lost for job in jobs)
         return jobs
 
-    def _release_excess(self, db: LedgerConnection, jobs: list[Job]) -> list[Job]:
+    def _release_excess(self, db: AppConnection, jobs: list[Job]) -> list[Job]:
         """Return the jobs that fit their pools. The others keep their place in the queue."""
         added: Counter[SlotPool] = Counter()
         kept, excess = [], []

@@ -16,7 +16,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session
 from sqlalchemy.util import await_only
 
-from landed.effects.database.session import LedgerContext, as_retry, failure_of
+from landed.effects.database.session import AppContext, as_retry, failure_of
 from landed.effects.database.tables import schedule
 from landed.effects.errors import RetryTransactionError
 from landed.effects.transactions.kept_open import KeptOpen
@@ -43,7 +43,7 @@ class HandlerError(Exception):
 
 async def run_in_session(
     job: Job,
-    ledger_context: LedgerContext,
+    app_context: AppContext,
     *,
     timeout_s: float,
     note: EventCallback,
@@ -57,7 +57,7 @@ async def run_in_session(
     def begin(sync: Session) -> tuple[UnderSession, HandlerTransaction, bool]:
         nonlocal under
         under = UnderSession(sync)
-        db = ledger_context.on(under.conn)
+        db = app_context.on(under.conn)
         transaction = HandlerTransaction(db, job)
         is_new = transaction.begin(timeout_s)
         lend(sync, Tx(db, cause=job.cause, event=job.event, session=sync))

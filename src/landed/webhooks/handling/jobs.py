@@ -10,7 +10,7 @@ from uuid import UUID
 from msgspec import Struct
 from msgspec.structs import replace
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.declaring.registry import Handler, Registry
 from landed.effects.queue import outbox, schedule
 from landed.effects.queue.unreadable import wait_for_key
@@ -65,7 +65,7 @@ class Job(Struct, frozen=True):
 
 
 def load(
-    db: LedgerConnection,
+    db: AppConnection,
     registry: Registry,
     claims: Sequence[schedule.Claim],
     *,

@@ -12,7 +12,7 @@ from typing import Any, Final
 from sqlalchemy import Connection, event
 from sqlalchemy.exc import SQLAlchemyError
 
-from landed.effects.database.ledger_database import LedgerDatabase
+from landed.effects.database.ledger_database import WorkerDatabase
 from landed.effects.database.session import is_postgres
 from landed.effects.errors import RetryTransactionError
 from landed.effects.transactions.kept_open import KeptOpen
@@ -31,7 +31,7 @@ _GRACE_S: Final = 1.0
 class HandlerRunner:
     """Runs a handler and marks its work as done in the same transaction."""
 
-    def __init__(self, database: LedgerDatabase, *, note: EventCallback) -> None:
+    def __init__(self, database: WorkerDatabase, *, note: EventCallback) -> None:
         self._database = database
         self._note = note
 

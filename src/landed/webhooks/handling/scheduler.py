@@ -15,8 +15,8 @@ from itertools import islice, takewhile
 from typing import Final
 
 from landed.effects.database import metadata
-from landed.effects.database.ledger_database import LedgerDatabase
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.ledger_database import WorkerDatabase
+from landed.effects.database.session import AppConnection
 from landed.effects.declaring.cron import CronSchedule
 from landed.effects.declaring.registry import Registry
 from landed.effects.job import enqueue_tick
@@ -46,7 +46,7 @@ class Scheduler:
     name = "cron"
     is_timed = True
 
-    def __init__(self, database: LedgerDatabase, registry: Registry) -> None:
+    def __init__(self, database: WorkerDatabase, registry: Registry) -> None:
         self._database = database
         self._registry = registry
         self._positions: dict[str, _Position] = {}
@@ -72,7 +72,7 @@ class Scheduler:
         schedule: CronSchedule,
         position: _Position | None,
         now: datetime,
-        db: LedgerConnection,
+        db: AppConnection,
     ) -> tuple[_Position, int]:
         if position is None:
             stored = metadata.remember_once(db.conn, _CURSOR + name, now.isoformat())

@@ -6,7 +6,7 @@ from typing import Final
 
 from sqlalchemy import text
 
-from landed.effects.database.session import LedgerConnection, is_postgres
+from landed.effects.database.session import AppConnection, is_postgres
 from landed.effects.queue import outbox, reviews, schedule
 from landed.webhooks.handling.jobs import Job
 
@@ -35,7 +35,7 @@ class HandlerTransaction:
     the next user of the connection.
     """
 
-    def __init__(self, db: LedgerConnection, job: Job) -> None:
+    def __init__(self, db: AppConnection, job: Job) -> None:
         self._db = db
         self._job = job
         self._initial: dict[str, str] | None = None

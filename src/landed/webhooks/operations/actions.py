@@ -14,7 +14,7 @@ from uuid import UUID
 
 from sqlalchemy import Connection, RowMapping, select
 
-from landed.effects.database.session import LedgerConnection, insert_into
+from landed.effects.database.session import AppConnection, insert_into
 from landed.effects.database.tables import actions
 from landed.effects.errors import ActionRejectedError, RetryTransactionError
 from landed.effects.queue import reviews, stopped_queues
@@ -44,7 +44,7 @@ class ActionResult(NamedTuple):
 
 
 def perform(
-    db: LedgerConnection,
+    db: AppConnection,
     action: Action,
     verb: str,
     subject: str,
@@ -119,7 +119,7 @@ def find_same(conn: Connection, action_id: UUID, verb: str, subject: str) -> Row
 
 
 def release_quarantine(
-    db: LedgerConnection,
+    db: AppConnection,
     action: Action,
     receipt_id: UUID,
     *,
@@ -141,7 +141,7 @@ def release_quarantine(
 
 
 def release_previewed(
-    db: LedgerConnection,
+    db: AppConnection,
     action: Action,
     *,
     producer: Producer,
@@ -172,7 +172,7 @@ def release_previewed(
     return perform(db, action, "quarantine.release_all", subject, work)
 
 
-def reject_quarantine(db: LedgerConnection, action: Action, receipt_id: UUID) -> ActionResult:
+def reject_quarantine(db: AppConnection, action: Action, receipt_id: UUID) -> ActionResult:
     """``quarantine.reject``: the event is never handled."""
 
     def work() -> tuple[Facts, Facts]:
@@ -182,7 +182,7 @@ def reject_quarantine(db: LedgerConnection, action: Action, receipt_id: UUID) ->
     return perform(db, action, "quarantine.reject", f"receipt/{receipt_id}", work)
 
 
-def resume_queue(db: LedgerConnection, action: Action, queue: str) -> ActionResult:
+def resume_queue(db: AppConnection, action: Action, queue: str) -> ActionResult:
     """``queue.resume``: a queue that was stopped is worked on again."""
 
     def work() -> tuple[Facts, Facts]:
@@ -195,7 +195,7 @@ def resume_queue(db: LedgerConnection, action: Action, queue: str) -> ActionResu
     return perform(db, action, "queue.resume", f"queue/{queue}", work)
 
 
-def resume_run(db: LedgerConnection, action: Action, run_id: UUID) -> ActionResult:
+def resume_run(db: AppConnection, action: Action, run_id: UUID) -> ActionResult:
     """``run.resume``: a paused run goes on."""
 
     def work() -> tuple[Facts, Facts]:
@@ -210,7 +210,7 @@ def resume_run(db: LedgerConnection, action: Action, run_id: UUID) -> ActionResu
     return perform(db, action, "run.resume", f"run/{run_id}", work)
 
 
-def rebuild_schedule(db: LedgerConnection, action: Action) -> ActionResult:
+def rebuild_schedule(db: AppConnection, action: Action) -> ActionResult:
     """``schedule.rebuild``: see ``rebuild.rebuild_schedule``."""
 
     def work() -> tuple[Facts, Facts]:

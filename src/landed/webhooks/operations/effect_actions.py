@@ -9,7 +9,7 @@ from uuid import UUID
 
 from sqlalchemy import Connection, insert
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import reconciliations
 from landed.effects.errors import ActionRejectedError
 from landed.effects.queue import reviews, schedule
@@ -43,7 +43,7 @@ class EffectToChange(NamedTuple):
     """Which handlers are told of its settlement."""
 
 
-def hold(db: LedgerConnection, action: Action, target: EffectToChange) -> ActionResult:
+def hold(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
     """``effect.hold``: nothing of it is begun until it is released. Stops no answer, no question."""
 
     def work(effect: EffectView) -> tuple[Facts, Facts]:
@@ -56,7 +56,7 @@ def hold(db: LedgerConnection, action: Action, target: EffectToChange) -> Action
     return _act(db, action, "effect.hold", target, work)
 
 
-def release(db: LedgerConnection, action: Action, target: EffectToChange) -> ActionResult:
+def release(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
     """``effect.release``: end a hold; what is due is due at once."""
 
     def work(effect: EffectView) -> tuple[Facts, Facts]:
@@ -71,7 +71,7 @@ def release(db: LedgerConnection, action: Action, target: EffectToChange) -> Act
     return _act(db, action, "effect.release", target, work)
 
 
-def requeue(db: LedgerConnection, action: Action, target: EffectToChange) -> ActionResult:
+def requeue(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
     """``effect.requeue``: a parked effect may be sent again, with a fresh budget."""
 
     def work(effect: EffectView) -> tuple[Facts, Facts]:
@@ -93,7 +93,7 @@ def requeue(db: LedgerConnection, action: Action, target: EffectToChange) -> Act
     return _act(db, action, "effect.requeue", target, work)
 
 
-def repeat(db: LedgerConnection, action: Action, target: EffectToChange) -> ActionResult:
+def repeat(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
     """``effect.repeat``: what its recipient refused is done again, under a new idempotency key."""
 
     def work(effect: EffectView) -> tuple[Facts, Facts]:
@@ -106,7 +106,7 @@ def repeat(db: LedgerConnection, action: Action, target: EffectToChange) -> Acti
     return _act(db, action, "effect.repeat", target, work)
 
 
-def give_up(db: LedgerConnection, action: Action, target: EffectToChange) -> ActionResult:
+def give_up(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
     """``effect.give_up``: end an effect whose outcome is unknown, without claiming that it failed."""
 
     def work(effect: EffectView) -> tuple[Facts, Facts]:
@@ -125,7 +125,7 @@ def give_up(db: LedgerConnection, action: Action, target: EffectToChange) -> Act
     return _act(db, action, "effect.give_up", target, work)
 
 
-def cancel(db: LedgerConnection, action: Action, target: EffectToChange) -> ActionResult:
+def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
     """``effect.cancel``: at once where nothing may have acted; else it is asked for.
 
     In doubt, only a seal can cancel: the reconciler places it next. While an attempt is open, the
@@ -162,7 +162,7 @@ def cancel(db: LedgerConnection, action: Action, target: EffectToChange) -> Acti
     return _act(db, action, "effect.cancel", target, work)
 
 
-def reconcile(db: LedgerConnection, action: Action, target: EffectToChange) -> ActionResult:
+def reconcile(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
     """``effect.reconcile``: ask the recipient now rather than later."""
 
     def work(effect: EffectView) -> tuple[Facts, Facts]:
@@ -178,7 +178,7 @@ def reconcile(db: LedgerConnection, action: Action, target: EffectToChange) -> A
 
 
 def decide_by_hand(
-    db: LedgerConnection,
+    db: AppConnection,
     action: Action,
     target: EffectToChange,
     *,
@@ -233,7 +233,7 @@ def decide_by_hand(
 
 
 def _act(
-    db: LedgerConnection,
+    db: AppConnection,
     action: Action,
     verb: str,
     target: EffectToChange,
@@ -263,15 +263,15 @@ def _flag(conn: Connection, effect: EffectView, **values: object) -> None:
         )
 
 
-def _due(db: LedgerConnection, effect: EffectView, queue: str) -> None:
+def _due(db: AppConnection, effect: EffectView, queue: str) -> None:
     schedule.move(db, kind=EFFECT, subject_id=effect.effect_id, queue=queue, delay_us=0)
 
 
-def _close(db: LedgerConnection, action: Action, effect: EffectView) -> None:
+def _close(db: AppConnection, action: Action, effect: EffectView) -> None:
     reviews.close_subject(db, subject_id=effect.effect_id, by=action.actor, note=action.reason)
 
 
-def _ask(db: LedgerConnection, effect: EffectView, kind: str, note: str) -> None:
+def _ask(db: AppConnection, effect: EffectView, kind: str, note: str) -> None:
     """What a person did leaves another decision open: it is listed until that is made."""
     reviews.open_review(
         db,
@@ -288,7 +288,7 @@ def _ask(db: LedgerConnection, effect: EffectView, kind: str, note: str) -> None
 
 
 def _record_decision(
-    db: LedgerConnection, effect: EffectView, to: EffectState, evidence: str, *, has_acted: bool
+    db: AppConnection, effect: EffectView, to: EffectState, evidence: str, *, has_acted: bool
 ) -> None:
     db.conn.execute(
         insert(reconciliations).values(

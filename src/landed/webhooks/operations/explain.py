@@ -11,7 +11,7 @@ from uuid import UUID
 
 from sqlalchemy import Column, RowMapping, Text, select
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import (
     actions,
     attempts,
@@ -72,13 +72,13 @@ class Story:
     """(kind, id) of what it comes from and what came of it."""
 
 
-def explain(db: LedgerConnection, id: UUID) -> Story | None:
+def explain(db: AppConnection, id: UUID) -> Story | None:
     """Tell one story, by any id (``lookup.ids_of``); None if nothing has it."""
     found = ids_of(db.conn, id)
     return next(iter(stories(db, found).values()), None)
 
 
-def stories(db: LedgerConnection, ids: Collection[UUID]) -> Mapping[UUID, Story]:
+def stories(db: AppConnection, ids: Collection[UUID]) -> Mapping[UUID, Story]:
     """Tell the stories of effects, events and outbox rows, by their own ids; all in a few statements."""
     return _Stories(db, ids).told() if ids else {}
 
@@ -86,7 +86,7 @@ def stories(db: LedgerConnection, ids: Collection[UUID]) -> Mapping[UUID, Story]
 class _Stories:
     """Rows of many subjects, read together as they are asked for."""
 
-    def __init__(self, db: LedgerConnection, ids: Collection[UUID]) -> None:
+    def __init__(self, db: AppConnection, ids: Collection[UUID]) -> None:
         self._conn = db.conn
         self._now_us = db.now_us()
         self._abouts = names.abouts(db.conn)

@@ -13,7 +13,7 @@ from uuid import UUID
 
 from sqlalchemy import Column, Connection, literal, or_, select, tuple_
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import (
     attempts,
     effect_causes,
@@ -96,7 +96,7 @@ def kept_of(conn: Connection, reference: str) -> Kept:
 
 
 def forget(
-    db: LedgerConnection, action: Action, reference: str, kept: Kept, *, with_names: bool = False
+    db: AppConnection, action: Action, reference: str, kept: Kept, *, with_names: bool = False
 ) -> ActionResult:
     """``data.erase``: erase the contents of what was found, as far as its work is over.
 

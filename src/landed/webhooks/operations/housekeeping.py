@@ -11,7 +11,7 @@ from typing import Final
 from uuid import UUID
 
 from landed.effects.database import receiving_time, stored_time
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.queue import reviews
 from landed.effects.records import deadlines, settle
 from landed.effects.records.effect_view import EffectView, view, views
@@ -63,7 +63,7 @@ class Housekeeper:
             changed += await self._erase()
         return changed
 
-    def _report_unclaimed(self, db: LedgerConnection) -> int:
+    def _report_unclaimed(self, db: AppConnection) -> int:
         providers = self._worker_context.registry.recipients
         handlers = unclaimed.report_unclaimed(db, self._destinations, limit=10 * BATCH)
         return handlers + unclaimed.report_unclaimed_effects(db, providers, limit=BATCH)
@@ -81,7 +81,7 @@ class Housekeeper:
             expired += await worker_context.transact(partial(self._expired, effect_id=effect_id))
         return expired
 
-    def _expired(self, db: LedgerConnection, *, effect_id: UUID) -> bool:
+    def _expired(self, db: AppConnection, *, effect_id: UUID) -> bool:
         worker_context = self._worker_context
         effect = view(db.conn, effect_id)
         contract = None if effect is None else worker_context.contract(db.conn, effect)
@@ -114,13 +114,13 @@ class Housekeeper:
         if not ids:
             return 0
 
-        def _work(db: LedgerConnection) -> int:
+        def _work(db: AppConnection) -> int:
             now_us = db.now_us()
             return sum(self._told(db, effect, now_us) for effect in views(db.conn, ids))
 
         return await worker_context.transact(_work)
 
-    def _told(self, db: LedgerConnection, effect: EffectView, now_us: int) -> bool:
+    def _told(self, db: AppConnection, effect: EffectView, now_us: int) -> bool:
         worker_context = self._worker_context
         contract = worker_context.contract(db.conn, effect)
         if contract is None or effect.state not in (EffectState.UNKNOWN, EffectState.ACCEPTED):
@@ -144,7 +144,7 @@ class Housekeeper:
         """Erase one batch; come again at once while there is more."""
         worker_context = self._worker_context
 
-        def _work(db: LedgerConnection) -> tuple[int, int]:
+        def _work(db: AppConnection) -> tuple[int, int]:
             rejections.forget_old(db)
             settled = retention.settle_receipts(db, limit=retention.BATCH)
             return settled, retention.erase_due(db, self._policy).total
@@ -161,7 +161,7 @@ class Housekeeper:
     async def _gauge(self) -> None:
         worker_context = self._worker_context
 
-        def _work(db: LedgerConnection) -> tuple[list[deadlines.DoubtAge], int]:
+        def _work(db: AppConnection) -> tuple[list[deadlines.DoubtAge], int]:
             stored_time.keep(db)
             if not self._has_sources:  # there is no receiver to advance the clock
                 receiving_time.beat(db)

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from sqlalchemy import ColumnElement, Connection, Select, and_, exists, func, or_, select
 
 from landed.effects.database.metadata import has_digest_key, installation
-from landed.effects.database.session import LedgerConnection, uuid_text
+from landed.effects.database.session import AppConnection, uuid_text
 from landed.effects.database.tables import (
     actions,
     attempts,
@@ -46,7 +46,7 @@ class BrokenInvariant(NamedTuple):
     detail: str
 
 
-def check(db: LedgerConnection) -> list[BrokenInvariant]:
+def check(db: AppConnection) -> list[BrokenInvariant]:
     """Check every invariant that rows can show; an empty list is good news. Reads only."""
     found: list[BrokenInvariant] = []
     for rule, detail, query in _queries(db.conn):
@@ -232,7 +232,7 @@ def _of_people(conn: Connection) -> Iterator[_Query]:
     )
 
 
-def _same_bytes_and_key(db: LedgerConnection) -> list[BrokenInvariant]:
+def _same_bytes_and_key(db: AppConnection) -> list[BrokenInvariant]:
     """The bytes are those that were fingerprinted, and the key is the derived one."""
     before = effects.alias("before")
     rows = db.conn.execute(
@@ -273,7 +273,7 @@ def _same_bytes_and_key(db: LedgerConnection) -> list[BrokenInvariant]:
     return broken[:SHOWN_MAX]
 
 
-def _fingerprint(db: LedgerConnection, payload: bytes) -> bytes:
+def _fingerprint(db: AppConnection, payload: bytes) -> bytes:
     return db.context.content_digest(fingerprint_canonical(payload).digest)
 
 

@@ -8,7 +8,7 @@ from uuid import UUID, uuid5
 
 from sqlalchemy import Connection, RowMapping, select
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import actions, effects, payloads, quarantine
 from landed.shared.payload_keys import StoredPayload, held, readable
 from landed.webhooks.operations.actions import Action, Facts, perform
@@ -29,7 +29,7 @@ KINDS: Final = tuple(_CONTENTS)
 """What has contents of its own."""
 
 
-def reveal(db: LedgerConnection, action: Action, kind: str, id: UUID) -> list[bytes]:
+def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes]:
     """``payload.reveal``: the contents of a receipt, or of an effect with its answer; erased ones are left out.
 
     Raises:
@@ -53,7 +53,7 @@ def reveal(db: LedgerConnection, action: Action, kind: str, id: UUID) -> list[by
     return found
 
 
-def note_stories(db: LedgerConnection, action: Action, told: Mapping[UUID, str]) -> None:
+def note_stories(db: AppConnection, action: Action, told: Mapping[UUID, str]) -> None:
     """``payload.story``: a person reads these stories, by id and kind."""
     if held().newest is None:
         return

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sqlalchemy import Connection, select
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import effects, quarantine, receipts
 from landed.effects.database.tables import outbox as outbox_rows
 from landed.effects.queue import outbox, schedule
@@ -22,7 +22,7 @@ _QUEUES = {
 """Where an open effect waits. One that is being sent waits for its answer, or for the rescuer."""
 
 
-def rebuild_schedule(db: LedgerConnection) -> schedule.Rebuilt:
+def rebuild_schedule(db: AppConnection) -> schedule.Rebuilt:
     """Make the schedule agree with outbox and effects. Idempotent; loses only delays and claims.
 
     Transaction: the schedule and nothing else. Claims wait until it commits.

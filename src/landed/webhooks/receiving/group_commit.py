@@ -15,7 +15,7 @@ from typing import Final, NamedTuple
 from sqlalchemy import Connection, Engine
 from sqlalchemy.exc import DataError
 
-from landed.effects.database.session import LedgerConnection, LedgerContext, is_held, transact
+from landed.effects.database.session import AppConnection, AppContext, is_held, transact
 from landed.effects.queue.wakeup import Notify, silent
 from landed.shared.errors import StorageError
 from landed.shared.instrumentation import EventCallback
@@ -73,7 +73,7 @@ class ReceiptGroups:
     def __init__(
         self,
         engine: Engine,
-        ledger_context: LedgerContext,
+        app_context: AppContext,
         *,
         note: EventCallback,
         sizes: GroupLimits,
@@ -81,7 +81,7 @@ class ReceiptGroups:
         notify: Notify = silent,
     ) -> None:
         self._engine = engine
-        self._ledger_context = ledger_context
+        self._app_context = app_context
         self._note = note
         self._sizes = sizes
         self._notify = notify
@@ -99,7 +99,7 @@ class ReceiptGroups:
         Raises:
             TooManyWaiting: too much waits already.
         """
-        if self._held.get(_identities(admitted), 0.0) > self._ledger_context.clock.monotonic_ms():
+        if self._held.get(_identities(admitted), 0.0) > self._app_context.clock.monotonic_ms():
             return held()
         size = sum(len(a.event.data) for a in admitted.arrivals if isinstance(a, NewReceipt))
         sizes = self._sizes
@@ -168,23 +168,23 @@ class ReceiptGroups:
         else:
             self._note("crash_point", {"point": "crash-3"})
             return outcomes
-        began_ms = self._ledger_context.clock.monotonic_ms()
+        began_ms = self._app_context.clock.monotonic_ms()
         alone: list[DeliveryOutcome] = []
         for admitted in group:
-            if self._ledger_context.clock.monotonic_ms() - began_ms > ALONE_S * 1000:
+            if self._app_context.clock.monotonic_ms() - began_ms > ALONE_S * 1000:
                 alone.append(unavailable())
             else:
                 alone += self._commit([admitted], ALONE_WAIT_MS)
         return alone
 
     def _remember_held(self, admitted: AdmittedDelivery) -> None:
-        now_ms = self._ledger_context.clock.monotonic_ms()
+        now_ms = self._app_context.clock.monotonic_ms()
         still = {known: until for known, until in self._held.items() if until > now_ms}
         self._held = still | {_identities(admitted): now_ms + HELD_S * 1000}
 
     def _transact(self, group: Sequence[AdmittedDelivery], wait_ms: int) -> list[DeliveryOutcome]:
         def _work(conn: Connection) -> list[DeliveryOutcome]:
-            return keep_all(self._ledger_context.on(conn), group, note=self._note)
+            return keep_all(self._app_context.on(conn), group, note=self._note)
 
         return transact(self._engine, _work, wait_ms=wait_ms)
 
@@ -199,7 +199,7 @@ class ReceiptGroups:
 
 
 def keep_all(
-    db: LedgerConnection, group: Sequence[AdmittedDelivery], *, note: EventCallback
+    db: AppConnection, group: Sequence[AdmittedDelivery], *, note: EventCallback
 ) -> list[DeliveryOutcome]:
     """Keep a group of deliveries in the caller's transaction; one outcome for each."""
     floors = {

@@ -10,7 +10,7 @@ from sqlalchemy import Connection
 from sqlalchemy.exc import DBAPIError
 
 from landed.effects.database.session import (
-    LedgerConnection,
+    AppConnection,
     is_held,
     is_postgres,
     raise_durability,
@@ -39,7 +39,7 @@ DeliveryAnswer = Acknowledged | RejectedDelivery
 
 
 def receive_within(
-    db: LedgerConnection,
+    db: AppConnection,
     registry: Registry,
     namespace: str,
     headers: Headers,
@@ -60,7 +60,7 @@ def receive_within(
 
 
 def keep_within(
-    db: LedgerConnection, admitted: AdmittedDelivery, *, note: EventCallback
+    db: AppConnection, admitted: AdmittedDelivery, *, note: EventCallback
 ) -> DeliveryAnswer:
     """Store an authentic delivery in the caller's transaction, and make that transaction's commit durable."""
     raise_durability(db.conn)

@@ -15,7 +15,7 @@ from typing import Final
 from sqlalchemy import Connection, Engine
 
 from landed.effects.database import receiving_time
-from landed.effects.database.session import LedgerContext, transact
+from landed.effects.database.session import AppContext, transact
 from landed.effects.declaring.registry import Registry
 from landed.effects.queue.wakeup import Notify, silent
 from landed.shared.errors import LandedError
@@ -79,7 +79,7 @@ class Receiver:
     def __init__(
         self,
         engine: Engine,
-        ledger_context: LedgerContext,
+        app_context: AppContext,
         registry: Registry,
         *,
         note: EventCallback = ignore_event,
@@ -91,19 +91,19 @@ class Receiver:
         self.registry = registry
         self.engine = engine
         self.note = note
-        self._ledger_context = ledger_context
+        self._app_context = app_context
         self._verifier: DeliveryVerifier | None = None
         self._judges = ThreadPoolExecutor(self.bounds.judging, thread_name_prefix="landed-intake")
         self._groups = ReceiptGroups(
             engine,
-            ledger_context,
+            app_context,
             note=note,
             sizes=self.bounds.sizes,
             is_grouping=is_grouping,
             notify=notify,
         )
-        self._refusals = Refusals(engine, ledger_context, note=note)
-        self._rates = TokenBuckets(ledger_context.clock)
+        self._refusals = Refusals(engine, app_context, note=note)
+        self._rates = TokenBuckets(app_context.clock)
         self._chores: asyncio.Task[None] | None = None
         self._writing: Future[None] | None = None
         self._notify = notify
@@ -174,7 +174,7 @@ class Receiver:
         self, endpoint: str, headers: Headers, body: bytes, conn: Connection | None = None
     ) -> DeliveryAnswer:
         """Take one delivery on this thread, in the caller's transaction or in one of its own."""
-        context = self._ledger_context
+        context = self._app_context
         # Creating the full verifier writes, which would wait for the caller's own transaction on SQLite.
         verifier = self.verifier() if conn is None else self._verifier or self._new_verifier({})
         with span("landed.receive", endpoint=endpoint) as tell:
@@ -200,7 +200,7 @@ class Receiver:
         try:
             answer = transact(
                 self.engine,
-                lambda conn: keep_within(self._ledger_context.on(conn), admitted, note=self.note),
+                lambda conn: keep_within(self._app_context.on(conn), admitted, note=self.note),
             )
         except LandedError as e:
             self.note("intake.failed", {"error": str(e), "members": 1})
@@ -218,7 +218,7 @@ class Receiver:
 
     def now_us(self) -> int:
         """By the host's clock, which signed times are compared with."""
-        return self._ledger_context.wall_us()
+        return self._app_context.wall_us()
 
     def refuse(self, rejected: RejectedDelivery, namespace: str | None = None) -> RejectedDelivery:
         """Count a refusal. What may succeed when it comes again is not one."""
@@ -254,7 +254,7 @@ class Receiver:
     def _new_verifier(self, forms: Mapping[str, Paths]) -> DeliveryVerifier:
         return DeliveryVerifier(
             registry=self.registry,
-            now_us=self._ledger_context.wall_us,
+            now_us=self._app_context.wall_us,
             forms=forms,
         )
 
@@ -272,7 +272,7 @@ class Receiver:
         """Beat, and write refusals, as long as the receiver is open."""
         beaten_ms: float | None = None
         while True:
-            now_ms = float(self._ledger_context.clock.monotonic_ms())
+            now_ms = float(self._app_context.clock.monotonic_ms())
             if beaten_ms is None or now_ms - beaten_ms >= BEAT_S * 1000:
                 beaten_ms = now_ms
                 await self._groups.on_thread(self._beat)
@@ -284,7 +284,7 @@ class Receiver:
         try:
             transact(
                 self.engine,
-                lambda conn: receiving_time.beat(self._ledger_context.on(conn)),
+                lambda conn: receiving_time.beat(self._app_context.on(conn)),
                 is_durable=False,
                 wait_ms=ALONE_WAIT_MS,
             )

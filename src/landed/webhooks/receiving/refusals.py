@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 from sqlalchemy import Connection, Engine
 
-from landed.effects.database.session import LedgerContext, transact
+from landed.effects.database.session import AppContext, transact
 from landed.shared.errors import LandedError
 from landed.shared.instrumentation import EventCallback
 from landed.webhooks.records import rejections
@@ -30,11 +30,9 @@ class _Key(NamedTuple):
 class Refusals:
     """Counts refusals. Safe to use from several threads."""
 
-    def __init__(
-        self, engine: Engine, ledger_context: LedgerContext, *, note: EventCallback
-    ) -> None:
+    def __init__(self, engine: Engine, app_context: AppContext, *, note: EventCallback) -> None:
         self._engine = engine
-        self._ledger_context = ledger_context
+        self._app_context = app_context
         self._note = note
         self._lock = threading.Lock()
         self._counts: dict[_Key, tuple[int, str]] = {}
@@ -62,7 +60,7 @@ class Refusals:
         def _work(conn: Connection) -> None:
             for key, (times, sample) in sorted(counts.items()):
                 rejections.count(
-                    self._ledger_context.on(conn),
+                    self._app_context.on(conn),
                     namespace=key.namespace,
                     reason=key.reason,
                     sample=sample,

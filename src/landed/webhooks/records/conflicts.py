@@ -8,7 +8,7 @@ from uuid import UUID
 
 from sqlalchemy import insert, select
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import payloads, receipt_conflicts, receipts
 from landed.effects.errors import ActionRejectedError
 from landed.webhooks.deliveries.classify import AcceptedEvent
@@ -27,7 +27,7 @@ _OWN: Final = (
 """What a receipt does not share with the second one of its event."""
 
 
-def accept(db: LedgerConnection, receipt_id: UUID, *, producer: Producer, routes: Routes) -> UUID:
+def accept(db: AppConnection, receipt_id: UUID, *, producer: Producer, routes: Routes) -> UUID:
     """Have the newest other content of an event handled as an event of its own; returns its receipt's id.
 
     It has the id of the first, so effects that were asked for under the same keys are not done again.

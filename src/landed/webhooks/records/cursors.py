@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sqlalchemy import Connection, select
 
-from landed.effects.database.session import LedgerConnection, insert_into
+from landed.effects.database.session import AppConnection, insert_into
 from landed.effects.database.tables import cursors
 
 
@@ -13,7 +13,7 @@ def load(conn: Connection, name: str) -> str | None:
     return conn.execute(select(cursors.c.position).where(cursors.c.name == name)).scalar()
 
 
-def lock(db: LedgerConnection, name: str) -> str:
+def lock(db: AppConnection, name: str) -> str:
     """Lock a cursor until the transaction ends, and return its position. A new cursor's is empty."""
     statement = (
         insert_into(db.conn, cursors)
@@ -24,7 +24,7 @@ def lock(db: LedgerConnection, name: str) -> str:
     return str(db.conn.execute(statement).scalar_one())
 
 
-def save(db: LedgerConnection, name: str, position: str) -> None:
+def save(db: AppConnection, name: str, position: str) -> None:
     """Move a follower on, in the transaction that keeps what it read up to here."""
     at = db.now
     db.conn.execute(

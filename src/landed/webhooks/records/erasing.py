@@ -9,7 +9,7 @@ from uuid import UUID
 
 from sqlalchemy import Connection, or_, select, update
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import (
     attempts,
     effects,
@@ -32,7 +32,7 @@ _STANDING: Final = (
 """The conditions of the reading, once more in the update: it never overwrites a later change."""
 
 
-def receipt_payloads(db: LedgerConnection, ids: Sequence[UUID]) -> None:
+def receipt_payloads(db: AppConnection, ids: Sequence[UUID]) -> None:
     """Level 1 of receipts: bodies, headers, recovery payloads, evidence, and what was passed on."""
     if not ids:
         return

@@ -10,7 +10,7 @@ from uuid import UUID
 
 from sqlalchemy import Connection, insert, select
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import gap_reports, receipts
 
 NOT_MEASURED: Final = "gap not measured"
@@ -38,7 +38,7 @@ class ManifestGap:
 
 
 def measure(
-    db: LedgerConnection,
+    db: AppConnection,
     *,
     namespace: str,
     manifest: Sequence[tuple[str, str]] | None,
@@ -90,9 +90,7 @@ def measure(
     return gap
 
 
-def _compare(
-    db: LedgerConnection, namespace: str, manifest: Sequence[tuple[str, str]]
-) -> ManifestGap:
+def _compare(db: AppConnection, namespace: str, manifest: Sequence[tuple[str, str]]) -> ManifestGap:
     listed = list(dict.fromkeys(manifest))
     missing: list[tuple[str, str]] = []
     for start in range(0, len(listed), _PAGE):
@@ -112,7 +110,7 @@ def _compare(
 
 
 def _with_unexpected(
-    db: LedgerConnection,
+    db: AppConnection,
     namespace: str,
     manifest: Sequence[tuple[str, str]],
     gap: ManifestGap,

@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 from sqlalchemy import Connection, select, update
 
 from landed.effects.database import metadata, stored_time
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import meta
 from landed.effects.declaring.registry import Registry
 from landed.effects.queue import subscriptions
@@ -40,7 +40,7 @@ class Renamed(NamedTuple):
     new: tuple[str, ...]
 
 
-def record_release(runtime: Runtime, db: LedgerConnection, registry: Registry) -> None:
+def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> None:
     """Store the names and subscriptions of this release's functions.
 
     Raises:

@@ -9,7 +9,7 @@ from uuid import UUID
 from sqlalchemy import Connection, RowMapping, select, update
 
 from landed.effects.database.receiving_time import ingest_us
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import payloads, quarantine, receipts
 from landed.effects.errors import ActionRejectedError, TooOldError
 from landed.shared.fingerprint import digest_parts
@@ -105,7 +105,7 @@ def find(conn: Connection, receipt_id: UUID) -> RowMapping | None:
 
 
 def release(
-    db: LedgerConnection,
+    db: AppConnection,
     receipt_id: UUID,
     *,
     by: str,
@@ -171,7 +171,7 @@ def release(
     return Released(receipt_id, tuple(enqueue_released(db, receipt_id, arrival)))
 
 
-def reject(db: LedgerConnection, receipt_id: UUID, *, by: str, why: str) -> None:
+def reject(db: AppConnection, receipt_id: UUID, *, by: str, why: str) -> None:
     """Decide that an event is never handled. Its repeats stay duplicates.
 
     Raises:
@@ -214,7 +214,7 @@ def reclassify(
     return replace(arrival, origin=row["origin"], transport=row["transport"])
 
 
-def _settle(db: LedgerConnection, receipt_id: UUID, *, disposition: str, reason: str) -> None:
+def _settle(db: AppConnection, receipt_id: UUID, *, disposition: str, reason: str) -> None:
     db.conn.execute(
         update(receipts)
         .where(receipts.c.receipt_id == receipt_id)

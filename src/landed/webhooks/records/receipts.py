@@ -18,7 +18,7 @@ from sqlalchemy.sql.dml import ReturningInsert
 
 from landed.effects.database.payload_type import PAYLOAD, PAYLOAD_TEXT
 from landed.effects.database.receiving_time import ingest_us
-from landed.effects.database.session import LedgerConnection, insert_into
+from landed.effects.database.session import AppConnection, insert_into
 from landed.effects.database.statements import BYTES, FLAG, ID, NUMBER, TEXT, Each, StatementParts
 from landed.effects.database.tables import payloads, quarantine, receipt_conflicts, receipts
 from landed.effects.database.text import storable
@@ -183,7 +183,7 @@ class Conflicting(NamedTuple):
 ReceiptResult = KeptReceipt | SeenBefore | Conflicting
 
 
-def keep(db: LedgerConnection, arrivals: Sequence[NewReceipt]) -> list[ReceiptResult]:
+def keep(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[ReceiptResult]:
     """Take a group of events, each at most once, in the order given.
 
     Transaction: every receipt with its payload and its outbox rows, or its quarantine, review and
@@ -226,7 +226,7 @@ class _Known(NamedTuple):
 
 
 def _insert_receipts(
-    db: LedgerConnection,
+    db: AppConnection,
     arrivals: Sequence[NewReceipt],
     digests: Sequence[bytes],
     ids: Sequence[UUID],
@@ -334,7 +334,7 @@ _Stored = Sequence[tuple[UUID, NewReceipt]]
 """Events with the ids of their receipts."""
 
 
-def _keep_payloads(db: LedgerConnection, fresh: _Stored) -> None:
+def _keep_payloads(db: AppConnection, fresh: _Stored) -> None:
     rows = []
     for receipt_id, a in fresh:
         # A quarantined event's body is in the quarantine table until it is resolved.
@@ -367,7 +367,7 @@ def order_domain(namespace: str) -> str:
     return f"source:{namespace}"
 
 
-def take_positions(db: LedgerConnection, stored: _Stored) -> dict[UUID, Position]:
+def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
     """Number the events that have an order key, in the order given (rule H27).
 
     A quarantined event takes a position too, so later events wait for it. An event of a type without a handler does not.
@@ -397,7 +397,7 @@ def placeholder(receipt_id: UUID, position: Position) -> schedule.ScheduledWork:
     return schedule.ScheduledWork(HANDLE_QUEUE, RECEIPT, receipt_id, group, position.seq, None)
 
 
-def _quarantine(db: LedgerConnection, fresh: _Stored, positions: Mapping[UUID, Position]) -> None:
+def _quarantine(db: AppConnection, fresh: _Stored, positions: Mapping[UUID, Position]) -> None:
     quarantined = [
         (receipt_id, a, a.disposition, positions.get(receipt_id))
         for receipt_id, a in fresh
@@ -435,9 +435,7 @@ def _quarantine(db: LedgerConnection, fresh: _Stored, positions: Mapping[UUID, P
         )
 
 
-def enqueue(
-    db: LedgerConnection, stored: _Stored, positions: Mapping[UUID, Position]
-) -> list[UUID]:
+def enqueue(db: AppConnection, stored: _Stored, positions: Mapping[UUID, Position]) -> list[UUID]:
     """Enqueue each accepted event for each of its handlers. Return the ids of the outbox rows."""
     return outbox.add(
         db,
@@ -453,7 +451,7 @@ def enqueue(
 
 
 def close_quarantine(
-    db: LedgerConnection,
+    db: AppConnection,
     receipt_id: UUID,
     *,
     to: str,
@@ -477,7 +475,7 @@ def close_quarantine(
     return True
 
 
-def enqueue_released(db: LedgerConnection, receipt_id: UUID, arrival: NewReceipt) -> list[UUID]:
+def enqueue_released(db: AppConnection, receipt_id: UUID, arrival: NewReceipt) -> list[UUID]:
     """Enqueue an event that has left the quarantine, at the position that it held."""
     db.conn.execute(
         update(receipts).where(receipts.c.receipt_id == receipt_id).values(disposition="released")
@@ -529,7 +527,7 @@ def accept_ignored(conn: Connection, receipt_id: UUID) -> bool:
     return changed.rowcount == 1
 
 
-def _handle_resent(db: LedgerConnection, arrival: NewReceipt, known: _Known) -> bool:
+def _handle_resent(db: AppConnection, arrival: NewReceipt, known: _Known) -> bool:
     """Enqueue a resent event that could not be handled before and can be now (rule H51)."""
     id = known.receipt_id
     if not isinstance(arrival.disposition, AcceptedEvent):
@@ -567,7 +565,7 @@ def handling(
     )
 
 
-def _repeat(db: LedgerConnection, arrival: NewReceipt, known: _Known) -> ReceiptResult:
+def _repeat(db: AppConnection, arrival: NewReceipt, known: _Known) -> ReceiptResult:
     """Compare a repeat with the first, under the form that was stored with the first (rule H12)."""
     again = (
         arrival.fingerprint

@@ -6,7 +6,7 @@ from typing import Final
 
 from sqlalchemy import delete
 
-from landed.effects.database.session import LedgerConnection, insert_into
+from landed.effects.database.session import AppConnection, insert_into
 from landed.effects.database.tables import rejections
 
 UNVERIFIED: Final = "unverified"
@@ -16,9 +16,7 @@ KEPT_US: Final = 90 * 24 * 3_600_000_000
 HOUR_US: Final = 3_600_000_000
 
 
-def count(
-    db: LedgerConnection, *, namespace: str, reason: str, sample: str, times: int = 1
-) -> None:
+def count(db: AppConnection, *, namespace: str, reason: str, sample: str, times: int = 1) -> None:
     """Count a refusal. One row per namespace, reason and hour, whatever is sent.
 
     Args:
@@ -45,6 +43,6 @@ def count(
     )
 
 
-def forget_old(db: LedgerConnection) -> None:
+def forget_old(db: AppConnection) -> None:
     """Drop counts that are older than ``KEPT_US``."""
     db.conn.execute(delete(rejections).where(rejections.c.hour < db.now - KEPT_US))

@@ -28,7 +28,7 @@ from sqlalchemy import (
 
 from landed.effects.database import metadata
 from landed.effects.database.receiving_time import ingest_us
-from landed.effects.database.session import LedgerConnection, is_among, uuid_text
+from landed.effects.database.session import AppConnection, is_among, uuid_text
 from landed.effects.database.tables import (
     effect_causes,
     effects,
@@ -92,7 +92,7 @@ class Erased(NamedTuple):
         return sum(self)
 
 
-def settle_receipts(db: LedgerConnection, *, limit: int = BATCH) -> int:
+def settle_receipts(db: AppConnection, *, limit: int = BATCH) -> int:
     """Note which receipts have nothing open left; their age starts here.
 
     Settled: every handling is done or given up, and every effect that it caused is terminal.
@@ -126,7 +126,7 @@ def settle_receipts(db: LedgerConnection, *, limit: int = BATCH) -> int:
     return settled.rowcount
 
 
-def erase_due(db: LedgerConnection, policy: RetentionPolicy, *, limit: int = BATCH) -> Erased:
+def erase_due(db: AppConnection, policy: RetentionPolicy, *, limit: int = BATCH) -> Erased:
     """Erase one batch of whatever is old enough, with its report; call again until nothing is left.
 
     Transaction: rows erased and the report, or nothing. Guards are those of every
@@ -148,7 +148,7 @@ def erase_due(db: LedgerConnection, policy: RetentionPolicy, *, limit: int = BAT
     return erased
 
 
-def erase(db: LedgerConnection, *, namespace: str, subject: str) -> tuple[list[UUID], list[UUID]]:
+def erase(db: AppConnection, *, namespace: str, subject: str) -> tuple[list[UUID], list[UUID]]:
     """Erase what is readable of a subject at once; its repeats stay duplicates.
 
     Returns the receipts and the effects that were erased.
@@ -204,7 +204,7 @@ def raise_floor(conn: Connection, producer: Producer, floor_us: int) -> None:
     metadata.write(conn, f"replay_floor/{producer.namespace}", str(floor_us))
 
 
-def report(db: LedgerConnection, policy: bytes, counts: Erased, ids: Sequence[UUID]) -> None:
+def report(db: AppConnection, policy: bytes, counts: Erased, ids: Sequence[UUID]) -> None:
     """Write down what was erased under which policy (rule H41)."""
     db.conn.execute(
         insert(erasure_reports).values(
@@ -223,7 +223,7 @@ _Ages = Sequence[tuple[str, int | None]] | Sequence[tuple[None, int | None]]
 _Age = Callable[[int], ColumnElement[bool]]
 
 
-def _old_enough(db: LedgerConnection, table: Table, level: int) -> _Age:
+def _old_enough(db: AppConnection, table: Table, level: int) -> _Age:
     """Payloads age by the wall clock. Identities age only while late duplicates could be received."""
     at = db.now
 
@@ -247,7 +247,7 @@ def _ages(ages: _Ages, column: Column[str], old_enough: _Age) -> list[ColumnElem
     ]
 
 
-def _due_receipts(db: LedgerConnection, ages: _Ages, *, level: int, limit: int) -> list[UUID]:
+def _due_receipts(db: AppConnection, ages: _Ages, *, level: int, limit: int) -> list[UUID]:
     waits = exists().where(
         quarantine.c.receipt_id == receipts.c.receipt_id, quarantine.c.decision == "open"
     )
@@ -255,7 +255,7 @@ def _due_receipts(db: LedgerConnection, ages: _Ages, *, level: int, limit: int) 
     return _due(db.conn, receipts, receipts.c.receipt_id, due, ~waits, level=level, limit=limit)
 
 
-def _due_effects(db: LedgerConnection, ages: _Ages, *, level: int, limit: int) -> list[UUID]:
+def _due_effects(db: AppConnection, ages: _Ages, *, level: int, limit: int) -> list[UUID]:
     id = effects.c.effect_id
     is_over = and_(
         effects.c.state.in_(_TERMINAL),
@@ -267,7 +267,7 @@ def _due_effects(db: LedgerConnection, ages: _Ages, *, level: int, limit: int) -
     return _due(db.conn, effects, id, due, is_over, level=level, limit=limit)
 
 
-def _due_messages(db: LedgerConnection, age_us: int | None, *, limit: int) -> list[UUID]:
+def _due_messages(db: AppConnection, age_us: int | None, *, limit: int) -> list[UUID]:
     """Return finished jobs and messages whose bodies are old enough to be erased."""
     if age_us is None:
         return []

@@ -14,7 +14,7 @@ from uuid import UUID
 
 from sqlalchemy import Connection, RowMapping, insert, select, update
 
-from landed.effects.database.session import LedgerConnection, is_postgres
+from landed.effects.database.session import AppConnection, is_postgres
 from landed.effects.database.tables import runs
 from landed.effects.errors import ActionRejectedError, ApprovalMissingError, CeilingReachedError
 from landed.shared.fingerprint import Json, canonical_json, fingerprint_raw
@@ -79,7 +79,7 @@ class RunPlan:
         return fingerprint_raw(self.declaration()).digest
 
 
-def create(db: LedgerConnection, plan: RunPlan, *, by: str, why: str) -> UUID:
+def create(db: AppConnection, plan: RunPlan, *, by: str, why: str) -> UUID:
     """Write down a run as a draft. It does nothing before it is approved."""
     if plan.kind not in (BACKFILL, REPROCESS, AGAIN):
         raise ActionRejectedError(f"a run is {BACKFILL}, {REPROCESS} or {AGAIN}, not {plan.kind!r}")
@@ -99,7 +99,7 @@ def create(db: LedgerConnection, plan: RunPlan, *, by: str, why: str) -> UUID:
     return run_id
 
 
-def approve(db: LedgerConnection, run_id: UUID, *, by: str, plan_digest: bytes) -> None:
+def approve(db: AppConnection, run_id: UUID, *, by: str, plan_digest: bytes) -> None:
     """Approve exactly the plan with this digest (rule H29).
 
     Raises:
@@ -118,7 +118,7 @@ def approve(db: LedgerConnection, run_id: UUID, *, by: str, plan_digest: bytes) 
     _change(db, run_id, frm=("draft",), to="approved", approved_by=by, verb="be approved")
 
 
-def start(db: LedgerConnection, run_id: UUID) -> None:
+def start(db: AppConnection, run_id: UUID) -> None:
     """Let an approved or paused run go on.
 
     Raises:
@@ -147,7 +147,7 @@ def for_workers(conn: Connection, namespaces: Sequence[str]) -> Sequence[RowMapp
     return conn.execute(found.order_by(runs.c.created_at)).mappings().all()
 
 
-def begin(db: LedgerConnection, run_id: UUID) -> None:
+def begin(db: AppConnection, run_id: UUID) -> None:
     """Let an approved run begin; no other, for it may have been paused since it was looked at."""
     db.conn.execute(
         update(runs)
@@ -156,7 +156,7 @@ def begin(db: LedgerConnection, run_id: UUID) -> None:
     )
 
 
-def pause(db: LedgerConnection, run_id: UUID, *, because: str) -> bool:
+def pause(db: AppConnection, run_id: UUID, *, because: str) -> bool:
     """Stop a run until it is started again. Returns whether it was running."""
     paused = db.conn.execute(
         update(runs)
@@ -166,7 +166,7 @@ def pause(db: LedgerConnection, run_id: UUID, *, because: str) -> bool:
     return paused.rowcount == 1
 
 
-def pause_all(db: LedgerConnection, *, because: str) -> int:
+def pause_all(db: AppConnection, *, because: str) -> int:
     """Stop every running run, until it is started again; returns how many went."""
     paused = db.conn.execute(
         update(runs)
@@ -176,12 +176,12 @@ def pause_all(db: LedgerConnection, *, because: str) -> int:
     return paused.rowcount
 
 
-def complete(db: LedgerConnection, run_id: UUID) -> None:
+def complete(db: AppConnection, run_id: UUID) -> None:
     """Note that every item was taken."""
     _change(db, run_id, frm=("running",), to="completed", verb="be completed")
 
 
-def abort(db: LedgerConnection, run_id: UUID, *, because: str) -> None:
+def abort(db: AppConnection, run_id: UUID, *, because: str) -> None:
     """Give a run up for good; what it did stays, labelled."""
     _change(
         db,
@@ -218,7 +218,7 @@ def all_runs(conn: Connection, *, limit: int = 100) -> list[RowMapping]:
     )
 
 
-def take_tokens(db: LedgerConnection, run_id: UUID, *, wanted: int) -> int:
+def take_tokens(db: AppConnection, run_id: UUID, *, wanted: int) -> int:
     """Take leave for so many items from the run's bucket; returns how many were given.
 
     The bucket lives in the database and is shared by all workers; a restart does not refill it. It
@@ -251,7 +251,7 @@ def take_tokens(db: LedgerConnection, run_id: UUID, *, wanted: int) -> int:
 
 
 def count_items(
-    db: LedgerConnection,
+    db: AppConnection,
     run_id: UUID,
     *,
     cursor_from: int,
@@ -338,7 +338,7 @@ def _planned(plan: RunPlan) -> dict[str, object]:
 
 
 def _change(
-    db: LedgerConnection,
+    db: AppConnection,
     run_id: UUID,
     *,
     frm: tuple[str, ...],

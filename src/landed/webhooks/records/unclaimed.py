@@ -8,7 +8,7 @@ from uuid import UUID
 
 from sqlalchemy import ColumnElement, and_, exists, select, update
 
-from landed.effects.database.session import LedgerConnection, uuid_text
+from landed.effects.database.session import AppConnection, uuid_text
 from landed.effects.database.tables import outbox as outbox_rows
 from landed.effects.database.tables import reviews as review_rows
 from landed.effects.database.tables import schedule
@@ -25,7 +25,7 @@ GRACE_US: Final = 60_000_000
 """How long a worker of another release has to claim the work."""
 
 
-def report_unclaimed(db: LedgerConnection, known: Collection[str], *, limit: int) -> int:
+def report_unclaimed(db: AppConnection, known: Collection[str], *, limit: int) -> int:
     """Open incidents for overdue work whose destination is not ``known``. Return how many were opened."""
     # A scalar subquery keeps the planner on the queue, which is small, and away from the outbox.
     destination = (
@@ -53,7 +53,7 @@ def report_unclaimed(db: LedgerConnection, known: Collection[str], *, limit: int
     return len(overdue)
 
 
-def report_unclaimed_effects(db: LedgerConnection, known: Collection[str], *, limit: int) -> int:
+def report_unclaimed_effects(db: AppConnection, known: Collection[str], *, limit: int) -> int:
     """Open incidents for overdue effects whose provider is not ``known``. Return how many were opened.
 
     No executor of this release polls their queue. It reports unknown effects of known providers itself.
@@ -80,7 +80,7 @@ def report_unclaimed_effects(db: LedgerConnection, known: Collection[str], *, li
     return len(overdue)
 
 
-def _is_overdue_and_unreported(db: LedgerConnection, kind: str) -> ColumnElement[bool]:
+def _is_overdue_and_unreported(db: AppConnection, kind: str) -> ColumnElement[bool]:
     return and_(
         schedule.c.ready_at < db.now - GRACE_US,
         schedule.c.lease_until.is_(None) | (schedule.c.lease_until < db.now),
@@ -93,7 +93,7 @@ def _is_overdue_and_unreported(db: LedgerConnection, kind: str) -> ColumnElement
     )
 
 
-def report_unrunnable(db: LedgerConnection, outbox_id: UUID, destination: str, error: str) -> None:
+def report_unrunnable(db: AppConnection, outbox_id: UUID, destination: str, error: str) -> None:
     """Open an incident for one outbox row. All rows of one function share it."""
     reviews.open_review(
         db,

@@ -14,7 +14,7 @@ from uuid import UUID
 
 from sqlalchemy import Engine, RowMapping, select
 
-from landed.effects.database.session import LedgerConnection, read
+from landed.effects.database.session import AppConnection, read
 from landed.effects.database.tables import payloads, receipts
 from landed.effects.declaring.registry import Handler, Registry
 from landed.effects.queue import outbox
@@ -91,7 +91,7 @@ def chosen_handlers(
 
 
 def queue_again(
-    db: LedgerConnection, registry: Registry, run: RowMapping, receipt_id: UUID
+    db: AppConnection, registry: Registry, run: RowMapping, receipt_id: UUID
 ) -> KeptReceipt | SeenBefore:
     """Hand one event on once more, as part of a run; in the transaction that counts it."""
     name = json.loads(run["plan"])["selection"].get("handler")

@@ -30,7 +30,7 @@ class ReplayAgent:
         self._database = worker_context.database
         self._run_context = RunContext(
             engine=worker_context.engine,
-            ledger_context=worker_context.ledger_context,
+            app_context=worker_context.app_context,
             registry=worker_context.registry,
             note=worker_context.note,
         )

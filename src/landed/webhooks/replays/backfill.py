@@ -16,7 +16,7 @@ from uuid import UUID
 
 from sqlalchemy import Engine, RowMapping, func, select
 
-from landed.effects.database.session import LedgerConnection, LedgerContext, transact
+from landed.effects.database.session import AppConnection, AppContext, transact
 from landed.effects.database.tables import effects, outbox, schedule
 from landed.effects.declaring.registry import Registry
 from landed.effects.errors import ActionRejectedError, CeilingReachedError, TooOldError
@@ -62,21 +62,21 @@ class RunContext:
     """The state that an application's backfills and replays share."""
 
     engine: Engine
-    ledger_context: LedgerContext
+    app_context: AppContext
     registry: Registry
     note: EventCallback = ignore_event
     batch: int = BATCH
 
-    def transact(self, work: Callable[[LedgerConnection], T], *, is_durable: bool = True) -> T:
+    def transact(self, work: Callable[[AppConnection], T], *, is_durable: bool = True) -> T:
         """Run one transaction, and commit it."""
-        context = self.ledger_context
+        context = self.app_context
         return transact(self.engine, lambda conn: work(context.on(conn)), is_durable=is_durable)
 
     def verifier(self) -> DeliveryVerifier:
         """The same one that live traffic passes."""
         return DeliveryVerifier(
             registry=self.registry,
-            now_us=self.ledger_context.now_us,
+            now_us=self.app_context.now_us,
             forms=remember(self.engine, self.registry),
         )
 
@@ -117,7 +117,7 @@ async def go(
                 os.environ
             )  # a missing secret must not leave the run "running"
 
-    def start(db: LedgerConnection) -> None:
+    def start(db: AppConnection) -> None:
         try:
             runs.start(db, run_id)
         except ActionRejectedError:
@@ -168,7 +168,7 @@ def step(
     return RunProgress(int(run["cursor"]), source.total, run["state"], run["paused_because"])
 
 
-Todo = Callable[[LedgerConnection], tuple[list[ReceiptResult], list[RejectedDelivery]]]
+Todo = Callable[[AppConnection], tuple[list[ReceiptResult], list[RejectedDelivery]]]
 """Take one item in the caller's transaction: what was taken, and what was refused."""
 
 
@@ -208,7 +208,7 @@ def judge(
 
 
 def keep_judged(
-    run_context: RunContext, db: LedgerConnection, judged: AdmittedDelivery | RefusedDelivery
+    run_context: RunContext, db: AppConnection, judged: AdmittedDelivery | RefusedDelivery
 ) -> tuple[list[ReceiptResult], list[RejectedDelivery]]:
     """Keep what one item holds, by the function of live traffic."""
     if isinstance(judged, RefusedDelivery):
@@ -222,7 +222,7 @@ def keep_judged(
 
 
 def _release(
-    run_context: RunContext, db: LedgerConnection, run: RowMapping, receipt_id: UUID
+    run_context: RunContext, db: AppConnection, run: RowMapping, receipt_id: UUID
 ) -> tuple[list[ReceiptResult], list[RejectedDelivery]]:
     """Release one event if the declarations of today accept it; else it stays where it is."""
     producer = run_context.registry.producers[run["namespace"]]
@@ -249,7 +249,7 @@ def _release(
 def _take(run_context: RunContext, run_id: UUID, todo: Sequence[Todo], cursor: int) -> None:
     """Take items and count them in one transaction; pause the run in it where a rule says so."""
 
-    def _work(db: LedgerConnection) -> None:
+    def _work(db: AppConnection) -> None:
         taken: list[ReceiptResult] = []
         rejected = 0
         for take in todo:
@@ -304,7 +304,7 @@ def _alarm(taken: Sequence[ReceiptResult], run: RowMapping) -> str | None:
     return None
 
 
-def _pause_on_doubt(db: LedgerConnection, run: RowMapping) -> bool:
+def _pause_on_doubt(db: AppConnection, run: RowMapping) -> bool:
     """Pause a run of whose effects too many are in doubt: more of them would not help."""
     if run["new_effects"] < DOUBTS_LOOKED_AT:
         return False
@@ -321,7 +321,7 @@ def _pause_on_doubt(db: LedgerConnection, run: RowMapping) -> bool:
     return runs.pause(db, run["run_id"], because=because)
 
 
-def _is_live_late(db: LedgerConnection) -> bool:
+def _is_live_late(db: AppConnection) -> bool:
     """Live events wait too long for their handlers: the run yields (rule H32)."""
     waiting = db.conn.execute(
         select(schedule.c.subject_id)

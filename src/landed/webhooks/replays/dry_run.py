@@ -11,7 +11,7 @@ from uuid import UUID
 
 from sqlalchemy import Connection, exists, select
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import effect_causes
 from landed.effects.database.tables import effects as effect_rows
 from landed.effects.records.origins import LIVE
@@ -96,25 +96,23 @@ class _DryRun:
                 else:
                     await self._run_and_roll_back(partial(self._receive, delivery))
 
-    async def _run_and_roll_back(
-        self, work: Callable[[LedgerConnection, _CallHandler], None]
-    ) -> None:
+    async def _run_and_roll_back(self, work: Callable[[AppConnection, _CallHandler], None]) -> None:
         """Run ``work`` on the kind of connection that the application's handlers need."""
         context = self._context
         for handler in context.registry.handlers.values():
             if isinstance(handler.function, InSession):
-                sessions, bind = handler.function.sessions, context.ledger_context.on
+                sessions, bind = handler.function.sessions, context.app_context.on
                 await run_discarded(sessions, lambda conn, call: work(bind(conn), call))  # noqa: B023  # awaited at once
                 return
 
-        def run(db: LedgerConnection) -> None:
+        def run(db: AppConnection) -> None:
             work(db, _call_sync)
             raise _RollbackError
 
         with suppress(_RollbackError):
             await asyncio.to_thread(context.transact, run, is_durable=False)
 
-    def _replay_event(self, receipt_id: UUID, db: LedgerConnection, call: _CallHandler) -> None:
+    def _replay_event(self, receipt_id: UUID, db: AppConnection, call: _CallHandler) -> None:
         row, plan = stored_rows(db.conn, [receipt_id])[receipt_id], self._plan
         handlers = chosen_handlers(
             self._context.registry,
@@ -125,9 +123,7 @@ class _DryRun:
         )
         self._handle(db, call, row, [handler.name for handler in handlers])
 
-    def _receive(
-        self, delivery: AdmittedDelivery, db: LedgerConnection, call: _CallHandler
-    ) -> None:
+    def _receive(self, delivery: AdmittedDelivery, db: AppConnection, call: _CallHandler) -> None:
         results, rejected = keep_judged(self._context, db, delivery)
         self.counts["rejected"] += len(rejected)
         arrivals = [one for one in delivery.arrivals if not isinstance(one, RejectedDelivery)]
@@ -149,7 +145,7 @@ class _DryRun:
             self.counts[disposition] += 1
 
     def _handle(
-        self, db: LedgerConnection, call: _CallHandler, row: StoredEvent, handlers: Iterable[str]
+        self, db: AppConnection, call: _CallHandler, row: StoredEvent, handlers: Iterable[str]
     ) -> None:
         registry, receipt_id = self._context.registry, str(row.receipt_id)
         existing = _effects_caused_only_by(db.conn, receipt_id)

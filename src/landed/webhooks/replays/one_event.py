@@ -7,7 +7,7 @@ from uuid import UUID
 
 from sqlalchemy import select
 
-from landed.effects.database.session import LedgerConnection, read
+from landed.effects.database.session import AppConnection, read
 from landed.effects.database.tables import receipts
 from landed.effects.errors import ActionRejectedError
 from landed.webhooks.operations.actions import Action, Facts, perform
@@ -35,7 +35,7 @@ async def again(run_context: RunContext, action: Action, receipt_id: UUID) -> No
     """
     plan, source = await asyncio.to_thread(_planned, run_context, receipt_id)
 
-    def work(db: LedgerConnection) -> UUID:
+    def work(db: AppConnection) -> UUID:
         def create() -> tuple[Facts, Facts]:
             by, why = action.actor, action.reason
             run_id = runs.create(db, plan, by=by, why=why)
@@ -67,7 +67,7 @@ def _planned(run_context: RunContext, receipt_id: UUID) -> tuple[runs.RunPlan, H
             "event": str(receipt_id),
         },
     )
-    newest = run_context.ledger_context.new_id()
+    newest = run_context.app_context.new_id()
     source = HandledEvents(run_context.engine, plan.namespace, plan.selection, not_after=newest)
     if not source.total:
         raise ActionRejectedError("It was not handled, or its content is not kept any more.")

@@ -13,7 +13,7 @@ from uuid import NAMESPACE_URL, UUID, uuid5
 
 from sqlalchemy import Connection, RowMapping, select
 
-from landed.effects.database.session import LedgerConnection, is_postgres
+from landed.effects.database.session import AppConnection, is_postgres
 from landed.effects.database.tables import actions, receipts, reviews
 from landed.effects.database.tables import outbox as outbox_rows
 from landed.effects.declaring.registry import Registry
@@ -72,7 +72,7 @@ class ReasonMissingError(ActionRejectedError):
 
 
 def decide(
-    db: LedgerConnection,
+    db: AppConnection,
     registry: Registry | None,
     id: str,
     press: Press,
@@ -227,7 +227,7 @@ class _Acting:
     """One act on the subjects of an entry, each by the rules of its own table."""
 
     def __init__(
-        self, db: LedgerConnection, registry: Registry | None, action: Action, approver: str | None
+        self, db: AppConnection, registry: Registry | None, action: Action, approver: str | None
     ) -> None:
         self._approver = approver
         self._db = db

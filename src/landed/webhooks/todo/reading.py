@@ -11,7 +11,7 @@ from uuid import UUID
 
 from sqlalchemy import ColumnElement, Row, RowMapping, Select, and_, case, func, or_, select
 
-from landed.effects.database.session import LedgerConnection
+from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import actions, outbox, receipts, reviews
 from landed.effects.queue.outbox import OUTBOX
 from landed.effects.queue.reviews import IS_OPEN
@@ -117,7 +117,7 @@ def metrics(total: int) -> str:
 class Todo:
     """What needs a person, within a transaction that reads; ``elsewhere``: and what is in no table."""
 
-    def __init__(self, db: LedgerConnection, elsewhere: Elsewhere | None = None) -> None:
+    def __init__(self, db: AppConnection, elsewhere: Elsewhere | None = None) -> None:
         self.db = db
         self._elsewhere = elsewhere
         self.now_us = db.now_us()
