@@ -28,6 +28,7 @@ _AT_LEAST_ONE = (
     "handshakes_max",
     "address_handshakes_max",
     "connection_requests_max",
+    "unfiltered_watches_max",
 )
 """With 0 of them a process would start and serve nothing."""
 ROUTING_RULES = ("org_id", "aggregate_type_id", "aggregate_id")
@@ -105,6 +106,9 @@ class Limits:
     """A client that does not finish its TLS handshake by then is gone."""
     connection_requests_max: int = 256
     """Requests of one connection executed or waiting; reading pauses above it."""
+    unfiltered_watches_max: int = 64
+    """Watches without aggregate ids per caller, or per address if callers are not authenticated.
+    Further ones get a busy response."""
     admitted_bytes_max: int = 32 * MIB
     """Request bytes in memory over all connections; reading pauses above it. While it is worked on, a
     request takes up to four times its bytes."""

@@ -350,16 +350,18 @@ class RequestPipeline:
     def _watch(self, exchange: PipelinedRequest, wanted: WatchChanges) -> None:
         """Acknowledge it, and tell every change from here on."""
         latency_ms = wanted.latency_ms or 0
+        owner = self.address if self.caller is None else self.caller.proof
         if wanted.shard:
             exchange.done(Misrouted(True, 1, "everything is told on shard 0"))
         elif latency_ms > LATENCY_MAX_MS:
             told = {"requested_ms": latency_ms, "max_ms": LATENCY_MAX_MS}
             exchange.done(Failure(LATENCY_TOO_HIGH, told))
-        elif not self._shared.watches.has_room(wanted):
+        elif not self._shared.watches.has_room(wanted, owner):
             exchange.done(Busy())
         else:
             self.watched = exchange.received
-            self.watcher = self._shared.watches.begin(wanted, self.on_ready)
+            share = None if self.caller is None else self.share
+            self.watcher = self._shared.watches.begin(wanted, self.on_ready, owner, share)
             exchange.done(Changes(()))
             self.is_alone = True
 

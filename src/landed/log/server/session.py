@@ -176,6 +176,9 @@ class Session(asyncio.BufferedProtocol):
         transport, limits = self._transport, self._shared.limits
         if transport is None:
             return
+        if (watcher := self._pipeline.watcher) is not None and watcher.is_overrun:
+            self.drop_slow("its watches fell too far behind")
+            return
         unsent = transport.get_write_buffer_size()
         if unsent:
             taken = self._written - unsent

@@ -67,7 +67,7 @@ class Shared:
         self.limits = limits
         self.on_event = on_event
         self.counters = Counters()
-        self.watches = Watches(engine, loop)
+        self.watches = Watches(engine, loop, limits.unfiltered_watches_max)
         self.admission = Admission(limits.admitted_bytes_max)
         self.sessions: dict[Served, None] = {}
         """Those with a connection, and those that still have to carry out what it had sent."""

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from collections import defaultdict
-from collections.abc import Callable
-from typing import Final
+from collections import defaultdict, deque
+from collections.abc import Callable, Iterable
+from typing import Final, NamedTuple
 from uuid import UUID
 
 from landed.log.protocol.messages import Change, ChangeKind, Changes, WatchChanges
-from landed.log.rules import FeedEntry, FeedKind, FeedPage, FeedRead, LogResponse
+from landed.log.rules import FeedKind, FeedPage, FeedRead, LogResponse
+from landed.log.server.shares import Share
 from landed.log.storage.interface import Engine
 from landed.shared.ids import AggregateKey
 
@@ -24,11 +25,28 @@ GATHER_S: Final = 0.02
 PAUSE_S: Final = 0.5
 NAMES_MAX: Final = 100_000
 """Of organisations, types and aggregates that all watchers together ask for: each takes half a kilobyte."""
+BACKLOG_MAX: Final = 100_000
+"""Undelivered changes per caller. Above this, the caller's watches are disconnected."""
+MATCH_S: Final = 3e-6
+"""Estimated cost of matching one change against one watch."""
+SEND_S: Final = 50e-6
+"""Estimated cost of sending one notification."""
+SLICE_S: Final = 0.005
+"""Longest uninterrupted delivery for one caller."""
 _KINDS: Final = {
     FeedKind.DELETED: ChangeKind.DELETED,
     FeedKind.WRITTEN: ChangeKind.WRITTEN,
     FeedKind.TRIMMED: ChangeKind.TRIMMED,
 }
+
+
+class _Entry(NamedTuple):
+    """A feed entry without its events, which a backlog must not hold in memory."""
+
+    position: int
+    key: AggregateKey
+    kind: FeedKind
+    version: int
 
 
 class Watcher:
@@ -42,6 +60,8 @@ class Watcher:
         on_ready: Callable[[], None],
     ) -> None:
         self.wanted = wanted
+        self.is_overrun = False
+        """Whether changes were discarded. The connection must then be closed."""
         self.told_at = loop.time()
         """When it heard anything last."""
         self._after = after
@@ -53,7 +73,7 @@ class Watcher:
         self._is_due = False
         self._timer: asyncio.TimerHandle | None = None
 
-    def add(self, entry: FeedEntry) -> None:
+    def add(self, entry: _Entry) -> None:
         """Take note of a change, if it is one that is wanted."""
         key, version, wanted = entry.key, entry.version, self.wanted
         if (
@@ -109,34 +129,101 @@ class Watcher:
             self._timer = self._loop.call_later(wait_s, self.speak)
 
 
+class _Owner:
+    """The watches of one caller or address. Delivering to them is charged to its share."""
+
+    def __init__(self, name: str, share: Share) -> None:
+        self.name = name
+        self.watchers: dict[Watcher, None] = {}
+        self._share = share
+        self._backlog: deque[tuple[_Entry, dict[Watcher, None]]] = deque()
+
+    def enqueue(self, entry: _Entry, watchers: dict[Watcher, None]) -> None:
+        """Queue a change for the watches that it may match."""
+        self._backlog.append((entry, watchers))
+        if len(self._backlog) > BACKLOG_MAX:
+            self.finish()
+
+    def deliver(self) -> None:
+        """Deliver the backlog now, or when the share has time again."""
+        if self._share.must_wait():
+            self._share.wait(self)
+        else:
+            self.take_turn()
+
+    def take_turn(self) -> None:
+        """Deliver one slice of the backlog and charge the share for it."""
+        cost_s = 0.0
+        notified: set[Watcher] = set()
+        while self._backlog and cost_s < SLICE_S:
+            entry, watchers = self._backlog.popleft()
+            for watcher in watchers:
+                if not watcher.is_overrun:
+                    watcher.add(entry)
+            notified.update(watchers)
+            cost_s += len(watchers) * MATCH_S
+        self._share.charge(cost_s + len(notified) * SEND_S)
+        if self._backlog:
+            self._share.wait(self)
+
+    def finish(self) -> None:
+        """Discard the backlog and mark all watches for disconnection."""
+        self._backlog.clear()
+        for watcher in self.watchers:
+            watcher.is_overrun = True
+
+
 class Watches:
     """Reads the feed once for all watchers of a server, as long as there are some."""
 
-    def __init__(self, engine: Engine, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(
+        self, engine: Engine, loop: asyncio.AbstractEventLoop, unfiltered_max: int
+    ) -> None:
+        self._unfiltered_max = unfiltered_max
         self._engine = engine
         self._loop = loop
-        self._by_id: defaultdict[UUID, dict[Watcher, None]] = defaultdict(dict)
-        self._others: dict[Watcher, None] = {}
-        self._all: dict[Watcher, None] = {}
+        self._by_id: defaultdict[UUID | None, dict[_Owner, dict[Watcher, None]]] = defaultdict(dict)
+        """Watches by aggregate id and owner. Those without an id filter are under ``None``."""
+        self._owners: dict[str, _Owner] = {}
+        self._all: dict[Watcher, _Owner] = {}
         self._looking: asyncio.TimerHandle | None = None
         self._after = 0
         self._is_asking = False
         self._names = 0
 
-    def has_room(self, wanted: WatchChanges) -> bool:
-        """Whether one more may ``begin``."""
+    def has_room(self, wanted: WatchChanges, owner_name: str) -> bool:
+        """Return whether the caller or address ``owner_name`` may start this watch."""
+        if wanted.ids is None and (owner := self._owners.get(owner_name)) is not None:
+            unfiltered = self._by_id.get(None, {}).get(owner, ())
+            if len(unfiltered) >= self._unfiltered_max:
+                return False
         return self._names + _names_in(wanted) <= NAMES_MAX
 
-    def begin(self, wanted: WatchChanges, on_ready: Callable[[], None]) -> Watcher:
-        """Tell of every change from now on."""
+    def begin(
+        self,
+        wanted: WatchChanges,
+        on_ready: Callable[[], None],
+        owner_name: str,
+        share: Share | None,
+    ) -> Watcher:
+        """Start a watch at the current position.
+
+        Args:
+            owner_name: The caller, or the client's address if callers are not authenticated.
+            share: The caller's share. With ``None``, the watches of one address get a common share.
+        """
         watcher = Watcher(wanted, self._engine.position, self._loop, on_ready)
-        for place in self._places(watcher):
-            place[watcher] = None
+        owner = self._owners.get(owner_name)
+        if owner is None:
+            owner = self._owners[owner_name] = _Owner(owner_name, share or Share(self._loop))
+        owner.watchers[watcher] = None
+        for id_ in _ids_of(wanted):
+            self._by_id[id_].setdefault(owner, {})[watcher] = None
         if not self._all:
             self._after = self._engine.position
         if self._looking is None:
             self._looking = self._loop.call_later(LOOK_S, self._keep_alive)
-        self._all[watcher] = None
+        self._all[watcher] = owner
         self._names += _names_in(wanted)
         self._ask()
         return watcher
@@ -144,18 +231,18 @@ class Watches:
     def end(self, watcher: Watcher) -> None:
         """Forget a watcher."""
         watcher.end()
-        del self._all[watcher]
+        owner = self._all.pop(watcher)
         self._names -= _names_in(watcher.wanted)
-        for place in self._places(watcher):
-            place.pop(watcher, None)
-        for id_ in watcher.wanted.ids or ():
-            if not self._by_id[id_]:
+        del owner.watchers[watcher]
+        if not owner.watchers:
+            del self._owners[owner.name]
+        for id_ in _ids_of(watcher.wanted):
+            owners = self._by_id[id_]
+            del owners[owner][watcher]
+            if not owners[owner]:
+                del owners[owner]
+            if not owners:
                 del self._by_id[id_]
-
-    def _places(self, watcher: Watcher) -> list[dict[Watcher, None]]:
-        """Most follow few aggregates: a change is only shown to those whom it may concern."""
-        ids = watcher.wanted.ids
-        return [self._others] if ids is None else [self._by_id[id_] for id_ in ids]
 
     def _keep_alive(self) -> None:
         silent_since = self._loop.time() - KEEP_ALIVE_S
@@ -175,11 +262,21 @@ class Watches:
             self._loop.call_later(PAUSE_S, self._ask)
             return
         self._after = answer.next_after
-        for entry in answer.entries:
-            for watcher in (*self._by_id.get(entry.key.id, ()), *self._others):
-                watcher.add(entry)
+        affected: dict[_Owner, None] = {}
+        for found in answer.entries:
+            entry = _Entry(found.position, found.key, found.kind, found.version)
+            for id_ in (found.key.id, None):
+                for owner, watchers in self._by_id.get(id_, {}).items():
+                    owner.enqueue(entry, watchers)
+                    affected[owner] = None
+        for owner in affected:
+            owner.deliver()
         self._loop.call_later(GATHER_S, self._ask)
 
 
 def _names_in(wanted: WatchChanges) -> int:
     return sum(len(names or ()) for names in (wanted.orgs, wanted.types, wanted.ids))
+
+
+def _ids_of(wanted: WatchChanges) -> Iterable[UUID | None]:
+    return (None,) if wanted.ids is None else wanted.ids

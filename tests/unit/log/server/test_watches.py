@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import AsyncExitStack
 from uuid import UUID
 
 import pytest
@@ -17,6 +18,7 @@ from landed.shared.ids import AggregateKey, ClientId
 from tests.unit.log.client.node import now
 from tests.unit.log.server.harness import running, until
 from tests.unit.log.server.peer import CLIENT, Peer, dial, key, write
+from tests.unit.log.server.test_shares import access, known
 
 ME = ClientId(CLIENT)
 
@@ -128,3 +130,56 @@ async def test_watchers_name_no_more_than_the_server_has_room_for(monkeypatch) -
         await until(lambda: scene.server.connections == 1)
         await late.send(wanted)
         assert await heard(late) == frame()
+
+
+async def test_a_caller_has_a_limited_number_of_unfiltered_watches(tmp_path) -> None:
+    callers = access(tmp_path, greedy=0, modest=0)
+    async with running(access=callers) as scene, AsyncExitStack() as stack:
+
+        async def is_accepted(name: str, request: WatchChanges) -> bool:
+            peer = await known(stack, scene, name)
+            await peer.send(request)
+            return await heard(peer) == frame()
+
+        async with AsyncExitStack() as first:
+            peer = await known(first, scene, "greedy")
+            await peer.send(WatchChanges())
+            await heard(peer)
+            assert sum([await is_accepted("greedy", WatchChanges()) for _ in range(70)]) == 63
+            assert await is_accepted("greedy", WatchChanges(ids=frozenset({key(1).id})))
+            assert await is_accepted("modest", WatchChanges())
+            connections = scene.server.connections
+        await until(lambda: scene.server.connections < connections)
+        assert await is_accepted("greedy", WatchChanges())
+
+
+async def watch_everything(stack: AsyncExitStack, port: int, count: int) -> list[Peer]:
+    peers = [await stack.enter_async_context(dial(port)) for _ in range(count)]
+    for peer in peers:
+        await peer.send(WatchChanges(kinds=frozenset({ChangeKind.DELETED})))
+        await heard(peer)
+    return peers
+
+
+async def test_watches_are_charged_to_the_share_of_their_address() -> None:
+    """Matching 500 changes against 60 watches is spread out, and other clients go first."""
+    async with running() as scene, dial(scene.port) as writer, AsyncExitStack() as stack:
+        peers = await watch_everything(stack, scene.port, 60)
+        began = now()
+        await writer.send(*[write(number) for number in range(1, 501)])
+        await writer.answers(500)
+        await writer.ask(Delete(ME, (DeletePart(key(1), None, True, True),)))
+        assert now() - began < 0.03
+        for peer in peers:
+            assert await heard(peer) == frame(Change(key(1), ChangeKind.DELETED))
+        assert now() - began > 0.06
+
+
+async def test_watches_that_fall_too_far_behind_are_disconnected(monkeypatch) -> None:
+    monkeypatch.setattr("landed.log.server.watches.BACKLOG_MAX", 100, raising=False)
+    async with running() as scene, dial(scene.port) as writer, AsyncExitStack() as stack:
+        await watch_everything(stack, scene.port, 60)
+        await writer.send(*[write(number) for number in range(1, 501)])
+        await writer.answers(500)
+        await until(lambda: scene.server.connections == 1)
+        assert scene.server.counters.dropped_slow == 60
