@@ -602,3 +602,27 @@ async def test_closing_goes_on_when_its_caller_is_cancelled(postgres_place: LogD
         closing.cancel()
         await engine.close()
         assert await writing == Appended((1,))
+
+
+@pytest.mark.parametrize("is_one_write", [False, True])
+async def test_a_transaction_takes_a_few_hundred_advisory_locks_at_most(
+    postgres_place: LogDatabase, is_one_write: bool
+) -> None:
+    url = postgres_place.new_log()
+    keys = [key(number) for number in range(1, 601)]
+    writes = [write(one, 1) for one in keys]
+    if is_one_write:
+        writes = [Write(A, tuple(part(one, 1) for one in keys))]
+    held = (
+        "SELECT count(*) FROM pg_locks JOIN pg_database d ON d.oid = database "
+        "WHERE locktype = 'advisory' AND datname = current_database()"
+    )
+    async with opened(url) as engine, opened(url, lock_wait_s=0.05) as other:
+        engine.gate.hold()
+        writing = asyncio.ensure_future(ask_all(engine, writes))
+        await until(lambda: asyncio.to_thread(lambda: engine._uncommitted is not None))
+        assert 0 < ask_server(url, held) <= 300
+        assert await ask(other, write(keys[0], 2)) == Busy(), "the aggregates are still locked"
+        engine.gate.release()
+        assert {type(response) for response in await writing} == {Appended}
+        assert await ask(other, write(keys[0], 2)) == Appended((2,))

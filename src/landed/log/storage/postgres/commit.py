@@ -57,6 +57,12 @@ from landed.shared.instrumentation import EventCallback
 from landed.shared.postgres.failures import FailureKind, TransactionPhase, explain, storage_error
 from landed.shared.postgres.settings import SET_LOCALLY, transaction
 
+LOCKS_MAX: Final = 256
+"""Aggregates that one transaction locks individually. All sessions of a PostgreSQL server share one
+lock table, which has about 6,400 slots by default."""
+_LOG_LOCK: Final = -(2**63) + 0x4C4F47
+"""Lock of the whole log, which sorts before the aggregates' locks. A write to more than ``LOCKS_MAX``
+aggregates takes only this lock, exclusively. Every other transaction takes it in shared mode."""
 _STUCK_MAX: Final = 1_000
 """Stuck locks that are remembered. A log with more of them waits for each once more."""
 
@@ -96,8 +102,14 @@ SETTINGS: Final = Statement(
 """For this transaction alone, so that it holds behind a pooler too. Each lock has its bound and all
 of them together twice that; a process that stands still loses its locks. The plans are index
 lookups, whatever the planner believes to know of a table that was empty a minute ago."""
-LOCK: Final = Statement("SELECT count(pg_advisory_xact_lock(k)) FROM unnest($1::bigint[]) AS k")
-TRY_LOCK: Final = Statement("SELECT pg_try_advisory_xact_lock(k) FROM unnest($1::bigint[]) AS k")
+LOCK: Final = Statement(
+    "SELECT count(CASE WHEN k = ANY($2::bigint[]) THEN pg_advisory_xact_lock_shared(k) "
+    "ELSE pg_advisory_xact_lock(k) END) FROM unnest($1::bigint[]) AS k"
+)
+TRY_LOCK: Final = Statement(
+    "SELECT CASE WHEN k = ANY($2::bigint[]) THEN pg_try_advisory_xact_lock_shared(k) "
+    "ELSE pg_try_advisory_xact_lock(k) END FROM unnest($1::bigint[]) AS k"
+)
 LOAD: Final = Statement(
     f"SELECT s.xid, s.shift, s.is_here, {', '.join(f'h.{name}' for name in HEAD_COLUMNS)}, "
     "m.highest_seq, m.row_check FROM "
@@ -305,11 +317,12 @@ class Committer:
     def _judge(self, arrivals: Sequence[WaitingChange], *, tries_all: bool) -> Judged:
         keys = list({key: None for arrival in arrivals for key in keys_of(arrival.change)})
         pairs = pairs_of([arrival.change for arrival in arrivals])
-        locks = {key: self._lock_of(key) for key in keys}
-        every = sorted(set(locks.values()))
+        is_exclusive = len(keys) > LOCKS_MAX
+        locks = {key: _LOG_LOCK if is_exclusive else self._lock_of(key) for key in keys}
+        every = [_LOG_LOCK, *sorted(set(locks.values()) - {_LOG_LOCK})]
         tried = every if tries_all else [lock for lock in every if lock in self._stuck]
         waited = [] if tries_all else [lock for lock in every if lock not in self._stuck]
-        found, had = self._begin(keys, pairs, waited, tried)
+        found, had = self._begin(keys, pairs, waited, tried, is_exclusive=is_exclusive)
         if self._judged_in != self.identity:
             self._judged_in = self.identity
             raise EpochChangedError("The log was restored. Send the write again.")
@@ -317,6 +330,8 @@ class Committer:
         self._stuck = (self._stuck - set(tried)) | missed
         if len(self._stuck) > _STUCK_MAX:
             self._stuck.clear()
+        if _LOG_LOCK in missed:
+            missed = set(every)
         position, stored = self._taken(found, pairs)
         left = [
             arrival
@@ -339,6 +354,8 @@ class Committer:
         pairs: Pairs,
         waited: Sequence[int],
         tried: Sequence[int],
+        *,
+        is_exclusive: bool,
     ) -> tuple[list[Any], list[bool]]:
         """Begin, lock and load: as many statements, one round trip."""
         self.connect()
@@ -357,10 +374,11 @@ class Committer:
         ]
         load = (blobs([key for key, _ in asked]), uuids([client for _, client in asked]))
         calls = [BoundStatement(BEGIN), BoundStatement(SETTINGS, settings)]
+        shared = ints([0 if is_exclusive else _LOG_LOCK])
         if waited:
-            calls.append(BoundStatement(LOCK, (ints(waited),)))
+            calls.append(BoundStatement(LOCK, (ints(waited), shared)))
         if tried:
-            calls.append(BoundStatement(TRY_LOCK, (ints(tried),)))
+            calls.append(BoundStatement(TRY_LOCK, (ints(tried), shared)))
         calls.append(BoundStatement(LOAD, (*load, ints([self.identity.restore_epoch]))))
         try:
             rows = self._run(calls, within_s=self._silence_s)

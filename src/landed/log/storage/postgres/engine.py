@@ -30,14 +30,14 @@ from landed.log.rules import (
 from landed.log.rules.epochs import check_epoch_guard
 from landed.log.rules.judge import validate_write
 from landed.log.rules.shards import check_routing
-from landed.log.rules.writes import PlainWrite
+from landed.log.rules.writes import PlainWrite, keys_of
 from landed.log.storage.group_commit.flush_gate import FlushGate
 from landed.log.storage.group_commit.group import size_of_change, too_large
 from landed.log.storage.group_commit.reclaim import Reclaimer
 from landed.log.storage.group_commit.uncommitted import CacheMiss, UncommittedState
 from landed.log.storage.group_commit.waiting import WaitingChange, WaitingChanges
 from landed.log.storage.interface import LogIdentity, OnAnswer
-from landed.log.storage.postgres.commit import Committer, EpochChangedError, GroupEnd
+from landed.log.storage.postgres.commit import LOCKS_MAX, Committer, EpochChangedError, GroupEnd
 from landed.log.storage.postgres.judge_group import AnswerWhen, ChangeVerdict, Judged
 from landed.log.storage.postgres.reads import Readers
 from landed.log.storage.postgres.reclaim import reclaim
@@ -51,6 +51,7 @@ from landed.shared.errors import (
     StorageError,
     StorageRejectedError,
 )
+from landed.shared.ids import AggregateKey
 from landed.shared.instrumentation import EventCallback
 
 _SLOW_S: Final = 0.05
@@ -258,10 +259,13 @@ class PostgresEngine:
         arrivals, limits = self._arrivals, self._limits
         group: list[WaitingChange] = []
         size = parts = 0
+        keys: set[AggregateKey] = set()
         while arrivals.waiting and len(group) < limits.group_writes_max:
             change = arrivals.waiting[0].change
             more = 1 if isinstance(change, Trim) else len(change.parts)
-            if group and (size >= limits.group_bytes_max or parts + more > PARTS_MAX):
+            keys.update(keys_of(change))
+            is_full = size >= limits.group_bytes_max or parts + more > PARTS_MAX
+            if group and (is_full or len(keys) > LOCKS_MAX):
                 break
             size += size_of_change(change)
             parts += more
