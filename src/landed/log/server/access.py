@@ -27,7 +27,7 @@ from uuid import UUID
 
 import msgspec
 
-from landed.log.protocol.key_pair import proven
+from landed.log.protocol.key_pair import client_id_of, proven
 from landed.log.protocol.messages import (
     AccessLevel,
     Failure,
@@ -74,6 +74,8 @@ class Caller(NamedTuple):
     """Nobody writes as another. None: it writes for others."""
     organisation: UUID | None
     may_write: bool
+    has_proven_id: bool = False
+    """Whether ``client_id`` comes from a key pair presented with an API key, not from the file."""
 
     def refusal_of(self, request: Any) -> Failure | None:
         """What a request is answered with instead of being carried out; None if it may be."""
@@ -140,7 +142,10 @@ class Access:
 
     def still_knows(self, caller: Caller) -> bool:
         """Whether a caller has the rights that it came with."""
-        return self._callers.get(caller.proof) == caller
+        known = self._callers.get(caller.proof)
+        if known is not None and caller.has_proven_id:
+            known = known._replace(client_id=caller.client_id, has_proven_id=True)
+        return known == caller
 
     def by_certificate(self, certificate: Mapping[str, Any] | None) -> Caller | None:
         """Find a caller by a certificate that was verified already, as ``ssl`` tells of it."""
@@ -151,24 +156,33 @@ class Access:
         return None
 
     def by_key(self, asked: Identify) -> Caller | Failure:
-        """Find a caller by its key: a secret one, or a public one that it proves to have."""
-        shown = asked.api_key if asked.public_key is None else asked.public_key
-        if shown is None:
+        """Return the caller that an API key or a key pair identifies, or the failure.
+
+        If both are presented, the API key gives the rights and the key pair gives the client id.
+        """
+        presented = asked.public_key if asked.api_key is None else asked.api_key
+        if presented is None:
             return Failure(KEY_MISSING)
         try:
-            key = base64.b64decode(shown, validate=True)
+            key = base64.b64decode(presented, validate=True)
         except (binascii.Error, ValueError):
             return Failure(KEY_UNKNOWN)
-        if asked.public_key is not None:
-            caller = self._callers.get(hashed(key))
-            if caller is None:  # before its proof is checked, which takes far longer
-                return Failure(KEY_UNKNOWN)
-            public = proven(asked, now_ms())
-            return public if isinstance(public, Failure) else caller
-        if len(key) != KEY_BYTES:  # a public key would be found, and anybody can know it
+        if asked.api_key is not None and len(key) != KEY_BYTES:
+            return Failure(
+                KEY_UNKNOWN
+            )  # a public key is no secret, so it must not pass as an API key
+        # The lookup is by hash, so its timing reveals nothing about the key.
+        caller = self._callers.get(hashed(key))
+        if caller is None:  # checked first, because verifying a signature is expensive
             return Failure(KEY_UNKNOWN)
-        # Looked up by its hash: how long that takes tells nothing about the key.
-        return self._callers.get(hashed(key)) or Failure(KEY_UNKNOWN)
+        if asked.public_key is None:
+            return caller
+        public = proven(asked, now_ms())
+        if isinstance(public, Failure):
+            return public
+        if asked.api_key is None:
+            return caller
+        return caller._replace(client_id=client_id_of(public), has_proven_id=True)
 
 
 def now_ms() -> int:

@@ -20,10 +20,10 @@ import landed
 from landed.cli import app as door
 from landed.log.errors import ConnectFailedError, IdentityRejectedError, NotAllowedError
 from landed.log.limits import Limits
-from landed.log.protocol.key_pair import KeyPair
+from landed.log.protocol.key_pair import WRONG_SIGNATURE, KeyPair
 from landed.log.protocol.messages import Failure, Identified, Identify
 from landed.log.rules import Delete, DeletePart, FeedRead, GetDetails, Read, Trim
-from landed.log.server.access import KEY_UNKNOWN, Access, hashed
+from landed.log.server.access import KEY_UNKNOWN, Access, hashed, now_ms
 from landed.log.server.handshakes import network_of
 from landed.shared.errors import ConfigurationError
 from landed.shared.ids import ClientId
@@ -429,3 +429,26 @@ async def test_a_key_that_cannot_be_one_is_refused_before_anything_is_dialled(ke
     """Guards against a pool that dials on and on with a key that does not fit into a request."""
     with pytest.raises(ConfigurationError, match="as landed key printed it"):
         await landed.connect("landed+tls://127.0.0.1:1", api_key=key)
+
+
+async def test_with_a_key_and_a_key_pair_the_key_gives_the_rights_and_the_pair_the_id(tmp_path):
+    pem = new_key_pair(tmp_path / "mine.pem")
+    pair = KeyPair(pem.read_bytes())
+    access = Access(callers(tmp_path, client_id="any", organisation=str(key(1).org)))
+    async with running(host=str(tmp_path / "log"), access=access) as scene:
+        url = f"landed+unix://{scene.server.host}"
+        async with await landed.connect(url, api_key=KEY, identity_key=str(pem)) as log:
+            assert (await log.write(write(1, 1, client=pair.client_id))).versions == (1,)
+            with pytest.raises(NotAllowedError, match=str(pair.client_id)):
+                await log.write(write(1, 1, client=OTHER))
+            with pytest.raises(NotAllowedError, match="organi"):
+                await log.feed(FeedRead(0))
+    proof = pair.proof(now_ms())._replace(api_key=KEY)
+    assert access.by_key(proof._replace(signature=KEY)) == Failure(WRONG_SIGNATURE)
+    wrong_key = base64.b64encode(bytes(32)).decode()
+    assert access.by_key(proof._replace(api_key=wrong_key)) == Failure(KEY_UNKNOWN)
+    caller = access.by_key(proof)
+    assert access.still_knows(caller)
+    callers(tmp_path, client_id="any", may="read")
+    access.reload()
+    assert not access.still_knows(caller)
