@@ -11,13 +11,25 @@ class QueueError(LandedError):
 
 
 class QueueFullError(QueueError):
-    """The queue is at its size limit, or the disk is full. Nothing was saved. Sync, then retry."""
+    """The queue reached its size limit, or its disk is full. The transaction was rolled back.
 
-    def __init__(self, *, used_bytes: int, limit_bytes: int) -> None:
-        super().__init__(
-            f"The queue is full: unsynced events use {used_bytes} of {limit_bytes} bytes, so "
-            "nothing was saved. Sync the queue or raise QueueLimits.disk_bytes_max."
-        )
+    At the size limit, sync and save again. If ``is_disk_full`` is true, free disk space first,
+    because syncing also writes to the queue file.
+    """
+
+    def __init__(self, *, used_bytes: int, limit_bytes: int, full_disk: str | None = None) -> None:
+        if full_disk is None:
+            message = (
+                f"The queue is full, so nothing was saved. Unsynced events use {used_bytes} of "
+                f"{limit_bytes} bytes. Sync the queue or raise QueueLimits.disk_bytes_max."
+            )
+        else:
+            message = (
+                f"The disk that holds {full_disk} is full, so the queue can neither save nor sync. "
+                "Queued events are intact. Free some disk space and try again."
+            )
+        super().__init__(message)
+        self.is_disk_full = full_disk is not None
         self.used_bytes = used_bytes
         self.limit_bytes = limit_bytes
 

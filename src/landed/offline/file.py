@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import sqlite3
 import threading
 from collections.abc import Iterator
@@ -13,6 +14,9 @@ from landed.offline.errors import QueueError, QueueFullError
 from landed.shared.errors import StorageError
 from landed.shared.forks import OwnedByProcess
 from landed.shared.sqlite_files import OpenFiles
+
+_FULL_DISK_BYTES = 1024 * 1024
+"""A disk with less free space counts as full when SQLite fails to write."""
 
 
 class QueueFile(OwnedByProcess):
@@ -91,11 +95,22 @@ class QueueFile(OwnedByProcess):
         code = getattr(error, "sqlite_errorcode", 0) & 0xFF
         if code == sqlite3.SQLITE_FULL:
             limit = self.limits.disk_bytes_max
-            return QueueFullError(used_bytes=self._used(self._sql), limit_bytes=limit)
+            return QueueFullError(
+                used_bytes=self._used(self._sql),
+                limit_bytes=limit,
+                full_disk=self._name if self._is_disk_full() else None,
+            )
         if isinstance(error, sqlite3.ProgrammingError | sqlite3.IntegrityError) or code == 1:
             return error  # caused by one of the application's statements
         known = not is_committing or code == sqlite3.SQLITE_BUSY
         return StorageError(f"{self._name}: {error}", is_outcome_known=known)
+
+    def _is_disk_full(self) -> bool:
+        """Distinguish a full disk from the page limit, which SQLite reports with the same code."""
+        try:
+            return self._files is not None and shutil.disk_usage(self._name).free < _FULL_DISK_BYTES
+        except OSError:
+            return False
 
 
 def _roll_back(sql: sqlite3.Connection) -> None:

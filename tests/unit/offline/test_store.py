@@ -1,6 +1,8 @@
 """What "saved" means: on the disk, numbered for good, bounded, and owned by one process."""
 
 import asyncio
+import re
+import shutil
 import sqlite3
 from uuid import UUID
 
@@ -334,3 +336,18 @@ def test_a_queue_is_readable_by_its_user_alone(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         queue.enqueue(NOTES, 1, b"private")
         assert {each.stat().st_mode & 0o777 for each in tmp_path.iterdir()} == {0o600}
+
+
+def test_a_full_disk_is_reported_as_the_disk_and_not_as_the_queue_limit(tmp_path, monkeypatch):
+    with DeviceQueue.open(tmp_path / "q.db") as queue:
+        # SQLite reports its page limit and a full disk with the same error code.
+        queue._store._sql.execute("PRAGMA max_page_count = 1")
+        usage = shutil.disk_usage(tmp_path)._replace(free=0)
+        monkeypatch.setattr(shutil, "disk_usage", lambda _path: usage)
+        with pytest.raises(QueueFullError, match=f"disk.*{re.escape(str(tmp_path))}") as raised:
+            queue.enqueue(NOTES, 1, b"x" * 50_000)
+        assert raised.value.is_disk_full
+        monkeypatch.undo()
+        with pytest.raises(QueueFullError) as raised:
+            queue.enqueue(NOTES, 1, b"x" * 50_000)
+        assert not raised.value.is_disk_full
