@@ -10,6 +10,7 @@ from typing import Any, Final, TypeVar
 from uuid import UUID, uuid4
 
 from landed.log.errors import MalformedWriteError, RequestTooLargeError
+from landed.log.storage.sqlite.file import resolve
 from landed.log.storage.sqlite.lock import FileLock
 from landed.offline.entries import ConfirmedRun, QueuedEvent, QueueLimits, Run, Saved, Status
 from landed.offline.errors import (
@@ -79,7 +80,7 @@ class QueueStore(QueueFile):
             IncompatibleStorageError: The file is not a queue.
             ConfigurationError: The file cannot be created.
         """
-        path = Path(path)
+        path = resolve(path)  # one file must have one lock, whichever name opens it
         lock = FileLock(path, advice="only one process can open a queue at a time")
         lock.take()
         try:

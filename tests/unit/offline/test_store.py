@@ -351,3 +351,15 @@ def test_a_full_disk_is_reported_as_the_disk_and_not_as_the_queue_limit(tmp_path
         with pytest.raises(QueueFullError) as raised:
             queue.enqueue(NOTES, 1, b"x" * 50_000)
         assert not raised.value.is_disk_full
+
+
+@pytest.mark.parametrize(
+    ("link", "error"), [("symlink_to", StorageInUseError), ("hardlink_to", ConfigurationError)]
+)
+def test_a_queue_in_use_cannot_be_opened_through_a_link(tmp_path, link, error):
+    with DeviceQueue.open(tmp_path / "q.db") as queue:
+        queue.enqueue(NOTES, 1, b"saved")
+        getattr(tmp_path / "link.db", link)(tmp_path / "q.db")
+        with pytest.raises(error):
+            DeviceQueue.open(tmp_path / "link.db").close()
+        assert [entry.value for _, entry in queue.pending()] == [b"saved"]
