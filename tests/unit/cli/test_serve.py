@@ -2,9 +2,11 @@
 
 import asyncio
 import ctypes
+import errno
 import io
 import json
 import os
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -282,3 +284,23 @@ def test_callers_with_certificates_need_an_authority_when_the_server_starts(tmp_
     flags = ["--engine", "memory:", "--listen", listen, "--callers", str(callers)]
     assert door.run(["log", "serve", *flags]) == 2
     assert "--tls-client-ca" in capsys.readouterr().err
+
+
+def test_running_out_of_file_descriptors_logs_one_line_a_second(monkeypatch):
+    def accept(_self):
+        attempts.append(None)
+        if len(attempts) == 16:
+            loop.stop()
+        raise OSError(errno.EMFILE, "Too many open files")
+
+    out, attempts, loop = io.StringIO(), [], asyncio.SelectorEventLoop()
+    note = log_to(LogFormat.TEXT, ManualClock(0), out=out)
+    loop.set_exception_handler(cli_serve._make_exception_handler(note))
+    server = loop.run_until_complete(loop.create_server(asyncio.Protocol, "127.0.0.1", 0))
+    with socket.create_connection(server.sockets[0].getsockname()):
+        monkeypatch.setattr(socket.socket, "accept", accept)
+        loop.run_forever()
+    server.close()
+    loop.close()
+    (line,) = out.getvalue().splitlines()
+    assert line.endswith('server.accept_failed error="[Errno 24] Too many open files"')

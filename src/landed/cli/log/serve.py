@@ -306,6 +306,10 @@ def _make_exception_handler(
 
     def handle(_loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         error = context.get("exception")
+        if isinstance(error, OSError) and "socket" in context:
+            # asyncio reports every failed accept() when descriptors run out. This event is throttled.
+            note("server.accept_failed", {"error": str(error)})
+            return
         trace = "".join(traceback.format_exception(error)) if error else ""
         note("loop.failed", {"message": context.get("message", ""), "trace": trace})
 
