@@ -319,3 +319,14 @@ async def test_one_line_says_how_a_pool_is_doing():
             await until(lambda: node.held)
             release(node)
         await asyncio.gather(*tasks)
+
+
+async def test_one_timeout_renews_the_idle_connections():
+    """A firewall that silently drops one idle connection has dropped the others too."""
+    node = HostileNode(script=[[after(0.05, reply()), silence()]] * 3)
+    async with scene(node, max_connections=3, pipeline_depth=1, request_timeout_s=0.5) as pool:
+        await asyncio.gather(*(pool.write(write(number)) for number in (1, 2, 3)))
+        assert stats(pool).idle == 3
+        with pytest.raises(OutcomeUnknownError):
+            await pool.write(write(4))
+        assert await pool.write(write(5)) == Appended((1,))

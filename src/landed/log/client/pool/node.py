@@ -149,10 +149,15 @@ class Node:
                 self._drop(exchange)
             else:
                 next_due = min(next_due, due)
+        has_timeout = False
         for connection in list(self._connections):
+            was_open = connection.is_open
             next_due = min(next_due, connection.expire(now))
+            has_timeout |= was_open and not connection.is_open
+        for connection in list(self._connections):
             if connection.is_open and not connection.unanswered:
-                if is_stale(connection, now, self._terms.idle_s):
+                # A firewall may have silently dropped all idle connections. Each would cost a timeout.
+                if has_timeout or is_stale(connection, now, self._terms.idle_s):
                     connection.close("expired")
                 else:
                     next_due = min(
