@@ -98,6 +98,7 @@ def configured(connection: sqlite3.Connection) -> sqlite3.Connection:
     """Configure a connection for explicit transactions and durable commits, and return it."""
     connection.isolation_level = None
     connection.execute("PRAGMA journal_mode = WAL")
+    connection.execute("PRAGMA journal_size_limit = 8388608")  # shrink the WAL after a long reader
     connection.execute("PRAGMA synchronous = FULL")
     connection.execute("PRAGMA fullfsync = ON")
     return connection

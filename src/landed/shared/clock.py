@@ -49,7 +49,8 @@ class ServerTime:
 
     def __init__(self, clock: Clock, *, not_below: WallMs) -> None:
         self._clock = clock
-        self._start_wall = clock.wall_ms()
+        # If the clock was set back, continue from the last timestamp instead of waiting for it.
+        self._start_wall = max(clock.wall_ms(), not_below)
         self._start_monotonic = clock.monotonic_ms()
         self._last = not_below
 

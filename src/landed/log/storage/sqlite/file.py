@@ -205,6 +205,8 @@ def connect(
             )  # else what is deleted stays in the file
             connection.execute("PRAGMA journal_mode = WAL")
             connection.execute(f"PRAGMA wal_autocheckpoint = {WAL_PAGES}")
+            # The WAL grows while a reader blocks checkpoints, and would otherwise keep that size.
+            connection.execute(f"PRAGMA journal_size_limit = {2 * WAL_PAGES * PAGE_BYTES}")
         else:
             connection.execute("PRAGMA query_only = ON")
     except DRIVER_ERRORS as error:

@@ -4,6 +4,7 @@ import multiprocessing
 import sqlite3
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +15,9 @@ from landed.log.rules import ANY, Mutation, Part, Write
 from landed.log.storage.group_commit.group import Group
 from landed.log.storage.sqlite import file as sqlite_file
 from landed.log.storage.sqlite.format.packs import Drafted, Pack, pack
+from landed.shared.clock import ServerTime, WallMs
 from landed.shared.errors import StorageError
+from landed.testing.clock import ManualClock
 from tests.unit.log.storage.sqlite.logfile import A, LogFile, event, key, opened, raw
 
 FULL = 2
@@ -224,3 +227,28 @@ def test_a_lookup_never_goes_back_while_heads_move_from_memory_into_the_file(
             looks = [pool.submit(read), pool.submit(read)]
             writing.result(60)
             assert all(look.result(60) for look in looks)
+
+
+def test_the_wal_shrinks_after_a_long_reader_has_gone(path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(sqlite_file, "WAL_PAGES", 50)
+    wal = Path(f"{path}-wal")
+    with opened(path) as log, closing(sqlite3.connect(path)) as reader:
+        log.write(key(1), 1)
+        reader.execute("BEGIN")
+        reader.execute("SELECT count(*) FROM sqlite_schema").fetchall()
+        for seq in range(2, 40):
+            log.write(key(1), seq, value=b"x" * 50_000)
+        assert wal.stat().st_size > 2_000_000
+        reader.rollback()
+        for seq in range(40, 44):
+            log.write(key(1), seq)
+        assert wal.stat().st_size < 500_000
+
+
+def test_timestamps_advance_after_a_clock_that_was_ahead_is_corrected() -> None:
+    clock = ManualClock(1_000)
+    stored = WallMs(1_000 + 365 * 86_400_000)
+    time = ServerTime(clock, not_below=stored)
+    assert time.stamp() == stored
+    clock.turn(5)
+    assert time.stamp() == stored + 5_000
