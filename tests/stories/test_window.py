@@ -116,3 +116,20 @@ async def test_an_event_that_this_very_catch_up_found_is_a_hit_whatever_its_age(
         await a.deposit(X, 1, key("newer"))
         again = done(await b.deposit(X, 50, key("K1")))
         assert (again.how, again.results) == (ResponseSource.ORIGINAL, first.results)
+
+
+async def test_a_pause_after_the_write_does_not_extend_the_window(monkeypatch) -> None:
+    async with fleet(1) as it:
+        (a,) = it.replicas
+        write = a.log.write
+
+        async def write_then_pause(*args, **options):
+            appended = await write(*args, **options)
+            await it.pass_time(LIFE_S + 20.0)
+            return appended
+
+        with monkeypatch.context() as patch:
+            patch.setattr(a.log, "write", write_then_pause)
+            assert done(await a.deposit(X, 50, key("K1"))).how is ResponseSource.FRESH
+        it.expired.add(key("K1"))
+        assert done(await a.deposit(X, 50, key("K1"))).how is ResponseSource.FRESH

@@ -84,6 +84,8 @@ class Execution(Generic[S, R]):
     attempt: Attempt = Attempt((), ())
     """The most recent attempt."""
     write: Write | None = None
+    sent_at: float = 0.0
+    """When the write was last sent, in seconds on the reader's monotonic clock."""
     next_states: tuple[S, ...] = ()
     """The states after the write, if it commits."""
     unknown: tuple[Attempt, ...] = ()

@@ -202,6 +202,7 @@ async def send(call: Execution[S, R]) -> StepResult:
     timeout_s = call.reader.timeout_s()
     if timeout_s <= 0:
         return StepResult.OUT_OF_TIME
+    call.sent_at = call.reader.now()
     try:
         written = await call.reader.log.write(call.write, timeout_s=timeout_s)
     except LandedError as error:
@@ -229,7 +230,9 @@ async def record(call: Execution[S, R]) -> StepResult:
     assert call.write is not None
     expected = next_versions(call.attempt)
     versions = call.versions or expected
-    fingerprint, life_ms = bytes(call.command.fingerprint), call.policy.life_ms
+    fingerprint = bytes(call.command.fingerprint)
+    # Counted from the send, so that a pause of this process does not extend the window.
+    life_ms = max(0.0, call.policy.life_ms - (call.reader.now() - call.sent_at) * 1000)
     steps: list[Advance[S]] = []
     for index, part in enumerate(call.write.parts):
         state, version = call.next_states[index], versions[index]

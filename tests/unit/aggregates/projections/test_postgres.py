@@ -14,7 +14,7 @@ import pytest
 
 from landed.aggregates.projections import RecordedResult, ResultEntry
 from landed.aggregates.projections.postgres import PostgresProjection, rebuild, store
-from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageError
+from landed.shared.errors import ConfigurationError, StorageError
 from landed.shared.ids import ClientId
 from landed.shared.postgres.connections import Connections
 from landed.shared.postgres.dsn import parse_dsn
@@ -253,7 +253,7 @@ async def test_cleanup_never_rebinds_to_a_previous_log(
 
 
 @pytest.mark.real_loop
-async def test_states_of_another_shape_are_named_and_not_taken(postgres_url: str) -> None:
+async def test_states_of_another_type_are_rebuilt_from_the_log(postgres_url: str) -> None:
     async with open_on(postgres_url).running() as _, AsyncExitStack() as stack:
         one: Any = open_on(postgres_url)
         other: Any = open_on(postgres_url, state_type=dict)
@@ -261,8 +261,10 @@ async def test_states_of_another_shape_are_named_and_not_taken(postgres_url: str
             await stack.enter_async_context(it.running())
             await met(it)
         await one.advance(step())
-        with pytest.raises(IncompatibleStorageError, match="landed log projection rebuild"):
-            await look(other)
+        assert (await look(other)).version == 0
+        await other.advance(step()._replace(state={"new": 1}, entries=()))
+        assert (await look(other)).state == {"new": 1}
+        assert (await look(one)).state == step().state, "the old release keeps its own states"
 
 
 @pytest.mark.real_loop

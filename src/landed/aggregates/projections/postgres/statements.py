@@ -33,11 +33,12 @@ CREATE TABLE landed.landed_folds (
     fold integer GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
     projection text NOT NULL REFERENCES landed.landed_projections,
     client_id uuid NOT NULL,
+    state_type text NOT NULL,
     log_id uuid NOT NULL,
     restore_epoch bigint NOT NULL,
     build integer NOT NULL,
     last_used_at timestamptz NOT NULL,
-    UNIQUE (projection, client_id, log_id, restore_epoch, build)
+    UNIQUE (projection, client_id, state_type, log_id, restore_epoch, build)
 );
 
 CREATE TABLE landed.landed_views (
@@ -81,22 +82,25 @@ another log or an earlier build is never used by mistake.
 BIND_LOG: Final = """
 WITH newest AS (
     SELECT coalesce(max(build), 1) AS build FROM landed.landed_folds
-    WHERE (projection, client_id, log_id, restore_epoch)
-        = (%(projection)s, %(client_id)s, %(log_id)s, %(restore_epoch)s)
+    WHERE (projection, client_id, state_type, log_id, restore_epoch)
+        = (%(projection)s, %(client_id)s, %(state_type)s, %(log_id)s, %(restore_epoch)s)
 )
 INSERT INTO landed.landed_folds AS f
-    (projection, client_id, log_id, restore_epoch, build, last_used_at)
-SELECT %(projection)s, %(client_id)s, %(log_id)s, %(restore_epoch)s, build, now() FROM newest
-ON CONFLICT (projection, client_id, log_id, restore_epoch, build) DO UPDATE SET last_used_at = now()
+    (projection, client_id, state_type, log_id, restore_epoch, build, last_used_at)
+SELECT %(projection)s, %(client_id)s, %(state_type)s, %(log_id)s, %(restore_epoch)s, build, now()
+FROM newest
+ON CONFLICT (projection, client_id, state_type, log_id, restore_epoch, build)
+DO UPDATE SET last_used_at = now()
 RETURNING fold
 """
 """Finds or creates the fold for a log."""
 
 REBUILD: Final = """
-INSERT INTO landed.landed_folds (projection, client_id, log_id, restore_epoch, build, last_used_at)
-SELECT projection, client_id, log_id, restore_epoch, max(build) + 1, max(last_used_at)
+INSERT INTO landed.landed_folds
+    (projection, client_id, state_type, log_id, restore_epoch, build, last_used_at)
+SELECT projection, client_id, state_type, log_id, restore_epoch, max(build) + 1, max(last_used_at)
 FROM landed.landed_folds WHERE projection = %(projection)s
-GROUP BY projection, client_id, log_id, restore_epoch
+GROUP BY projection, client_id, state_type, log_id, restore_epoch
 """
 """Starts a new build of every fold.
 

@@ -10,10 +10,13 @@ import asyncio
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from decimal import Decimal
+from enum import Enum
+from hashlib import sha256
 from typing import Any, Final, Generic, LiteralString, TypeVar
 from uuid import UUID
 
 import msgspec
+import msgspec.inspect
 import psycopg
 from psycopg.types.json import Jsonb
 from psycopg.types.numeric import Int8
@@ -97,6 +100,7 @@ class PostgresProjection(Generic[S]):
         self._encode = msgspec.msgpack.Encoder().encode
         self._decode = msgspec.msgpack.Decoder(state_type).decode
         self._state_type = state_type
+        self._state_digest = _digest_type(state_type)
         self._config = dict(config or {})
         self._is_config_accepted = overwrite_config
         self._timeout_s = timeout_s
@@ -259,6 +263,7 @@ class PostgresProjection(Generic[S]):
         return {
             "projection": self._name,
             "client_id": self._client_id,
+            "state_type": self._state_digest,
             "log_id": log_id,
             "restore_epoch": Int8(restore_epoch),
         }
@@ -404,3 +409,29 @@ def _differences(found: Mapping[str, object], wanted: Mapping[str, object]) -> s
         for name in names
         if found.get(name) != wanted.get(name)
     )
+
+
+def _digest_type(state_type: type[Any]) -> str:
+    """Return a digest of a type's fields that is the same in every process.
+
+    Each digest has its own fold. A release that changes the type therefore rebuilds its states from
+    the log, while replicas of the previous release keep using theirs.
+    """
+    seen: list[object] = []
+
+    def describe(node: object) -> object:
+        if isinstance(node, tuple):
+            return [describe(item) for item in node]
+        if isinstance(node, msgspec.inspect.Field):
+            return node.encode_name, node.required, describe(node.type)
+        if isinstance(node, type) and issubclass(node, Enum):
+            return [member.value for member in node]
+        if not isinstance(node, msgspec.inspect.Type):
+            return node if isinstance(node, str | int | float) else None
+        if hasattr(node, "fields"):
+            if any(node is other for other in seen):  # types can be recursive
+                return [node is other for other in seen].index(True)
+            seen.append(node)
+        return type(node).__name__, describe(msgspec.structs.astuple(node))
+
+    return sha256(repr(describe(msgspec.inspect.type_info(state_type))).encode()).hexdigest()
