@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 import os
 import socket
+import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from pathlib import Path
+from tempfile import TemporaryDirectory
 from uuid import UUID, uuid4
 
 import httpx
@@ -36,6 +37,7 @@ from landed.log.rules import (
     Trim,
     Write,
 )
+from landed.shared.errors import NotSentError
 from landed.shared.ids import AggregateKey, ClientId
 from tests.support.celeriant import standing_in
 
@@ -56,7 +58,7 @@ ME = ClientId(UUID(int=7))
 
 
 @asynccontextmanager
-async def serving(server: str, folder: Path) -> AsyncIterator[str]:
+async def serving(server: str) -> AsyncIterator[str]:
     """Run the one or the other for the time of the block; its URL."""
     if server == "stand-in":
         async with standing_in() as (_node, address):
@@ -65,15 +67,20 @@ async def serving(server: str, folder: Path) -> AsyncIterator[str]:
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     flags = ["--standalone", "--num-shards", "1", "--client-port", str(port)]
-    process = await asyncio.create_subprocess_exec(str(BINARY), *flags, "--data-root", str(folder))
-    try:
-        async with asyncio.timeout(READY_S):
-            while not await asyncio.to_thread(_listens, port):
-                await asyncio.sleep(0.05)
-        yield f"landed://127.0.0.1:{port}"
-    finally:
-        process.kill()
-        await process.wait()
+    # The server needs direct I/O, which the in-memory folders of pytest do not support.
+    with TemporaryDirectory(dir="/var/tmp") as folder:
+        process = await asyncio.create_subprocess_exec(
+            *(str(BINARY), *flags, "--listen-address", "127.0.0.1", "--data-root", folder),
+            env={**os.environ, "CELERIANT_METRICS_ENABLED": "false"},
+        )
+        try:
+            async with asyncio.timeout(READY_S):
+                while not await asyncio.to_thread(_listens, port):
+                    await asyncio.sleep(0.05)
+            yield f"landed://127.0.0.1:{port}"
+        finally:
+            process.kill()
+            await process.wait()
 
 
 def _listens(port: int) -> bool:
@@ -93,11 +100,9 @@ def event(seq: int, value: bytes = b"x") -> Event:
 
 
 @on_each
-async def test_a_pool_asks_a_celeriant_server_for_everything_but_the_feed(
-    server: str, tmp_path: Path
-) -> None:
+async def test_a_pool_asks_a_celeriant_server_for_everything_but_the_feed(server: str) -> None:
     """Guards against a client that understands its own server only."""
-    async with serving(server, tmp_path) as url, await connect(url) as log:
+    async with serving(server) as url, await connect(url) as log:
         key, other = new_key(), new_key()
 
         def write(seq: int, expected: int | None) -> Write:
@@ -152,11 +157,11 @@ async def test_a_pool_asks_a_celeriant_server_for_everything_but_the_feed(
 
 
 @on_each
-async def test_the_account_service_runs_on_a_celeriant_server(server: str, tmp_path: Path) -> None:
+async def test_the_account_service_runs_on_a_celeriant_server(server: str) -> None:
     """Guards against a program that needs more of a log than the protocol promises."""
     account, other = uuid4(), uuid4()
     identity = ServiceIdentity.from_config(UUID(int=99))
-    async with serving(server, tmp_path) as url:
+    async with serving(server) as url:
         answers = []
         for replica in ("a", "b"):
             service = AccountService(url, Settings(identity=identity, replica=replica))
@@ -194,3 +199,15 @@ async def test_answers_that_a_server_compresses_are_read() -> None:
         (batch,) = (await log.read(Read(key))).batches
     assert [event.value for event in batch.events] == [event.value for event in events]
     assert node.compressed == 1
+
+
+async def test_a_missing_zstandard_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "zstandard", None)
+    # Like an older server, the stand-in then hangs up on the first version that the client tries.
+    monkeypatch.setattr("landed.log.client.pool.dialling.CLIENT_VERSIONS", (3, 5))
+    async with (
+        standing_in(b"a dictionary") as (_node, address),
+        await connect(f"landed://{address}") as log,
+    ):
+        with pytest.raises(NotSentError, match=r"landed\[celeriant\]"):
+            await log.read(Read(new_key()), timeout_s=0.3)

@@ -74,7 +74,8 @@ class Dialler:
             if flaw is None:
                 return connection
             flaws.append(flaw)
-        raise OSError(f"it did not take who we are: {flaws[0]}")
+        # A node hangs up on versions that it does not know, so the first failure may hide the cause.
+        raise OSError(f"the handshake failed: {'; '.join(dict.fromkeys(flaws))}")
 
     async def _identify(self, connection: PoolConnection, version: int) -> str | None:
         """Say who we are before anything else. Returns what came instead of an answer, if so.
