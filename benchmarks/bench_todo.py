@@ -196,7 +196,7 @@ def _doubts(conn: Connection, count: int, since_us: int) -> None:
             "is_behind_head": "false",
             "state": "'unknown'",
             "attempt_no": "1",
-            "doubt_from": "1",
+            "first_unknown_attempt": "1",
             "is_absence_final": "false",
             "has_late_success": "false",
             "is_contradicted": "false",
@@ -204,15 +204,15 @@ def _doubts(conn: Connection, count: int, since_us: int) -> None:
             "created_at": f"{since_us} + n",
         },
     )
-    attempt = {"effect_id": id, "attempt_no": "1", "begun_at": f"{since_us} + n", "worker": "'w'"}
+    attempt = {"effect_id": id, "attempt_no": "1", "started_at": f"{since_us} + n", "worker": "'w'"}
     answer = {"ended_at": f"{since_us} + n", "outcome": "'ambiguous'", "error": "'no answer'"}
     _insert(conn, "attempts", count, attempt | answer)
-    _reviews(conn, count, 5, since_us, "doubt", "effect", id, "")
+    _reviews(conn, count, 5, since_us, "unknown_outcome", "effect", id, "")
 
 
 def _failing(conn: Connection, count: int, since_us: int) -> None:
     row = _handling(conn, 6, since_us, _id(conn, 1, since_us))
-    failed = {"state": "'parked'", "tries": "10", "last_error": "'KeyError: 1'"}
+    failed = {"state": "'parked'", "attempts": "10", "last_error": "'KeyError: 1'"}
     _insert(conn, "outbox", count, row | failed)
     cause = "'one line'"
     _reviews(conn, count, 7, since_us, "handler_poison", "outbox", row["outbox_id"], cause)
@@ -227,7 +227,7 @@ def _reviews(
         "reviews",
         count,
         {
-            "review_id": _id(conn, kind, since_us),
+            "incident_id": _id(conn, kind, since_us),
             "kind": f"'{word}'",
             "subject_kind": f"'{of}'",
             "subject_id": subject,

@@ -30,7 +30,9 @@ def account(authorization: Annotated[str, Header()]) -> str:
 landed = Landed("payments", engine, caller=account)
 app = FastAPI()
 landed.install(app)
-app.include_router(landed.key_router(Capabilities(key_retention_s=30 * 24 * 3600, refusals=(402,))))
+app.include_router(
+    landed.key_router(Capabilities(key_retention_s=30 * 24 * 3600, rejections=(402,)))
+)
 
 
 @app.post("/charges", status_code=201, dependencies=[Depends(account)])
@@ -62,7 +64,7 @@ async def main() -> None:
         await send("invoice-482", 500)
         document = (await http.get("/.well-known/landed-recipient")).json()
         contract = contract_from(document, source="http://bank, just read")
-        print("a sender's contract:", contract.answers)
+        print("a sender's contract:", contract.statuses)
     with engine.connect() as conn:
         count = conn.exec_driver_sql("SELECT count(*) FROM charges").scalar_one()
         print(f"charges made: {count}")

@@ -65,7 +65,7 @@ def paid(order: int, payment: str) -> None:
     if capture(order, payment):
         thank(order, become(order, "captured"))
     else:
-        become(order, "refused")
+        become(order, "rejected")
 
 
 @asynccontextmanager

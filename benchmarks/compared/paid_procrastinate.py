@@ -36,7 +36,7 @@ async def capture(order: int, payment: str) -> None:
     if answer.status_code >= 500:
         answer.raise_for_status()  # so that it is tried again
     async with jobs.connector.pool.connection() as db:  # one transaction
-        state = "captured" if answer.is_success else "refused"
+        state = "captured" if answer.is_success else "rejected"
         change = "UPDATE orders SET state = %s WHERE id = %s AND state = 'paid' RETURNING email"
         row = await (await db.execute(change, (state, order))).fetchone()
         if row and answer.is_success:

@@ -55,7 +55,7 @@ async def capture(task: Task, order: Order) -> str:
     )
     if answer.status_code >= 500:
         answer.raise_for_status()  # so that it is tried again
-    return "captured" if answer.is_success else "refused"
+    return "captured" if answer.is_success else "rejected"
 
 
 def thank(order: Order) -> None:

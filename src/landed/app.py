@@ -323,7 +323,7 @@ class Landed:
             The result of the first call, converted to the function's return annotation.
 
         Raises:
-            Rejected: The function rejected this call or the first one. The code ``key-reused`` means that
+            Rejected: The function rejected this call or the first one. The code ``idempotency_key_reused`` means that
                 the key was used with other arguments or another function.
         """
         once = self._once_of(function)

@@ -215,7 +215,7 @@ def _copy_data(value: Any) -> Any:
 def _check_expected_version(aggregate: Aggregate, expected: int) -> None:
     if aggregate.version != expected:
         raise Rejected(
-            "changed",
+            "version_conflict",
             (
                 "The aggregate was modified by another request. Its version is "
                 f"{aggregate.version}, but version {expected} was expected."

@@ -103,7 +103,7 @@ def erase(
 
 
 def backfill(
-    engine: Engine, app_context: AppContext, run_id: UUID, path: Path, passes: int
+    engine: Engine, app_context: AppContext, replay_id: UUID, path: Path, passes: int
 ) -> object:
     """A run takes its items, until it is killed with a batch taken and not counted (crash-27)."""
     registry = Registry()
@@ -116,7 +116,7 @@ def backfill(
         note=crash_at("crash-27", passes=passes),
         batch=4,
     )
-    return asyncio.run(go(run_context, run_id, DeliveryFile(path)))
+    return asyncio.run(go(run_context, replay_id, DeliveryFile(path)))
 
 
 def grow_by_ten(engine: Engine, app_context: AppContext, point: str) -> object:

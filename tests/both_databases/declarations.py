@@ -21,13 +21,13 @@ from landed.effects.queue.outbox import rows
 from landed.effects.records.settle import Delays
 from landed.effects.rules.answers import Success
 from landed.effects.rules.contract import (
-    Answers,
     Contract,
     Fence,
     Key,
     Lookup,
     PayloadEquality,
     SameKey,
+    StatusMap,
 )
 from landed.providers import StandardWebhooks
 from landed.shared.instrumentation import EventCallback, ignore_event
@@ -43,10 +43,10 @@ ACME = Contract(
     key=Key(
         same_key=SameKey.REPLAYS, payload_equality=PayloadEquality.REJECTED, retention_s=86_400.0
     ),
-    answers=Answers(success=("200",), is_success_durable=True, refusals=("402",)),
+    statuses=StatusMap(success=("200",), is_success_durable=True, rejections=("402",)),
     lookup=Lookup(lag_s=0.0),
     fence=Fence(is_key_consulted_first=True),
-    series_max_s=3600.0,
+    retry_window_s=3600.0,
 )
 QUICK = HandlingSettings(backoff_us=0, backoff_max_us=0, tries_max=3, limit_s=20.0)
 """Retries at once, so that no test waits."""

@@ -68,7 +68,7 @@ class FakeRecipients:
             if self.now_us is not None and expires and self.now_us() > parse_expires(expires):
                 return 410, b"expired"
             if key in self.sealed:
-                return 410, b"sealed"
+                return 410, b"tombstoned"
             if self.has_keys and key in self.answers:
                 return 200, self.answers[key]
             if self.has_fence and fence:

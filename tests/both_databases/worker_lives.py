@@ -19,14 +19,14 @@ from landed.effects.queue.reviews import IS_OPEN
 from landed.effects.records import beginning, effect_view, effects, ending, settle
 from landed.effects.rules.answers import Ambiguous, AttemptAnswer, Success
 from landed.effects.rules.contract import (
-    Answers,
     Contract,
     Fence,
     Key,
     Lookup,
     PayloadEquality,
     SameKey,
-    Seal,
+    StatusMap,
+    Tombstone,
 )
 from landed.effects.transactions.tx import Cause
 from landed.shared.fingerprint import canonical_json, fingerprint_json
@@ -42,28 +42,28 @@ REPLAYS = Contract(
     key=Key(
         same_key=SameKey.REPLAYS, payload_equality=PayloadEquality.REJECTED, retention_s=86_400.0
     ),
-    answers=Answers(
+    statuses=StatusMap(
         success=("200", "201"),
         is_success_durable=True,
         accepted=("202",),
-        refusals=("402",),
+        rejections=("402",),
         not_executed=("429",),
         in_flight=("409",),
         key_conflict=("422",),
         gone=("410",),
     ),
     lookup=Lookup(lag_s=0.0),
-    series_max_s=3600.0,
+    retry_window_s=3600.0,
 )
 """A payment-style API: the same key replays the first result for a day."""
 FENCED = replace(REPLAYS, fence=Fence(is_key_consulted_first=True))
-SEALED = replace(REPLAYS, seal=Seal())
+TOMBSTONED = replace(REPLAYS, tombstone=Tombstone())
 LOOKUP_ONLY = Contract(
-    answers=Answers(success=("200",), is_success_durable=True, refusals=("402",)),
+    statuses=StatusMap(success=("200",), is_success_durable=True, rejections=("402",)),
     lookup=Lookup(lag_s=0.0),
 )
 NOTHING = Contract(
-    answers=Answers(success=("200",), is_success_durable=True),
+    statuses=StatusMap(success=("200",), is_success_durable=True),
     ambiguity_reason="a person looks at the bank statement",
 )
 """No key, no look-up: the worst there is."""

@@ -129,7 +129,7 @@ class Acme:
     def questions(self, effect_id: UUID) -> list[Any]:
         with self.db.engine.connect() as conn:
             query = select(reconciliations).where(reconciliations.c.effect_id == effect_id)
-            return list(conn.execute(query.order_by(reconciliations.c.asked_at)))
+            return list(conn.execute(query.order_by(reconciliations.c.checked_at)))
 
     def reviews(self) -> list[tuple[str, str]]:
         with self.db.engine.connect() as conn:
@@ -222,7 +222,7 @@ class FakeAttempt:
     contract: Contract
 
     def answer(self, code: str, result: bytes = b"") -> AttemptAnswer:
-        return self.contract.meaning_of(code, result=result)
+        return self.contract.classify_status(code, result=result)
 
 
 def add_effect(
@@ -246,7 +246,7 @@ def add_effect(
 
     if contract.lookup is not None:
         effect.lookup(find)
-    if contract.seal is not None:
+    if contract.tombstone is not None:
         effect.tombstone(forbid)
 
     @effect.done

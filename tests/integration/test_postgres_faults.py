@@ -299,11 +299,11 @@ async def test_every_commit_is_as_strong_as_the_disk_whatever_the_role_s_setting
 
 def test_one_sentence_says_what_an_acknowledgement_means() -> None:
     alone = checks.ServerSettings(16, False, "on", "on", "on", "")
-    assert "not the loss of its disk" in sessions.meaning_of(alone)
+    assert "not the loss of its disk" in sessions.classify_status(alone)
     paired = alone._replace(standby_names="ANY 1 (a, b)")
-    assert "survives the loss of the primary" in sessions.meaning_of(paired)
+    assert "survives the loss of the primary" in sessions.classify_status(paired)
     lossy = paired._replace(fsync="off")
-    assert "a crash of the server may take acknowledged writes" in sessions.meaning_of(lossy)
+    assert "a crash of the server may take acknowledged writes" in sessions.classify_status(lossy)
 
 
 async def test_a_commit_that_waits_for_a_standby_is_neither_visible_nor_acknowledged_nor_cancelled(

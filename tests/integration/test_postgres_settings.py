@@ -124,12 +124,12 @@ async def test_a_role_that_lacks_a_right_on_a_projection_is_told_which(
     allowed = (
         "GRANT USAGE ON SCHEMA landed TO folder",
         "GRANT ALL ON ALL TABLES IN SCHEMA landed TO folder",
-        "REVOKE DELETE ON landed.landed_answers FROM folder",
+        "REVOKE DELETE ON landed.landed_request_responses FROM folder",
     )
     with (
         role(postgres_place, "folder", *allowed, log=url) as limited,
         pytest.raises(
-            ConfigurationError, match=r"GRANT DELETE ON landed\.landed_answers TO folder"
+            ConfigurationError, match=r"GRANT DELETE ON landed\.landed_request_responses TO folder"
         ),
     ):
         async with PostgresProjection(limited, **options).running():

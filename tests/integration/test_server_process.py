@@ -141,7 +141,7 @@ async def test_the_operators_port_tells_what_happened():
         assert 'landed_requests_total{operation="write"} 2\n' in text
         assert 'landed_requests_total{operation="read"} 1\n' in text
         assert "\nlanded_connections 1\n" in text
-        assert 'landed_facts_total{name="writer.committed"} 1\n' in text
+        assert 'landed_events_total{name="writer.committed"} 1\n' in text
         assert (200, "ok\n") == await asyncio.to_thread(serving.get, "/healthz")
         assert (200, "ready\n") == await asyncio.to_thread(serving.get, "/readyz")
         assert 404 == (await asyncio.to_thread(serving.get, "/"))[0]

@@ -80,7 +80,7 @@ class Buyers:
                 answer = await self.http.post(path, json=body, headers=headers)
             except httpx.HTTPError:
                 continue
-            is_busy = answer.status_code == 409 and "key-in-use" in answer.text
+            is_busy = answer.status_code == 409 and "idempotency_key_in_use" in answer.text
             if answer.status_code < 500 and not is_busy:
                 return answer
         raise AssertionError("it counts for ever")

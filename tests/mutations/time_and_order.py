@@ -36,7 +36,7 @@ _MINUTE_US: Final = 60_000_000
     caught_by=_ONCE,
 )
 def first_sight_renewed(swap: Swap) -> None:
-    _after_begin(swap, lambda before: {"key_known_since": tables.effects.c.last_begun_at})
+    _after_begin(swap, lambda before: {"key_known_since": tables.effects.c.last_started_at})
 
 
 @_rule(

@@ -227,7 +227,7 @@ class Replica:
         return [write.parts[0].events[0].client_seq for write in self.log.writes]
 
     def owners_asked(self) -> list[object]:
-        return [fields["owner"] for name, fields in self.facts if name == "loop.asked_owner"]
+        return [fields["owner"] for name, fields in self.facts if name == "loop.owner_checked"]
 
     def reads_of_owner(self) -> int:
         return sum(read.filters.min_client_seq is not None for read in self.log.reads)

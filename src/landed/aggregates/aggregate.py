@@ -385,11 +385,11 @@ def check_arguments(kind: type[Aggregate], name: str, data: bytes) -> None:
         Rejected: The class has no such event, or the event takes other arguments.
     """
     if name not in kind._methods:
-        raise Rejected("unknown-event", f"{kind.__name__} has no event {name!r}")
+        raise Rejected("unknown_event", f"{kind.__name__} has no event {name!r}")
     try:
         decode_arguments(kind, name, data)
     except UndecodableEventError as e:
-        raise Rejected("bad-event", f"{kind.__name__}.{name}: {e.__context__}") from None
+        raise Rejected("invalid_event", f"{kind.__name__}.{name}: {e.__context__}") from None
 
 
 def attributes_of(state: Aggregate) -> dict[str, Any]:

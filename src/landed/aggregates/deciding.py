@@ -241,7 +241,9 @@ class AggregateStore:
         }
         wanted = [*aggregate_keys.values()]
         if len(wanted) > 1 and len(set(wanted)) < len(wanted):
-            raise Rejected("same-twice", "The request names the same aggregate twice.", status=422)
+            raise Rejected(
+                "duplicate_aggregate", "The request names the same aggregate twice.", status=422
+            )
         record = self._names.key_record(request.scope, request.key)
         now = asyncio.get_running_loop().time
         held_locks: HeldLocks | None = wanted
@@ -306,13 +308,13 @@ class AggregateStore:
         record_value = read_record(page.batches[0].events[0])
         if record_value.fingerprint != command.request.fingerprint:
             raise Rejected(
-                "key-reused",
+                "idempotency_key_reused",
                 "This idempotency key was already used for a different request.",
                 status=422,
             )
         if record_value.response is None:
             raise Rejected(
-                "answer-erased",
+                "response_expired",
                 "This request was already processed, but its response is no longer stored.",
                 status=410,
             )
@@ -505,7 +507,7 @@ def _has_pending_events(states: Mapping[str, Aggregate]) -> bool:
 
 def _retry_later(reason: str) -> Rejected:
     return Rejected(
-        "try-again",
+        "temporarily_unavailable",
         f"{reason.rstrip('.')}. Retry with the same idempotency key.",
         status=503,
         retryable=True,

@@ -329,7 +329,7 @@ def _unknown_effects(db: OpenedDatabase, after: str) -> Answer:
             "state": effect.state.value,
             "reason": effect.reason,
             "attempts": effect.attempt_no,
-            "lookups": effect.questions,
+            "lookups": effect.lookup_count,
             "created_us": effect.created_at,
         }
         for effect in effects
@@ -337,7 +337,7 @@ def _unknown_effects(db: OpenedDatabase, after: str) -> Answer:
     lines = [
         f"{effect.effect_id}  {when(effect.created_at)}  {effect.state.value} ({effect.reason or '-'})  "
         f"{effect.effect_type} at {effect.recipient}  {effect.attempt_no} attempts, "
-        f"{effect.questions} lookups"
+        f"{effect.lookup_count} lookups"
         for effect in effects
     ]
     if len(ids) == SHOWN:

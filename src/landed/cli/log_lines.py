@@ -32,12 +32,12 @@ FREQUENT: Final = frozenset(
 
 PROVOKED: Final = frozenset(
     {
-        "audit.refused",
+        "audit.rejected",
         "audit.trimmed",
-        "intake.refused",
+        "intake.rejected",
         "server.accept_failed",
         "server.client_dropped",
-        "server.connection_refused",
+        "server.connection_rejected",
         "server.handshake_failed",
         "server.protocol_violated",
         "server.request_unfinished",

@@ -163,7 +163,7 @@ class Events:
                 schedule.move(
                     context.on(conn), kind=OUTBOX, subject_id=row.outbox_id, queue=queue, delay_us=0
                 )
-            conn.execute(update(outbox).where(is_open).values(state="queued", tries=0))
+            conn.execute(update(outbox).where(is_open).values(state="queued", attempts=0))
             effects = due.c.subject_id.in_(mine) & due.c.lease_owner.is_(None)
             conn.execute(update(due).where(effects).values(ready_at=context.on(conn).now))
 
@@ -255,8 +255,8 @@ def _stories(db: AppConnection, rows: Sequence[Row[Any]]) -> Mapping[UUID, _Told
 def _handling(told: _Told, row: Row[Any]) -> None:
     if row.state == "done":
         told.handled.append(function_name(row.destination))
-    elif row.tries or row.state == "parked":
-        told.fail(row.last_error, row.failed_in)
+    elif row.attempts or row.state == "parked":
+        told.fail(row.last_error, row.error_location)
     else:
         told.is_waiting = True
 

@@ -36,7 +36,7 @@ from landed.effects.rules.answers import (
     NotSent,
     SealAnswer,
 )
-from landed.effects.rules.contract import Ambiguity, Contract, Lookup, Seal, check_contract
+from landed.effects.rules.contract import Ambiguity, Contract, Lookup, Tombstone, check_contract
 from landed.effects.rules.keys import EFFECT_KEY_CHARS_MAX
 from landed.effects.rules.ordering import OrderPolicy
 from landed.effects.rules.states import TERMINAL, EffectReason, EffectState, Finality
@@ -80,7 +80,7 @@ class Result:
             receives ``None`` only if an operator gave up on an unknown outcome.
         value: The function's return value. If that was ``None`` or a response, the response's JSON.
         arguments: The arguments by name, as their annotated types. Empty after they are erased.
-        state: ``confirmed``, ``refused``, ``cancelled`` or ``fenced`` (a newer version won) when it has
+        state: ``confirmed``, ``rejected``, ``cancelled`` or ``fenced`` (a newer version won) when it has
             ended. Before that, as in ``Enqueued``.
     """
 
@@ -503,8 +503,8 @@ class Effect(Task[Result], Generic[P]):
                     lag_s=self._final_after_s, absence=Finality.QUIESCENCE, quiescence_s=0.0
                 )
             contract = replace(contract, lookup=lookup)
-        if self._tombstone is not None and contract.seal is None:
-            contract = replace(contract, seal=Seal())
+        if self._tombstone is not None and contract.tombstone is None:
+            contract = replace(contract, tombstone=Tombstone())
         if self.api is None and self.limits.concurrency is not None:
             contract = replace(contract, concurrency=self.limits.concurrency)
         return contract
@@ -529,14 +529,14 @@ class Effect(Task[Result], Generic[P]):
                 f"latest_wins=True needs {provider} to reject older versions. If it does, declare "
                 "Api(..., contract=Contract(fence=Fence()))"
             )
-        elif self._version and contract.fence is None and contract.seal is None:
+        elif self._version and contract.fence is None and contract.tombstone is None:
             problem = (
                 f"with version=, {provider} must be able to reject an old version that is enqueued late. "
                 f"Declare Api(..., contract=Contract(fence=Fence())), or add @{self.name}.tombstone"
             )
         elif contract.lookup is not None and self._lookup is None:
             problem = f"its contract has a lookup. Add a function with @{self.name}.lookup"
-        elif contract.seal is not None and self._tombstone is None:
+        elif contract.tombstone is not None and self._tombstone is None:
             problem = f"its contract has a tombstone. Add a function with @{self.name}.tombstone"
         if problem:
             raise ConfigurationError(f"effect {self.name}: {problem}")
@@ -557,11 +557,11 @@ class Effect(Task[Result], Generic[P]):
         if limits.timeout_s is not None:
             fields["timeout_s"] = limits.timeout_s
         if limits.retries is not None:
-            fields["non_acts_max"] = fields["sends_max"] = limits.retries + 1
+            fields["failed_attempts_max"] = fields["sends_max"] = limits.retries + 1
         if contract.lookup is None and self.contract.lookup is not None:
             fields["lookup"] = self.contract.lookup
-        if contract.seal is None and self.contract.seal is not None:
-            fields["seal"] = self.contract.seal
+        if contract.tombstone is None and self.contract.tombstone is not None:
+            fields["tombstone"] = self.contract.tombstone
         return replace(contract, **fields) if fields else contract
 
     def result(self, ended: EffectView) -> Result:
@@ -651,7 +651,7 @@ class Effect(Task[Result], Generic[P]):
         """Call the ``tombstone`` function and return its finding."""
         match await self._run_companion("tombstone", self._tombstone, effect, contract):
             case Found(value):
-                return answers.AlreadyActed(_encode_found(value))
+                return answers.AlreadyCompleted(_encode_found(value))
             case Tombstoned():
                 return answers.Sealed()
             case other:

@@ -266,7 +266,7 @@ class Job(Task[JobStatus], Generic[P]):
             return None
         scheduled_at = datetime.fromtimestamp((row.not_before or row.created_at) / 1_000_000, UTC)
         return JobStatus(
-            key=key, state=_STATES[row.state], scheduled_at=scheduled_at, failures=row.tries
+            key=key, state=_STATES[row.state], scheduled_at=scheduled_at, failures=row.attempts
         )
 
 

@@ -339,5 +339,5 @@ def _log_event(name: str, fields: Mapping[str, Any]) -> None:
         _LOG.error(
             "A webhook was not stored, and its sender was asked to retry: %s", fields["error"]
         )
-    elif name == "agent.failed":
+    elif name == "worker.loop_failed":
         _LOG.warning("%s", fields)

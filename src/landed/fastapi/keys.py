@@ -21,7 +21,7 @@ from landed.idempotency.transaction import ensure_tables, is_transient
 from landed.shared.errors import ConfigurationError
 from landed.shared.refused import Rejected
 
-_REJECTED: Final = "refused"
+_REJECTED: Final = "rejected"
 """The state of a key whose stored response says that nothing was done. It is as final as a tombstone."""
 
 
@@ -63,7 +63,9 @@ def key_router(
         check_functions()
         try:
             if is_anonymous(caller):
-                return problem(Rejected("no-caller", "Authentication is required.", status=401))
+                return problem(
+                    Rejected("unauthenticated", "Authentication is required.", status=401)
+                )
             if store.is_async:
                 async with store.open_session() as db:
                     found = await db.run_sync(run)
@@ -75,7 +77,9 @@ def key_router(
             if not is_transient(e):
                 raise
             return problem(database_busy())
-        is_rejected = found.response is not None and found.response.status in capabilities.refusals
+        is_rejected = (
+            found.response is not None and found.response.status in capabilities.rejections
+        )
         state = _REJECTED if is_rejected else found.state.value
         headers, code = {"Landed-Key-State": state}, statuses.get(state, 200)
         if found.response is None:
@@ -89,7 +93,7 @@ def key_router(
 
     async def post_tombstone(key: str, caller: Annotated[Any, who]) -> Response:
         """Make sure that no request with this key runs. Returns 409 if one has already completed."""
-        return await respond(tombstone, caller, key, {KeyState.ACTED: 409})
+        return await respond(tombstone, caller, key, {KeyState.COMPLETED: 409})
 
     async def get_capabilities() -> Response:
         """Return the guarantees that this service gives its clients."""

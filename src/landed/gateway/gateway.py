@@ -172,7 +172,7 @@ class Gateway:
         named = await self._resolve_name(caller, body.user, body.name)
         if named is None:
             rejection = EventRejection(
-                body.events[0].seq, "not-allowed", f"This user may not access {body.name!r}."
+                body.events[0].seq, "not_allowed", f"This user may not access {body.name!r}."
             )
             return _write_response(body, Committed(0, 0), rejection)
         user, client_id = _identity(caller), self._client_id(caller, body.device)
@@ -246,7 +246,7 @@ class Gateway:
         """Return the repair plan for a queue that was restored or copied."""
         named = await self._resolve_name(caller, body.user, body.name)
         if named is None:
-            raise Rejected("not-allowed", f"This user may not access {body.name!r}.", status=404)
+            raise Rejected("not_allowed", f"This user may not access {body.name!r}.", status=404)
         key, client_id = named.key, self._client_id(caller, body.device)
         entries = tuple(
             QueuedEvent(one.seq, EventId(one.id), 0, _EVENT_TYPE, 0, b"", None, one.isTried)
@@ -362,7 +362,7 @@ async def _append_applicable(
                 await store.remember_kind(kind)
                 return found
     raise Rejected(
-        "try-again",
+        "temporarily_unavailable",
         "The aggregate is being modified concurrently. Retry the request.",
         status=503,
         retryable=True,
@@ -398,7 +398,7 @@ def _data(sent: SentEvent) -> Any:
         return msgspec.json.decode(sent.data)
     # an unpaired surrogate, or nested too deeply
     except (msgspec.DecodeError, RecursionError) as e:
-        raise Rejected("bad-event", str(e)) from None
+        raise Rejected("invalid_event", str(e)) from None
 
 
 async def _value(found: Any) -> Any:
@@ -408,14 +408,16 @@ async def _value(found: Any) -> Any:
 async def _body(request: Request, kind: type[T]) -> T:
     # Requiring this content type forces a CORS preflight for cross-site requests.
     if not request.headers.get("content-type", "").startswith("application/json"):
-        raise Rejected("not-json", "The Content-Type must be application/json.", status=415)
+        raise Rejected(
+            "unsupported_media_type", "The Content-Type must be application/json.", status=415
+        )
     data = bytearray()
     try:
         async for chunk in request.stream():
             data += chunk
             if len(data) > BODY_BYTES_MAX:
                 raise Rejected(
-                    "too-large",
+                    "too_large",
                     f"The request body must not exceed {BODY_BYTES_MAX} bytes.",
                     status=413,
                 )
@@ -430,7 +432,7 @@ async def _body(request: Request, kind: type[T]) -> T:
 
 
 def _bad_request(detail: str) -> Rejected:
-    return Rejected("bad-request", detail, status=400)
+    return Rejected("bad_request", detail, status=400)
 
 
 async def _translate_errors(pending_response: Awaitable[Response]) -> Response:
@@ -439,7 +441,7 @@ async def _translate_errors(pending_response: Awaitable[Response]) -> Response:
     except (ConfigurationError, Rejected):
         raise
     except LandedError as e:
-        raise Rejected("try-again", str(e), status=503, retryable=True) from e
+        raise Rejected("temporarily_unavailable", str(e), status=503, retryable=True) from e
 
 
 async def _render_rejection(_request: Request, error: Exception) -> Response:

@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from landed.effects.rules.contract import (
-    Answers,
     Contract,
     Expiry,
     Fence,
@@ -15,8 +14,9 @@ from landed.effects.rules.contract import (
     Lookup,
     PayloadEquality,
     SameKey,
-    Seal,
+    StatusMap,
     StoredErrors,
+    Tombstone,
 )
 from landed.effects.rules.states import Finality
 from landed.idempotency.refusals import STATUS_OF, RejectionReason
@@ -34,7 +34,7 @@ class Capabilities:
     """How long a repeat is given the first answer whole; after an erasure it still does not act."""
     success: tuple[int, ...] = (200, 201)
     """Statuses that mean "done". They are answered after the commit, so success is durable."""
-    refusals: tuple[int, ...] = ()
+    rejections: tuple[int, ...] = ()
     """Statuses that prove that nothing was done and nothing will be, stored under the key."""
     has_fence: bool = True
     has_tombstone: bool = True
@@ -50,10 +50,10 @@ def describe(capabilities: Capabilities) -> dict[str, Any]:
         "version": _VERSION,
         "key": {"header": "Idempotency-Key", "retention_s": capabilities.key_retention_s},
         "success": list(capabilities.success),
-        "refusals": list(capabilities.refusals),
+        "rejections": list(capabilities.rejections),
         "lookup": {"consistency": "strong"} if capabilities.has_lookup else None,
         "fence": {"header": "Landed-Fence", "key_first": True} if capabilities.has_fence else None,
-        "seal": {"retention_s": None} if capabilities.has_tombstone else None,
+        "tombstone": {"retention_s": None} if capabilities.has_tombstone else None,
         "expiry": (
             None
             if capabilities.expiry_tolerance_s is None
@@ -87,17 +87,17 @@ def contract_from(document: Mapping[str, Any], *, source: str) -> Contract:
             retention_s=document["key"]["retention_s"],
             length_max=KEY_LENGTH_MAX,
         ),
-        answers=Answers(
+        statuses=StatusMap(
             success=tuple(map(str, document["success"])),
             is_success_durable=True,
-            refusals=tuple(map(str, document["refusals"])),
+            rejections=tuple(map(str, document["rejections"])),
             not_executed=(str(statuses[RejectionReason.EXPIRED]),),
             in_flight=(
-                str(statuses[RejectionReason.IN_USE]),
-                str(statuses[RejectionReason.TRY_AGAIN]),
+                str(statuses[RejectionReason.KEY_IN_USE]),
+                str(statuses[RejectionReason.TEMPORARILY_UNAVAILABLE]),
             ),
             key_conflict=(str(statuses[RejectionReason.KEY_REUSED]),),
-            gone=(str(statuses[RejectionReason.SEALED]),),
+            gone=(str(statuses[RejectionReason.TOMBSTONED]),),
         ),
         # An answer is stored with the change it answers; what was rolled back is not.
         stores_errors=StoredErrors.NONE,
@@ -111,10 +111,10 @@ def contract_from(document: Mapping[str, Any], *, source: str) -> Contract:
             rejected_by=(int(statuses[RejectionReason.FENCED]),),
             is_key_consulted_first=bool(fence["key_first"]),
         ),
-        seal=None if document["seal"] is None else Seal(),
+        tombstone=None if document["tombstone"] is None else Tombstone(),
         expiry=None
         if expiry is None
         else Expiry(header=expiry["header"], tolerance_s=expiry["tolerance_s"]),
         timeout_s=document["timeout_s"],
-        series_max_s=document["key"]["retention_s"] / 2,
+        retry_window_s=document["key"]["retention_s"] / 2,
     )

@@ -162,7 +162,8 @@ class Guard:
         """
         if not self._key or len(self._key) > KEY_LENGTH_MAX:
             raise IdempotencyError(
-                RejectionReason.BAD_KEY, f"A key of 1 to {KEY_LENGTH_MAX} characters is required."
+                RejectionReason.KEY_INVALID,
+                f"A key of 1 to {KEY_LENGTH_MAX} characters is required.",
             )
         # The deadline is checked again once no other request can be ahead of this one.
         self._check_expiry(conn)
@@ -200,8 +201,10 @@ class Guard:
         row = conn.execute(_FIND, {"digest": self._digest}).one_or_none()
         if row is None:
             return None
-        if row.state == "sealed":
-            raise IdempotencyError(RejectionReason.SEALED, "this key is sealed and can never act")
+        if row.state == "tombstoned":
+            raise IdempotencyError(
+                RejectionReason.TOMBSTONED, "this key is sealed and can never act"
+            )
         if bytes(row.fingerprint) != self._fingerprint:
             raise IdempotencyError(
                 RejectionReason.KEY_REUSED,
@@ -213,10 +216,10 @@ class Guard:
         name = digest_parts(self._scope.encode(), fence.domain.encode(), fence.key.encode())
         acquire_lock(conn, name, wait=self._wait_s)
         row = conn.execute(
-            select(fences.c.version, fences.c.taken_by).where(self._is_my_fence(fence))
+            select(fences.c.version, fences.c.updated_by).where(self._is_my_fence(fence))
         ).one_or_none()
         if row is not None:
-            self._taken = _Taken(row.version, bytes(row.taken_by))
+            self._taken = _Taken(row.version, bytes(row.updated_by))
         verdict = compare_fence(
             fence.version,
             self._digest.hex(),
@@ -273,7 +276,7 @@ class Guard:
         return {
             "key_digest": self._digest,
             "scope_digest": scope_digest(self._scope),
-            "state": "acted",
+            "state": "completed",
             "fingerprint": self._fingerprint,
             "status": response.status,
             "content_type": response.content_type,
@@ -282,7 +285,7 @@ class Guard:
         }
 
     def _move_fence(self, conn: Connection, fence: FenceText, at: int) -> None:
-        values = {"version": fence.version, "taken_by": self._digest, "taken_at": at}
+        values = {"version": fence.version, "updated_by": self._digest, "updated_at": at}
         if self._taken.version is None:
             place = {
                 "scope_digest": scope_digest(self._scope),

@@ -127,7 +127,7 @@ class OnceFunction:
             Rejected: there is no caller, or a header is missing or invalid.
         """
         if is_anonymous(caller):
-            raise Rejected("no-caller", "Authentication is required.", status=401)
+            raise Rejected("unauthenticated", "Authentication is required.", status=401)
         lines = [(name.lower(), value) for name, value in headers]
         if callable(self.key):
             key: str | None = self._derive_key(self.key, arguments or {})
@@ -191,7 +191,7 @@ class OnceFunction:
             part is None or (isinstance(part, str) and not part.strip()) for part in _parts(key)
         ):
             raise IdempotencyError(
-                RejectionReason.BAD_KEY,
+                RejectionReason.KEY_INVALID,
                 "A value that the idempotency key is derived from is missing.",
             )
         source = f"The key function of {self.function.__name__}"
@@ -308,7 +308,7 @@ class OnceFunction:
 
     @contextmanager
     def _explain_renames(self) -> Iterator[None]:
-        """Add a hint to a ``key-reused`` rejection, which a renamed function also causes."""
+        """Add a hint to a ``idempotency_key_reused`` rejection, which a renamed function also causes."""
         try:
             yield
         except Rejected as refused:
@@ -343,7 +343,9 @@ class OnceFunction:
         """
         if not response.body:
             raise Rejected(
-                "answer-erased", "The call completed, but its result has been erased.", status=410
+                "response_expired",
+                "The call completed, but its result has been erased.",
+                status=410,
             )
         if response.content_type == PROBLEM_TYPE:
             retryable = "Retry-After" in dict(response.headers)
@@ -514,7 +516,7 @@ def refusal_answer(error: Exception) -> StoredResponse | None:
     """Convert ``Rejected`` or a final HTTP error (404, 409) to a response. Returns ``None`` otherwise."""
     status = getattr(error, "status_code", None)
     if isinstance(status, int) and is_final(status):
-        error = Rejected(f"http-{status}", str(getattr(error, "detail", "")), status=status)
+        error = Rejected(f"http_{status}", str(getattr(error, "detail", "")), status=status)
     if not isinstance(error, Rejected):
         return None
     return StoredResponse(

@@ -13,39 +13,39 @@ from landed.shared.refused import Rejected
 class RejectionReason(StrEnum):
     """Why a request did not act. The word is the ``code`` of its answer, and the end of its type."""
 
-    BAD_KEY = "bad-key"
+    KEY_INVALID = "idempotency_key_invalid"
     """No ``Idempotency-Key``, several, or one that cannot be read."""
     MALFORMED = "malformed"
     """Another header cannot be read, or the body is too large."""
     EXPIRED = "expired"
-    SEALED = "key-sealed"
-    KEY_REUSED = "key-reused"
+    TOMBSTONED = "idempotency_key_tombstoned"
+    KEY_REUSED = "idempotency_key_reused"
     """The key belongs to another request."""
     FENCED = "fenced"
     """A newer version has passed, or another key has this one."""
-    IN_USE = "key-in-use"
+    KEY_IN_USE = "idempotency_key_in_use"
     """The first request with this key is still under way."""
-    TRY_AGAIN = "try-again"
+    TEMPORARILY_UNAVAILABLE = "temporarily_unavailable"
     """The database is busy."""
 
 
 STATUS_OF: Final[Mapping[RejectionReason, int]] = MappingProxyType(
     {
-        RejectionReason.BAD_KEY: 400,
+        RejectionReason.KEY_INVALID: 400,
         RejectionReason.MALFORMED: 400,
         # Not 410: a deadline is checked before the key record, so this answer speaks for this
         # request alone. An earlier one may have acted; a sealed key certainly never did.
         RejectionReason.EXPIRED: 408,
-        RejectionReason.SEALED: 410,
+        RejectionReason.TOMBSTONED: 410,
         RejectionReason.KEY_REUSED: 422,
         RejectionReason.FENCED: 412,
-        RejectionReason.IN_USE: 409,
-        RejectionReason.TRY_AGAIN: 503,
+        RejectionReason.KEY_IN_USE: 409,
+        RejectionReason.TEMPORARILY_UNAVAILABLE: 503,
     }
 )
 """HTTP's number for each reason."""
 
-_RETRYABLE: Final = frozenset({RejectionReason.IN_USE, RejectionReason.TRY_AGAIN})
+_RETRYABLE: Final = frozenset({RejectionReason.KEY_IN_USE, RejectionReason.TEMPORARILY_UNAVAILABLE})
 
 
 class IdempotencyError(Rejected):
@@ -67,7 +67,7 @@ class IdempotencyError(Rejected):
 def key_in_use() -> IdempotencyError:
     """Build the 409 for a duplicate whose original request is still in progress."""
     return IdempotencyError(
-        RejectionReason.IN_USE,
+        RejectionReason.KEY_IN_USE,
         "A request with this idempotency key is still in progress. Retry with the same key.",
     )
 
@@ -75,5 +75,6 @@ def key_in_use() -> IdempotencyError:
 def database_busy() -> IdempotencyError:
     """Build the 503 for a deadlock, serialization failure, lock timeout or lost connection."""
     return IdempotencyError(
-        RejectionReason.TRY_AGAIN, "The database is busy. Retry with the same idempotency key."
+        RejectionReason.TEMPORARILY_UNAVAILABLE,
+        "The database is busy. Retry with the same idempotency key.",
     )

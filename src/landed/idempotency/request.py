@@ -64,7 +64,7 @@ def read_key(lines: list[tuple[str, str]], *, is_required: bool) -> str | None:
     try:
         return parse_key_header(values) if values or is_required else None
     except BadKeyError as e:
-        raise IdempotencyError(RejectionReason.BAD_KEY, str(e)) from None
+        raise IdempotencyError(RejectionReason.KEY_INVALID, str(e)) from None
 
 
 def read_fence(lines: list[tuple[str, str]]) -> FenceText | None:
@@ -86,7 +86,7 @@ def asked_key(segment: str) -> str:
     try:
         return key_in_path(segment)
     except BadKeyError as e:
-        raise IdempotencyError(RejectionReason.BAD_KEY, str(e)) from None
+        raise IdempotencyError(RejectionReason.KEY_INVALID, str(e)) from None
 
 
 class BodyDigest:

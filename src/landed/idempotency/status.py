@@ -1,4 +1,4 @@
-"""``seal`` and ``status``: what a sender in doubt may ask, with answers that stay true."""
+"""``tombstone`` and ``status``: what a sender in doubt may ask, with answers that stay true."""
 
 from __future__ import annotations
 
@@ -28,8 +28,8 @@ _PAGE: Final = 500
 class KeyState(StrEnum):
     """What became of a key here."""
 
-    ACTED = "acted"
-    SEALED = "sealed"
+    COMPLETED = "completed"
+    TOMBSTONED = "tombstoned"
     IN_PROGRESS = "in_progress"
     """A request under it is under way; its outcome is not known yet."""
     ABSENT = "absent"
@@ -37,7 +37,7 @@ class KeyState(StrEnum):
 
 
 class KeyStatus(NamedTuple):
-    """An answer about a key, as of now; strongly consistent. ``response`` is stored with ACTED."""
+    """An answer about a key, as of now; strongly consistent. ``response`` is stored with COMPLETED."""
 
     state: KeyState
     response: StoredResponse | None = None
@@ -74,7 +74,7 @@ def tombstone(
     Of a guard and a seal on one key at once, one wins; sealing twice is one seal.
 
     Returns:
-        SEALED, or ACTED with the stored answer if it acted before.
+        TOMBSTONED, or COMPLETED with the stored answer if it acted before.
 
     Raises:
         IdempotencyError: a request under the key did not end in time (reason IN_PROGRESS).
@@ -86,9 +86,9 @@ def tombstone(
         found = _recorded(sync, digest)
         if found is not None:
             return found
-        record = {"key_digest": digest, "scope_digest": scope_digest(scope), "state": "sealed"}
+        record = {"key_digest": digest, "scope_digest": scope_digest(scope), "state": "tombstoned"}
         keep_record(sync, SystemClock() if clock is None else clock, record)
-        return KeyStatus(KeyState.SEALED)
+        return KeyStatus(KeyState.TOMBSTONED)
 
     return _on(conn, _seal)
 
@@ -192,9 +192,9 @@ def _recorded(conn: Connection, digest: bytes) -> KeyStatus | None:
     row = conn.execute(select(keys).where(keys.c.key_digest == digest)).one_or_none()
     if row is None:
         return None
-    if row.state == "sealed":
-        return KeyStatus(KeyState.SEALED)
-    return KeyStatus(KeyState.ACTED, StoredResponse.of_row(row))
+    if row.state == "tombstoned":
+        return KeyStatus(KeyState.TOMBSTONED)
+    return KeyStatus(KeyState.COMPLETED, StoredResponse.of_row(row))
 
 
 def _on(

@@ -25,11 +25,11 @@ from landed.shared.payload_keys import held
 metadata: Final = MetaData(SCHEMA)
 
 keys: Final = Table(
-    "landed_r_keys",
+    "landed_idempotency_keys",
     metadata,
     Column("key_digest", LargeBinary, primary_key=True),  # of scope and key; outlives an erasure
     Column("scope_digest", LargeBinary, nullable=False),  # whose it is
-    Column("state", Text, CheckConstraint("state IN ('acted', 'sealed')"), nullable=False),
+    Column("state", Text, CheckConstraint("state IN ('completed', 'tombstoned')"), nullable=False),
     Column("fingerprint", LargeBinary),  # of the request, under the key that only its sender knows
     Column("status", Integer),
     Column("content_type", Text),
@@ -41,14 +41,14 @@ keys: Final = Table(
 """Key records and tombstones: one row says for ever which of the two a key became."""
 
 fences: Final = Table(
-    "landed_r_fences",
+    "landed_fences",
     metadata,
     Column("scope_digest", LargeBinary, primary_key=True),  # a caller may be a secret
     Column("domain", Text, primary_key=True),
     Column("fence_key", Text, primary_key=True),
     Column("version", BigInteger, nullable=False),
-    Column("taken_by", LargeBinary, nullable=False),  # the key digest of what took it
-    Column("taken_at", BigInteger, nullable=False),
+    Column("updated_by", LargeBinary, nullable=False),  # the key digest of what took it
+    Column("updated_at", BigInteger, nullable=False),
 )
 """The newest version taken, per order key."""
 

@@ -52,7 +52,7 @@ class Rejected(LandedError):  # noqa: N818  # a decision, not a fault
     def document(self) -> bytes:
         """The answer's body (RFC 9457)."""
         told = {
-            "title": self.code.replace("-", " ").replace("_", " "),
+            "title": self.code.replace("_", " "),
             "status": self.status,
             "detail": self.detail,
             "code": self.code,

@@ -252,7 +252,7 @@ class Harness:
         if name == "handling.failed":
             failed = cast("FailedHandling", fields["error"])
             self._errors.append(failed.cause or AssertionError(f"{failed.about}: {failed.error}"))
-        elif name in ("agent.failed", "agent.storage_failed"):
+        elif name in ("worker.loop_failed", "worker.storage_failed"):
             self._errors.append(AssertionError(f"The worker failed: {dict(fields)}"))
 
     async def _call_effect(

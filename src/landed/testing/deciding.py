@@ -299,7 +299,7 @@ async def _ask(call: Call, store: AggregateStore, run: Run) -> bool:
     try:
         await call.function.execute(noting, asked, call.arguments, json_answer, refusal_of)
     except Rejected as refused:
-        if refused.code != "try-again":
+        if refused.code != "temporarily_unavailable":
             raise
         return False
     return True

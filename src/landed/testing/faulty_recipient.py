@@ -255,7 +255,7 @@ class FaultyRecipient:
                 return key_status(conn, scope=SCOPE, key=key)
             # Without keys it still keeps the sender's reference, and can be asked by it.
             acted = conn.execute(select(_effects.c.id).where(_effects.c.key == key)).first()
-            return KeyStatus(KeyState.ABSENT if acted is None else KeyState.ACTED)
+            return KeyStatus(KeyState.ABSENT if acted is None else KeyState.COMPLETED)
 
         return self._transact(_work)
 
@@ -293,7 +293,7 @@ class _Handler(BaseHTTPRequestHandler):
             self._answer(501)
             return
         found = self.far._seal(self._key())
-        self._answer(200 if found.state is KeyState.SEALED else 409, found)
+        self._answer(200 if found.state is KeyState.TOMBSTONED else 409, found)
 
     def _key(self) -> str:
         return asked_key(unquote(self.path.removeprefix("/effects/").removesuffix("/tombstone")))

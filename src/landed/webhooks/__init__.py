@@ -17,7 +17,6 @@ from landed.effects.job import Job
 from landed.effects.records.effects import EffectRef
 from landed.effects.rules.contract import (
     Ambiguity,
-    Answers,
     Contract,
     EvidenceEvent,
     Expiry,
@@ -26,8 +25,9 @@ from landed.effects.rules.contract import (
     Lookup,
     PayloadEquality,
     SameKey,
-    Seal,
+    StatusMap,
     StoredErrors,
+    Tombstone,
 )
 from landed.effects.rules.ordering import OrderPolicy
 from landed.effects.rules.states import EffectState, Finality
@@ -57,7 +57,6 @@ from landed.webhooks.vendors import (
 
 __all__ = [
     "Ambiguity",
-    "Answers",
     "Api",
     "ApiClient",
     "BlockedWriteError",
@@ -88,7 +87,6 @@ __all__ = [
     "ReceivedEvent",
     "Result",
     "SameKey",
-    "Seal",
     "SendGrid",
     "Shopify",
     "SigningKey",
@@ -97,10 +95,12 @@ __all__ = [
     "Square",
     "StandardScheme",
     "StandardWebhooks",
+    "StatusMap",
     "StoredErrors",
     "Stripe",
     "Svix",
     "SyncApiClient",
+    "Tombstone",
     "Tombstoned",
     "TransportRef",
     "Twilio",

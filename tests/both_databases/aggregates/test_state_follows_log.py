@@ -352,5 +352,5 @@ async def test_erasure_reaches_responses_that_wrote_no_event_to_the_aggregate(ur
     assert email not in repr(batches)
     async with started(url) as landed:
         assert (await landed.get(Card, "c")).cents == 1
-        with pytest.raises(Rejected, match="answer-erased"):
+        with pytest.raises(Rejected, match="response_expired"):
             await landed.run(pay, key=4, card="c", customer="ann")

@@ -241,11 +241,11 @@ _MANY = {
         "receipt_id, reason, detail, owner, opened_at, decision",
         "{id}, 'r', 'd', 'o', n, 'rejected'",
     ),
-    "landed_reviews": (
-        "review_id, kind, cause, subject_kind, subject_id, severity, owner, note, opened_at, state",
+    "landed_incidents": (
+        "incident_id, kind, cause, subject_kind, subject_id, severity, owner, note, opened_at, state",
         "{id}, 'k', 'c', 'receipt', 's' || n, 'warning', 'o', '', n, 'closed'",
     ),
-    "landed_schedule": (
+    "landed_queue": (
         "work_id, queue, kind, subject_id, ready_at",
         "{id}, 'elsewhere', 'outbox', {id}, n",
     ),
@@ -387,7 +387,7 @@ def _look_at_time(db):
 def _look_at_versions(db):
     effect = effect_view.view_by_key(db, worker_lives.RECIPIENT, "collect", "t")
     deadlines.newer_confirmed_us(db.conn, effect)
-    deadlines.is_overtaken(db.conn, effect, SimpleNamespace(seal=True, fence=None))
+    deadlines.is_overtaken(db.conn, effect, SimpleNamespace(tombstone=True, fence=None))
     deadlines.is_newer_waiting(db.conn, effect)
     deadlines.wake_older(db, effect)
 
@@ -580,7 +580,7 @@ def handle_many(db, start, end):
                 {
                     "key_digest": id.encode(),
                     "scope_digest": b"",
-                    "state": "acted",
+                    "state": "completed",
                     "recorded_at": 1,
                 }
                 for id in ids

@@ -249,7 +249,7 @@ async def test_work_that_a_release_cannot_call_stays_pending_with_an_incident(
                 "pending",
                 0,
             )
-            job = select(outbox.c.state, outbox.c.tries).where(outbox.c.kind == "job")
+            job = select(outbox.c.state, outbox.c.attempts).where(outbox.c.kind == "job")
             assert conn.execute(job).one() == ("queued", 0)
         notes = " ".join(open_incidents(ledger_db))
         assert "missing a required argument: 'language'" in notes

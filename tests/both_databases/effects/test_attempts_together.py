@@ -95,7 +95,7 @@ async def test_each_of_several_is_ended_by_its_own_answer(ledger_db):
         ids = acme.ask_many(answers)
         await acme.executor.run_once()
         states = [effect.state.value for effect in seen(acme, ids)]
-        assert states == ["confirmed", "refused", "retry", "unknown", "confirmed"]
+        assert states == ["confirmed", "rejected", "retry", "unknown", "confirmed"]
         queues = ledger_db.transact(
             lambda conn: dict(
                 conn.execute(

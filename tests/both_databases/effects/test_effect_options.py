@@ -26,7 +26,7 @@ from landed import (
 )
 from landed.effects.database.tables import effects, reviews, schedule
 from landed.effects.errors import EffectInProgressError, NotReplaceableError
-from landed.webhooks import Answers, Expiry, Finality, Key, Lookup
+from landed.webhooks import Expiry, Finality, Key, Lookup, StatusMap
 from landed.webhooks.todo import Press, Todo, decide
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program
@@ -432,8 +432,8 @@ async def test_backoff_and_timeout_are_applied(ledger_db: LedgerDb, fault: str) 
     with ledger_db.engine.connect() as conn:
         effect = conn.execute(select(effects)).one()
         ready_at = conn.execute(select(schedule.c.ready_at)).scalar_one()
-    assert 3_600 <= (ready_at - effect.last_begun_at) / 1e6 < 4_600
-    assert effect.send_deadline - effect.last_begun_at == 120_000_000
+    assert 3_600 <= (ready_at - effect.last_started_at) / 1e6 < 4_600
+    assert effect.send_deadline - effect.last_started_at == 120_000_000
     assert 100 < crm.requests[0].extensions["timeout"]["read"] <= 120
 
 
@@ -520,8 +520,8 @@ def with_contract(**fields: Any) -> Callable[[Landed], Any]:
             ),
             "only to a write through `api`",
         ),
-        (with_contract(answers=Answers(refusals=tuple(range(200, 300)))), "no success status"),
-        (with_contract(answers=Answers(refusals=(409,), in_flight=(409,))), "409 is in both"),
+        (with_contract(statuses=StatusMap(refusals=tuple(range(200, 300)))), "no success status"),
+        (with_contract(statuses=StatusMap(rejections=(409,), in_flight=(409,))), "409 is in both"),
         (with_contract(timeout_s=-1), "timeout_s=-1 is invalid"),
         (with_contract(key=Key(length_max=32)), "too short"),
         (with_contract(lookup=Lookup(absence=Finality.EXPIRY)), "relies on expiry="),

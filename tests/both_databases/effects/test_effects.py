@@ -17,7 +17,7 @@ from landed.effects.database.tables import schedule as schedule_rows
 from landed.effects.errors import EffectInProgressError, OrderConflictError, PayloadMismatchError
 from landed.effects.queue import outbox, schedule
 from landed.effects.records import beginning, deadlines, effect_view, effects
-from landed.effects.rules.answers import Ambiguous, RefusedByRecipient, Success
+from landed.effects.rules.answers import Ambiguous, RejectedByRecipient, Success
 from landed.effects.rules.ordering import OrderPolicy
 from landed.effects.rules.states import EffectState
 from landed.effects.transactions.tx import Cause
@@ -88,10 +88,10 @@ def test_a_revision_waits_until_the_one_before_can_act_no_more(ledger_db):
         )
     refused = ledger_db.transact(
         lambda conn: worker_lives.attempted(
-            app_context.on(conn), before.effect_id, RefusedByRecipient(b"no", "402")
+            app_context.on(conn), before.effect_id, RejectedByRecipient(b"no", "402")
         )
     )
-    assert refused.state is EffectState.REFUSED
+    assert refused.state is EffectState.REJECTED
     made = ledger_db.transact(
         lambda conn: effects.revise(app_context.on(conn), before.effect_id, revision)
     )
@@ -260,7 +260,7 @@ def test_many_transactions_that_ask_for_one_new_key_share_one_row(ledger_db):
     assert sum(requested.is_created for requested in flat) == 1
     with ledger_db.engine.connect() as conn:
         rows = worker_lives.counts(conn)
-    assert rows["landed_effects"] == rows["landed_schedule"] == 1
+    assert rows["landed_effects"] == rows["landed_queue"] == 1
     assert rows["landed_effect_causes"] == writers * each
 
 
@@ -318,7 +318,9 @@ def test_who_asks_whether_it_is_overtaken_waits_for_a_newer_version_that_begins(
     )
 
     def is_overtaken(conn, effect_id):
-        return deadlines.is_overtaken(conn, worker_lives.seen(conn, effect_id), worker_lives.SEALED)
+        return deadlines.is_overtaken(
+            conn, worker_lives.seen(conn, effect_id), worker_lives.TOMBSTONED
+        )
 
     begins = (
         update(effect_rows)

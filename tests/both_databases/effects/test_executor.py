@@ -95,7 +95,7 @@ async def test_an_answer_that_no_database_could_hold_is_kept_all_the_same(ledger
         ("status:302", EffectState.UNKNOWN, "ambiguous"),
         ("status:409", EffectState.UNKNOWN, "in_flight"),
         ("status:422", EffectState.UNKNOWN, "key_conflict"),
-        ("status:402", EffectState.REFUSED, "refused"),
+        ("status:402", EffectState.REJECTED, "rejected"),
         ("status:202", EffectState.ACCEPTED, "accepted"),
     ],
 )
@@ -117,7 +117,7 @@ async def test_a_refused_connection_is_no_doubt(ledger_db):
             effect_id = acme.ask("k1")
             await acme.executor.run_once()
             effect = acme.see(effect_id)
-            assert (effect.state, effect.doubt_from) == (EffectState.RETRY, None)
+            assert (effect.state, effect.first_unknown_attempt) == (EffectState.RETRY, None)
             assert workers.outcomes(acme.attempts(effect_id)) == ["not_sent"]
 
 
@@ -145,9 +145,9 @@ async def test_whatever_a_sender_does_that_is_no_answer_is_ambiguous(ledger_db, 
         effect_id = acme.ask("k1")
         await acme.executor.run_once()
         effect = acme.see(effect_id)
-        assert (effect.state, effect.reason, effect.doubt_from) == (
+        assert (effect.state, effect.reason, effect.first_unknown_attempt) == (
             EffectState.UNKNOWN,
-            "no_answer",
+            "no_response",
             1,
         )
         assert workers.outcomes(acme.attempts(effect_id)) == ["ambiguous"]
@@ -180,7 +180,7 @@ async def test_a_resend_that_was_never_sent_leaves_the_older_doubt(ledger_db):
         await acme.reconciler.run_once()
         effect = acme.see(effect_id)
         assert workers.outcomes(acme.attempts(effect_id)) == ["ambiguous", "not_sent"]
-        assert (effect.state, effect.doubt_from) == (EffectState.UNKNOWN, 1)
+        assert (effect.state, effect.first_unknown_attempt) == (EffectState.UNKNOWN, 1)
 
 
 async def test_a_worker_that_comes_to_itself_after_the_deadline_does_not_send(ledger_db):

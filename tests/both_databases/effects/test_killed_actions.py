@@ -135,16 +135,16 @@ def test_a_run_whose_process_is_killed_neither_skips_nor_recounts(
     plan = runs.RunPlan(kind=runs.BACKFILL, label="old", namespace="shop", source=str(path))
 
     def begin(conn):
-        run_id = runs.create(ledger_db.on(conn), plan, by="bob", why="an outage")
-        runs.approve(ledger_db.on(conn), run_id, by="ann", plan_digest=plan.digest())
-        return run_id
+        replay_id = runs.create(ledger_db.on(conn), plan, by="bob", why="an outage")
+        runs.approve(ledger_db.on(conn), replay_id, by="ann", plan_digest=plan.digest())
+        return replay_id
 
-    run_id = ledger_db.transact(begin)
+    replay_id = ledger_db.transact(begin)
     for passes, taken in ((0, 0), (2, 8), (1, 12), (9, 20)):
         was_killed = cut_short.cut_short(
-            cut_short.backfill, ledger_db.url, run_id, path, passes, at=-1
+            cut_short.backfill, ledger_db.url, replay_id, path, passes, at=-1
         )
-        run = ledger_db.transact(lambda conn: runs.load(conn, run_id))
+        run = ledger_db.transact(lambda conn: runs.load(conn, replay_id))
         assert (was_killed, run["cursor"], run["accepted"]) == (taken < 20, taken, taken)
         assert count(ledger_db, receipt_rows) == count(ledger_db, outbox) == taken
         assert is_whole(ledger_db)

@@ -16,7 +16,7 @@ from landed.effects.rules.answers import (
     NotExecuted,
     NotSent,
     Present,
-    RefusedByRecipient,
+    RejectedByRecipient,
     Success,
 )
 from landed.effects.rules.states import EffectState, Method
@@ -29,14 +29,14 @@ from tests.both_databases import worker_lives
     [
         (Success(b"ok", "r", "200"), EffectState.CONFIRMED, None, None),
         (Accepted("r", "202"), EffectState.ACCEPTED, None, None),
-        (RefusedByRecipient(b"no", "402"), EffectState.REFUSED, None, None),
+        (RejectedByRecipient(b"no", "402"), EffectState.REJECTED, None, None),
         (Fenced("412"), EffectState.FENCED, None, None),
         (NotExecuted(3.0, "429"), EffectState.RETRY, None, None),
         (NotSent("refused"), EffectState.RETRY, None, None),
         (InFlight(None, "409"), EffectState.UNKNOWN, "in_flight", 1),
         (KeyConflict("422"), EffectState.UNKNOWN, "key_conflict", 1),
-        (Ambiguous("reset"), EffectState.UNKNOWN, "no_answer", 1),
-        (Ambiguous("?", "503"), EffectState.UNKNOWN, "ambiguous_answer", 1),
+        (Ambiguous("reset"), EffectState.UNKNOWN, "no_response", 1),
+        (Ambiguous("?", "503"), EffectState.UNKNOWN, "ambiguous_response", 1),
         (Abandoned(), EffectState.UNKNOWN, "abandoned", 1),
     ],
 )
@@ -48,7 +48,7 @@ def test_the_answer_to_a_first_attempt_decides_the_state(ledger_db, answer, stat
         return worker_lives.attempted(app_context.on(conn), asked.effect_id, answer)
 
     effect = ledger_db.transact(work)
-    assert (effect.state, effect.reason, effect.doubt_from) == (state, reason, doubt)
+    assert (effect.state, effect.reason, effect.first_unknown_attempt) == (state, reason, doubt)
     assert effect.attempt_no == 1
 
 

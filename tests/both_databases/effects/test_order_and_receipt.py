@@ -11,7 +11,7 @@ from landed.effects.database.tables import attempts, outbox, quarantine, reviews
 from landed.effects.database.tables import effects as effect_rows
 from landed.effects.database.tables import receipts as receipt_rows
 from landed.effects.records import contracts, effects, settle
-from landed.effects.rules.answers import Accepted, Ambiguous, NotSent, RefusedByRecipient, Success
+from landed.effects.rules.answers import Accepted, Ambiguous, NotSent, RejectedByRecipient, Success
 from landed.effects.rules.states import EffectState
 from landed.effects.transactions.tx import Cause
 from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
@@ -32,7 +32,7 @@ def in_state(db, state):
         EffectState.ACCEPTED: Accepted("r", "202"),
         EffectState.UNKNOWN: Ambiguous("reset"),
         EffectState.CONFIRMED: Success(b"", None, "200"),
-        EffectState.REFUSED: RefusedByRecipient(b"", "402"),
+        EffectState.REJECTED: RejectedByRecipient(b"", "402"),
     }
 
     def work(conn):
@@ -67,7 +67,7 @@ def in_state(db, state):
         (EffectState.ACCEPTED, "durably took it", "a worker, at 20"),
         (EffectState.UNKNOWN, "in doubt", "a worker, at 20"),
         (EffectState.CONFIRMED, "it happened, proven", ""),
-        (EffectState.REFUSED, "will not", "a person"),
+        (EffectState.REJECTED, "will not", "a person"),
         (EffectState.CANCELLED, "cancelled (operator)", ""),
     ],
 )
@@ -132,10 +132,10 @@ def broken(db):
             lambda conn: conn.execute(
                 update(effect_rows)
                 .where(effect_rows.c.state == "unknown")
-                .values(state="refused", doubt_from=None)
+                .values(state="rejected", first_unknown_attempt=None)
             ),
         ),
-        ("E21", lambda conn: conn.execute(update(effect_rows).values(doubt_from=None))),
+        ("E21", lambda conn: conn.execute(update(effect_rows).values(first_unknown_attempt=None))),
         ("E36", lambda conn: conn.execute(delete(schedule))),
         ("H37", lambda conn: conn.execute(update(receipt_rows).values(erased_level=2))),
         ("H37", lambda conn: conn.execute(update(effect_rows).values(erased_level=1))),
@@ -207,7 +207,7 @@ def test_contracts_come_back_as_they_were(ledger_db):
     everything = [
         worker_lives.REPLAYS,
         worker_lives.FENCED,
-        worker_lives.SEALED,
+        worker_lives.TOMBSTONED,
         worker_lives.LOOKUP_ONLY,
         worker_lives.NOTHING,
     ]

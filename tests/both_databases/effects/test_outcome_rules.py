@@ -16,7 +16,7 @@ from sqlalchemy import select
 from landed import Api, ConfigurationError
 from landed.effects.database.tables import schedule
 from landed.providers import Smtp, Stripe
-from landed.webhooks import Answers, Contract, Key
+from landed.webhooks import Contract, Key, StatusMap
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program
 
@@ -234,7 +234,7 @@ async def test_a_contract_adjusts_the_default_and_keeps_the_other_options(progra
         assert "x-request-id" in request.headers
         return httpx.Response(int(request.url.path[1:]))
 
-    contract = Contract(key=Key(header="X-Request-Id"), answers=Answers(not_executed=("409",)))
+    contract = Contract(key=Key(header="X-Request-Id"), statuses=StatusMap(not_executed=("409",)))
 
     @program.landed.effect(fake_api(respond, idempotency_ttl=DAY, contract=contract))
     async def pay(api, status: int):
@@ -242,7 +242,7 @@ async def test_a_contract_adjusts_the_default_and_keeps_the_other_options(progra
 
     async with program:
         states = await run(program, pay, 201, 404, 409, 429)
-    assert states == ["confirmed", "refused", "retry", "retry"]
+    assert states == ["confirmed", "rejected", "retry", "retry"]
     with pytest.raises(ConfigurationError, match="retention_s"):
         Api("bank", idempotency_ttl=DAY, contract=Contract(key=Key(retention_s=3600)))
 
@@ -254,7 +254,7 @@ async def test_errors_that_a_wrapper_of_smtplib_returns_or_raises(program: Progr
         (SimpleNamespace(status_code=None), "unknown"),
         (SimpleNamespace(status_code=451), "unknown"),
         (smtplib.SMTPDataError(451, b"later"), "retry"),
-        (smtplib.SMTPRecipientsRefused({"ann@example.org": (550, b"no such user")}), "refused"),
+        (smtplib.SMTPRecipientsRefused({"ann@example.org": (550, b"no such user")}), "rejected"),
     ]
 
     @program.landed.effect(Smtp(), backoff=60)

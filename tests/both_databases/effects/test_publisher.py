@@ -141,7 +141,7 @@ def test_a_message_is_done_only_with_its_proof(ledger_db: LedgerDb):
         publish(made, ("a", None))
         once(publisher(made, bus))
         (row,) = made.outbox()
-        assert (row.state, row.tries, row.last_error, row.proof) == ("queued", 1, "no", None)
+        assert (row.state, row.attempts, row.last_error, row.proof) == ("queued", 1, "no", None)
         pump(publisher(made, bus))
         (row,) = made.outbox()
         assert (row.state, json.loads(row.proof)) == ("done", {"n": 3})

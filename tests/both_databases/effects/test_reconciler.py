@@ -41,7 +41,7 @@ async def test_a_lost_answer_is_found_by_a_lookup(ledger_db):
             effect_id = acme.ask("k1")
             await acme.executor.run_once()
             doubted = acme.see(effect_id)
-            assert (doubted.state, doubted.doubt_from) == (EffectState.UNKNOWN, 1)
+            assert (doubted.state, doubted.first_unknown_attempt) == (EffectState.UNKNOWN, 1)
             await acme.reconciler.run_once()
             effect = acme.see(effect_id)
             assert (effect.state, effect.certainty) == (EffectState.CONFIRMED, "proven")
@@ -99,7 +99,7 @@ async def test_with_neither_key_nor_lookup_it_stays_unknown_and_a_person_is_aske
                     )
                 )
             assert acme.see(effect_id).state is EffectState.UNKNOWN
-            assert acme.reviews() == [("doubt", "warning")]
+            assert acme.reviews() == [("unknown_outcome", "warning")]
             assert len(far.requests) == 1
             assert far.effects == (1 if fault == "lose" else 0)
 
@@ -119,7 +119,7 @@ async def test_a_stored_error_is_not_looped_and_gets_a_review(ledger_db):
                 await acme.reconciler.run_once()
             effect = acme.see(effect_id)
             assert effect.state is EffectState.UNKNOWN
-            assert ("doubt", "warning") in acme.reviews()
+            assert ("unknown_outcome", "warning") in acme.reviews()
             assert set(workers.outcomes(acme.attempts(effect_id))) == {"ambiguous"}
             assert {row.method for row in acme.questions(effect_id)} == {"resend"}
             assert await acme.reconciler.run_once() == 0, "it comes again only after its delay"
@@ -188,7 +188,7 @@ async def test_an_absence_within_the_lag_after_the_last_possible_send_is_not_use
             _due_now(ledger_db)
             await acme.reconciler.run_once()
             effect = acme.see(effect_id)
-            assert (effect.state, effect.doubt_from) == (EffectState.RETRY, None)
+            assert (effect.state, effect.first_unknown_attempt) == (EffectState.RETRY, None)
             assert [row.finality for row in acme.questions(effect_id)] == ["none", "quiescence"]
 
 
@@ -210,7 +210,7 @@ async def test_past_an_enforced_expiry_an_absence_is_final_and_the_old_request_i
             acme.shift(effect_id, send_deadline=60_000_000)
             await acme.reconciler.run_once()
             effect = acme.see(effect_id)
-            assert (effect.state, effect.doubt_from) == (EffectState.RETRY, None)
+            assert (effect.state, effect.first_unknown_attempt) == (EffectState.RETRY, None)
             assert [row.finality for row in acme.questions(effect_id)] == ["expiry"]
             effect = await acme.settle(effect_id)
             assert effect.state is EffectState.CONFIRMED
@@ -232,8 +232,8 @@ async def test_past_the_recipients_memory_nothing_is_sent_and_a_lookup_may_still
             acme.shift(effect_id, key_known_since=2 * 86_400_000_000)
             await acme.reconciler.run_once()
             effect = acme.see(effect_id)
-            assert (effect.state, effect.reason) == (EffectState.UNKNOWN, "key_forgotten")
-            assert ("key_forgotten", "critical") in acme.reviews()
+            assert (effect.state, effect.reason) == (EffectState.UNKNOWN, "key_expired")
+            assert ("key_expired", "critical") in acme.reviews()
             assert len(far.requests) == 1
             far.hides = False
             _due_now(ledger_db)
@@ -248,11 +248,11 @@ async def test_the_housekeeper_notices_a_key_that_is_forgotten_while_nothing_is_
             effect_id = acme.ask("k1")
             await acme.executor.run_once()
             await acme.housekeeper.run_once()
-            assert acme.see(effect_id).reason == "no_answer"
+            assert acme.see(effect_id).reason == "no_response"
             acme.shift(effect_id, key_known_since=2 * 86_400_000_000)
             await acme.housekeeper.run_once()
             effect = acme.see(effect_id)
-            assert (effect.state, effect.reason) == (EffectState.UNKNOWN, "key_forgotten")
+            assert (effect.state, effect.reason) == (EffectState.UNKNOWN, "key_expired")
 
 
 async def test_a_late_success_confirms_what_was_rescued(ledger_db):
@@ -488,16 +488,16 @@ async def test_a_result_that_does_not_come_gets_a_review_by_its_age(ledger_db):
             await acme.executor.run_once()
             await acme.housekeeper.run_once()
             assert acme.reviews() == []
-            acme.shift(effect_id, key_known_since=int(acme.contract.series_max_s * 1e6) + 1)
+            acme.shift(effect_id, key_known_since=int(acme.contract.retry_window_s * 1e6) + 1)
             await acme.housekeeper.run_once()
-            assert acme.reviews() == [("doubt", "warning")]
+            assert acme.reviews() == [("unknown_outcome", "warning")]
             assert acme.see(effect_id).state is EffectState.ACCEPTED
 
 
 @pytest.mark.parametrize(("fault", "state"), [("drop", "cancelled"), ("lose", "confirmed")])
 async def test_a_cancel_in_doubt_seals_and_the_seal_says_what_it_was(ledger_db, fault, state):
     with fake_recipients(faults=deque([fault])) as far:
-        async with workers.acme(ledger_db, far, contract=worker_lives.SEALED) as acme:
+        async with workers.acme(ledger_db, far, contract=worker_lives.TOMBSTONED) as acme:
             effect_id = acme.ask("k1")
             await acme.executor.run_once()
             case = effect_actions.EffectToChange(effect_id, acme.contract, worker_lives.DELAYS)
@@ -514,7 +514,7 @@ async def test_a_cancel_in_doubt_seals_and_the_seal_says_what_it_was(ledger_db, 
             await acme.reconciler.run_once()
             effect = acme.see(effect_id)
             assert effect.state.value == state
-            assert [row.method for row in acme.questions(effect_id)] == ["seal"]
+            assert [row.method for row in acme.questions(effect_id)] == ["tombstone"]
             assert len(far.requests) == 1
             status, _ = far.act(str(effect.idempotency_key), "", "", effect.payload)
             assert status == (410 if fault == "drop" else 200)
@@ -530,7 +530,7 @@ async def test_a_cancel_in_doubt_that_nothing_can_seal_sends_nothing_and_asks_a_
             for _ in range(3):
                 await acme.reconciler.run_once()
             assert acme.see(effect_id).state is EffectState.UNKNOWN
-            assert acme.reviews() == [("doubt", "warning")]
+            assert acme.reviews() == [("unknown_outcome", "warning")]
             assert len(far.requests) == 1
 
 
@@ -583,7 +583,7 @@ async def test_a_refusal_after_a_declared_quiet_time_is_contractual_and_a_succes
             far.faults.append("status:402")
             await acme.settle(ids[0])
             found = {(e.state.value, e.certainty) for e in map(acme.see, ids)}
-            assert found == {("refused", "contractual"), ("confirmed", "proven")}
+            assert found == {("rejected", "contractual"), ("confirmed", "proven")}
 
 
 # --- Order ------------------------------------------------------------------------------------
@@ -637,7 +637,7 @@ async def test_a_paused_older_version_cannot_win_once_a_newer_one_is_confirmed(l
 async def test_with_a_seal_only_the_newer_effect_waits_until_the_older_is_sealed(
     ledger_db, fault, state
 ):
-    contract = replace(worker_lives.SEALED, key=None, lookup=None)
+    contract = replace(worker_lives.TOMBSTONED, key=None, lookup=None)
     with fake_recipients(faults=deque([fault])) as far:
         async with workers.acme(
             ledger_db, far, contract=contract, policy=OrderPolicy.STRICT
@@ -660,7 +660,7 @@ async def test_with_a_seal_only_the_newer_effect_waits_until_the_older_is_sealed
 
 
 async def test_a_doubt_left_to_a_person_is_sealed_once_a_newer_effect_waits_for_it(ledger_db):
-    contract = replace(worker_lives.SEALED, key=None, lookup=None)
+    contract = replace(worker_lives.TOMBSTONED, key=None, lookup=None)
     with fake_recipients(faults=deque(["drop"])) as far:
         async with workers.acme(
             ledger_db, far, contract=contract, policy=OrderPolicy.STRICT
@@ -669,7 +669,7 @@ async def test_a_doubt_left_to_a_person_is_sealed_once_a_newer_effect_waits_for_
             await acme.executor.run_once()
             await acme.reconciler.run_once()
             assert acme.see(older).state is EffectState.UNKNOWN, "nothing asks for a seal yet"
-            assert acme.reviews() == [("doubt", "warning")]
+            assert acme.reviews() == [("unknown_outcome", "warning")]
             newer = acme.ask("new", version=2)
             await acme.executor.run_once()
             await acme.reconciler.run_once()
@@ -683,7 +683,7 @@ async def test_a_doubt_left_to_a_person_is_sealed_once_a_newer_effect_waits_for_
 async def test_with_a_seal_only_an_old_decision_that_comes_after_a_newer_one_is_sealed_instead(
     ledger_db, faults
 ):
-    contract = replace(worker_lives.SEALED, key=None, lookup=None)
+    contract = replace(worker_lives.TOMBSTONED, key=None, lookup=None)
     with fake_recipients(faults=deque(faults)) as far:
         async with workers.acme(
             ledger_db, far, contract=contract, policy=OrderPolicy.STRICT
@@ -702,7 +702,7 @@ async def test_with_a_seal_only_an_old_decision_that_comes_after_a_newer_one_is_
 
 
 async def test_an_old_decision_is_sent_where_the_newer_one_is_known_not_to_have_acted(ledger_db):
-    contract = replace(worker_lives.SEALED, key=None, lookup=None)
+    contract = replace(worker_lives.TOMBSTONED, key=None, lookup=None)
     with fake_recipients(faults=deque(["status:429"])) as far:
         async with workers.acme(
             ledger_db, far, contract=contract, policy=OrderPolicy.STRICT
@@ -816,7 +816,7 @@ async def test_a_review_of_a_doubt_that_is_closed_without_an_answer_is_opened_ag
         acme.shift(effect_id, key_known_since=2 * 86_400_000_000)
         await acme.housekeeper.run_once()
         await acme.housekeeper.run_once()
-        assert acme.reviews() == [("key_forgotten", "critical")], "one review, however often"
+        assert acme.reviews() == [("key_expired", "critical")], "one review, however often"
 
         def close(conn):
             return reviews.close_subject(
@@ -827,7 +827,7 @@ async def test_a_review_of_a_doubt_that_is_closed_without_an_answer_is_opened_ag
             assert ledger_db.transact(close)
             await acme.housekeeper.run_once()
             await acme.housekeeper.run_once()
-            assert acme.reviews() == [("doubt", "warning")]
+            assert acme.reviews() == [("unknown_outcome", "warning")]
 
 
 async def test_a_recipient_that_is_left_alone_pauses_the_runs(ledger_db):
@@ -839,15 +839,15 @@ async def test_a_recipient_that_is_left_alone_pauses_the_runs(ledger_db):
         app_context = acme.worker_context.app_context
 
         def begin(conn):
-            run_id = runs.create(app_context.on(conn), plan, by="bob", why="an outage")
-            runs.approve(app_context.on(conn), run_id, by="ann", plan_digest=plan.digest())
-            runs.start(app_context.on(conn), run_id)
-            return run_id
+            replay_id = runs.create(app_context.on(conn), plan, by="bob", why="an outage")
+            runs.approve(app_context.on(conn), replay_id, by="ann", plan_digest=plan.digest())
+            runs.start(app_context.on(conn), replay_id)
+            return replay_id
 
-        run_id = ledger_db.transact(begin)
+        replay_id = ledger_db.transact(begin)
 
         def run():
-            return ledger_db.transact(lambda conn: runs.load(conn, run_id))
+            return ledger_db.transact(lambda conn: runs.load(conn, replay_id))
 
         worker = Worker(agents_of(acme.worker_context), note=acme.worker_context.note)
         acme.ask_many(["k1"])
@@ -855,4 +855,4 @@ async def test_a_recipient_that_is_left_alone_pauses_the_runs(ledger_db):
         assert run()["state"] == "running", "one failure is no alarm"
         await worker.run_until_idle(rounds_max=3)
         assert run()["state"] == "paused"
-        assert run()["paused_because"] == "acme does not answer and is left alone"
+        assert run()["pause_reason"] == "acme does not answer and is left alone"

@@ -214,7 +214,7 @@ async def test_a_deliberate_repeat_carries_the_same_bytes_and_the_same_id(ledger
                 pass
             await agent.close()
             assert set(states(made).values()) == {"done"}
-            assert made.outbox()[0].tries == 2
+            assert made.outbox()[0].attempts == 2
     assert len(server.requests) == 3
     assert len({(r.headers["webhook-id"][0], r.body) for r in server.requests}) == 1
     assert len(server.requests[0].body) > 2222

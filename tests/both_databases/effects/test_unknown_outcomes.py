@@ -19,7 +19,7 @@ from landed.effects.queue import schedule
 from landed.effects.records import beginning, effects, ending, reconcile
 from landed.effects.rules.answers import (
     Absent,
-    AlreadyActed,
+    AlreadyCompleted,
     Ambiguous,
     Fenced,
     Inconclusive,
@@ -27,7 +27,7 @@ from landed.effects.rules.answers import (
     NotExecuted,
     NotSent,
     Present,
-    RefusedByRecipient,
+    RejectedByRecipient,
     Sealed,
     Success,
 )
@@ -114,13 +114,13 @@ def test_a_second_attempt_that_was_not_sent_leaves_the_doubt_of_the_first(ledger
     again = end(ledger_db, begin(ledger_db, effect), NotSent("refused"))
     after = now(ledger_db, effect)
     assert again.state is after.state is EffectState.UNKNOWN
-    assert (after.doubt_from, after.attempt_no) == (1, 2)
+    assert (after.first_unknown_attempt, after.attempt_no) == (1, 2)
     assert after.key_known_since == effect.key_known_since
 
 
 def test_a_lookup_that_finds_it_confirms_with_proof(ledger_db):
     effect = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_db.on(conn), "k"))
-    assert effect.doubt_from == 1
+    assert effect.first_unknown_attempt == 1
     assert lookup(ledger_db, effect, Present(b"r", "ref")).state is EffectState.CONFIRMED
     after = now(ledger_db, effect)
     assert (after.certainty, after.result, after.recipient_ref) == ("proven", b"r", "ref")
@@ -133,7 +133,7 @@ def test_an_absence_without_finality_changes_nothing_however_often(ledger_db):
         assert lookup(ledger_db, effect, answer).state is EffectState.UNKNOWN
     with ledger_db.engine.connect() as conn:
         rows = conn.execute(select(reconciliations)).all()
-        assert conn.execute(select(reviews.c.kind)).scalars().all() == ["doubt"]
+        assert conn.execute(select(reviews.c.kind)).scalars().all() == ["unknown_outcome"]
     assert sum(row.repeats for row in rows) == 24
     assert len(rows) <= 13  # the useless ones are counted after the tenth
     assert queues(ledger_db) == [ASK]
@@ -144,7 +144,7 @@ def test_a_final_absence_makes_it_sendable_again_under_its_own_key(ledger_db):
     effect = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_db.on(conn), "k"))
     assert lookup(ledger_db, effect, Absent(Finality.EXPIRY)).state is EffectState.RETRY
     after = now(ledger_db, effect)
-    assert (after.is_absence_final, after.doubt_from) == (True, None)
+    assert (after.is_absence_final, after.first_unknown_attempt) == (True, None)
     begun = begin(ledger_db, effect)
     assert begun.effect.idempotency_key == effect.idempotency_key
     assert begun.effect.payload == effect.payload
@@ -179,14 +179,14 @@ def test_a_late_success_while_a_newer_attempt_is_open_decides_at_its_end(ledger_
 
 
 @pytest.mark.parametrize(
-    "answer", [RefusedByRecipient(b"no", "402"), Fenced("412"), NotExecuted(None, "429")]
+    "answer", [RejectedByRecipient(b"no", "402"), Fenced("412"), NotExecuted(None, "429")]
 )
 def test_late_answers_that_are_no_success_settle_nothing(ledger_db, answer):
     begun = begin(ledger_db, ask(ledger_db))
     abandon(ledger_db, begun)
     ended = end(ledger_db, begun, answer)
     assert (ended.state, ended.was_late) == (EffectState.UNKNOWN, True)
-    assert now(ledger_db, begun.effect).doubt_from == 1
+    assert now(ledger_db, begun.effect).first_unknown_attempt == 1
 
 
 def test_a_late_success_against_an_absence_decided_by_hand_is_an_incident(ledger_db):
@@ -198,9 +198,9 @@ def test_a_late_success_against_an_absence_decided_by_hand_is_an_incident(ledger
         )
     )
     parked = now(ledger_db, begun.effect)
-    assert (parked.state, parked.reason, parked.doubt_from) == (
+    assert (parked.state, parked.reason, parked.first_unknown_attempt) == (
         EffectState.PARKED,
-        "absent_by_hand",
+        "marked_failed",
         None,
     )
     assert queues(ledger_db) == []
@@ -212,7 +212,7 @@ def test_a_late_success_against_an_absence_decided_by_hand_is_an_incident(ledger
         alerts = conn.execute(select(outbox.c.type).where(outbox.c.kind == "alert")).scalars()
         assert alerts.all() == ["contradiction"]
     assert sorted(map(tuple, opened)) == [
-        ("absent_by_hand", "warning"),
+        ("marked_failed", "warning"),
         ("contradiction", "critical"),
     ]
     with pytest.raises(ActionRejectedError, match="proof that it acted"):
@@ -228,9 +228,9 @@ def test_a_late_success_against_an_absence_decided_by_hand_is_an_incident(ledger
 def test_a_proof_against_a_settled_effect_is_an_incident_and_the_state_stands(ledger_db):
     effect = ask(ledger_db)
     begun = begin(ledger_db, effect)
-    end(ledger_db, begun, RefusedByRecipient(b"no", "402"))
+    end(ledger_db, begun, RejectedByRecipient(b"no", "402"))
     ended = end(ledger_db, begun, Success(b"ok", None, "200"), number=1)
-    assert ended.state is EffectState.REFUSED
+    assert ended.state is EffectState.REJECTED
     assert now(ledger_db, begun.effect).is_contradicted
     lookup(ledger_db, begun.effect, Present(b"x"))
     with ledger_db.engine.connect() as conn:
@@ -255,15 +255,15 @@ def test_cancelling_what_was_never_begun_takes_place_at_once(ledger_db):
 
 @pytest.mark.parametrize(
     ("answer", "state"),
-    [(Sealed(), EffectState.CANCELLED), (AlreadyActed(b"ok"), EffectState.CONFIRMED)],
+    [(Sealed(), EffectState.CANCELLED), (AlreadyCompleted(b"ok"), EffectState.CONFIRMED)],
 )
 def test_cancelling_in_doubt_asks_for_a_seal_and_the_seal_decides(ledger_db, answer, state):
     effect = ledger_db.transact(
-        lambda conn: worker_lives.doubted(ledger_db.on(conn), "k", worker_lives.SEALED)
+        lambda conn: worker_lives.doubted(ledger_db.on(conn), "k", worker_lives.TOMBSTONED)
     )
     done = ledger_db.transact(
         lambda conn: effect_actions.cancel(
-            ledger_db.on(conn), act(), case(effect, worker_lives.SEALED)
+            ledger_db.on(conn), act(), case(effect, worker_lives.TOMBSTONED)
         )
     )
     assert done.after == {"state": "unknown", "is_cancel_requested": True}
@@ -271,7 +271,7 @@ def test_cancelling_in_doubt_asks_for_a_seal_and_the_seal_decides(ledger_db, ans
         lambda conn: reconcile.record_seal(
             ledger_db.on(conn),
             worker_lives.seen(conn, effect.effect_id),
-            worker_lives.SEALED,
+            worker_lives.TOMBSTONED,
             answer,
             is_cancelling=True,
             delays=worker_lives.DELAYS,
@@ -323,13 +323,13 @@ def test_a_held_effect_is_not_begun_until_it_is_released(ledger_db):
 
 
 def test_a_spent_budget_parks_and_a_person_gives_a_fresh_one(ledger_db):
-    contract = replace(worker_lives.REPLAYS, non_acts_max=2)
+    contract = replace(worker_lives.REPLAYS, failed_attempts_max=2)
     asked = ask(ledger_db, contract=contract)
     end(ledger_db, begin(ledger_db, asked, contract), NotSent("refused"), contract)
     assert now(ledger_db, asked).state is EffectState.RETRY
     end(ledger_db, begin(ledger_db, asked, contract), NotExecuted(None, "429"), contract)
     parked = now(ledger_db, asked)
-    assert (parked.state, parked.reason) == (EffectState.PARKED, "budget_spent")
+    assert (parked.state, parked.reason) == (EffectState.PARKED, "retries_exhausted")
     ledger_db.transact(
         lambda conn: effect_actions.requeue(ledger_db.on(conn), act(), case(asked, contract))
     )
@@ -363,7 +363,7 @@ def test_what_a_person_decides_settles_it_as_decided_by_hand(ledger_db):
         )
     )
     after = now(ledger_db, effect)
-    assert (after.state, after.certainty) == (EffectState.CONFIRMED, "decided_by_hand")
+    assert (after.state, after.certainty) == (EffectState.CONFIRMED, "manual")
 
 
 @pytest.mark.parametrize("verb", ["requeue", "cancel", "reconcile", "hold"])

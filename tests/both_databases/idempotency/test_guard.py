@@ -166,33 +166,33 @@ def test_of_a_guard_and_a_seal_exactly_one_wins(db, races):
         with engine.begin() as conn:
             return tombstone(conn, scope=SCOPE, key=key)
 
-    won = {KeyState.ACTED: 0, KeyState.SEALED: 0}
+    won = {KeyState.COMPLETED: 0, KeyState.TOMBSTONED: 0}
     for number in range(races):
         key = f"k{number}"
         acted, found = worker_lives.together(
             lambda k=key: charged(engine, k), lambda k=key: sealed(k)
         )
-        if found.state is KeyState.SEALED:
+        if found.state is KeyState.TOMBSTONED:
             assert isinstance(acted, IdempotencyError)
-            assert (acted.reason, acted.status) == (RejectionReason.SEALED, 410)
+            assert (acted.reason, acted.status) == (RejectionReason.TOMBSTONED, 410)
         else:
-            assert found == (KeyState.ACTED, acted.response)
+            assert found == (KeyState.COMPLETED, acted.response)
         won[found.state] += 1
-    assert count(db) == won[KeyState.ACTED]
+    assert count(db) == won[KeyState.COMPLETED]
     assert count(db, keys) == races
 
 
 def test_a_sealed_key_never_acts_and_sealing_again_changes_nothing(db):
     for _ in range(2):
         with db.engine.begin() as conn:
-            assert tombstone(conn, scope=SCOPE, key="k").state is KeyState.SEALED
-    assert refusal(db.engine, "k").reason is RejectionReason.SEALED
+            assert tombstone(conn, scope=SCOPE, key="k").state is KeyState.TOMBSTONED
+    assert refusal(db.engine, "k").reason is RejectionReason.TOMBSTONED
     with db.engine.begin() as conn:
-        assert tombstone(conn, scope="other", key="k").state is KeyState.SEALED
+        assert tombstone(conn, scope="other", key="k").state is KeyState.TOMBSTONED
         assert charge(conn, "k2").replayed is False
     with db.engine.begin() as conn:
         assert tombstone(conn, scope=SCOPE, key="k2") == (
-            KeyState.ACTED,
+            KeyState.COMPLETED,
             StoredResponse(201, b"charged k2"),
         )
 
@@ -215,7 +215,7 @@ def test_an_open_guard_is_never_absent(db):
             assert state() is KeyState.IN_PROGRESS
             op.response = StoredResponse(201)
         assert state() is KeyState.IN_PROGRESS, "it has not committed"
-    assert state() is KeyState.ACTED
+    assert state() is KeyState.COMPLETED
 
 
 def test_a_question_waits_or_says_in_progress_and_then_knows(db):
@@ -235,7 +235,7 @@ def test_a_question_waits_or_says_in_progress_and_then_knows(db):
         if db.is_postgres:
             asker.join(60)
     asker.join(60)
-    assert told == [KeyState.IN_PROGRESS if db.is_postgres else KeyState.ACTED]
+    assert told == [KeyState.IN_PROGRESS if db.is_postgres else KeyState.COMPLETED]
 
 
 @pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)
@@ -246,7 +246,7 @@ def test_a_wait_is_bounded_and_spoils_no_transaction(db):
             before = conn.exec_driver_sql("SHOW lock_timeout").scalar_one()
             with pytest.raises(IdempotencyError) as caught:
                 charge(conn, "k", wait=0.05)
-            assert (caught.value.reason, caught.value.status) == (RejectionReason.IN_USE, 409)
+            assert (caught.value.reason, caught.value.status) == (RejectionReason.KEY_IN_USE, 409)
             assert charge(conn, "another").replayed is False
             assert conn.exec_driver_sql("SHOW lock_timeout").scalar_one() == before
     assert count(db) == 2
@@ -258,7 +258,7 @@ def test_a_guard_asks_the_database_three_things_whatever_the_number_of_keys(db):
     asked = []
     event.listen(db.engine, "before_cursor_execute", lambda *given: asked.append(given[2:4]))
     charged(db.engine, "k")
-    guarding = [each for each in asked if "landed_r" in each[0] or "lock" in each[0]]
+    guarding = [each for each in asked if "landed_idempotency_keys" in each[0] or "lock" in each[0]]
     assert len(guarding) == 3, guarding
     if not db.is_postgres:
         plans = [
@@ -359,10 +359,10 @@ async def test_asynchronous_connections_are_guarded_sealed_and_asked(db):
     assert sorted(await asyncio.gather(*[act() for _ in range(4)])) == [False, True, True, True]
     async with engine.begin() as conn:
         assert await key_status(conn, scope=SCOPE, key="k") == (
-            KeyState.ACTED,
+            KeyState.COMPLETED,
             StoredResponse(201, b"once"),
         )
-        assert (await tombstone(conn, scope=SCOPE, key="k2")).state is KeyState.SEALED
+        assert (await tombstone(conn, scope=SCOPE, key="k2")).state is KeyState.TOMBSTONED
     await engine.dispose()
     assert count(db) == 1
 

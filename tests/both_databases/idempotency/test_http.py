@@ -17,7 +17,7 @@ from landed.effects.rules.answers import (
     InFlight,
     KeyConflict,
     NotExecuted,
-    RefusedByRecipient,
+    RejectedByRecipient,
     Success,
 )
 from landed.effects.rules.contract import check_contract
@@ -36,7 +36,7 @@ pytestmark = pytest.mark.real_loop
 
 own = MetaData()
 charges = Table("their_charges", own, Column("id", Integer, primary_key=True), Column("key", Text))
-PROMISES = Capabilities(key_retention_s=86_400.0, refusals=(402,))
+PROMISES = Capabilities(key_retention_s=86_400.0, rejections=(402,))
 
 
 SCOPE = scope_of("bank", "acct")
@@ -104,7 +104,7 @@ async def test_what_it_answers_means_to_a_sender_what_it_published(ledger_db):
             if answer.status_code >= 400 and answer.status_code != 402:
                 assert answer.headers["content-type"] == "application/problem+json"
                 assert answer.json()["status"] == answer.status_code
-            return contract.meaning_of(str(answer.status_code), result=answer.content)
+            return contract.classify_status(str(answer.status_code), result=answer.content)
 
         key = str(uuid4())
         first = await meaning(key, Landed_Fence="invoice/i1/2")
@@ -113,7 +113,7 @@ async def test_what_it_answers_means_to_a_sender_what_it_published(ledger_db):
         assert await meaning(key, b"other") == KeyConflict("422")
         assert await meaning("old", Landed_Fence="invoice/i1/1") == Fenced("412")
         assert await meaning("late", Landed_Expires="1") == NotExecuted(None, "408")
-        assert await meaning("no", b"declined") == RefusedByRecipient(b'{"declined":true}', "402")
+        assert await meaning("no", b"declined") == RejectedByRecipient(b'{"declined":true}', "402")
         assert (await bank.client.post("/idempotency-keys/never/tombstone")).status_code == 200
         assert await meaning("never") == Fenced("410")
         if ledger_db.is_postgres:
@@ -154,21 +154,21 @@ async def test_a_sender_in_doubt_asks_and_seals(ledger_db):
         await bank.charge("k")
         found = await bank.client.get("/idempotency-keys/k")
         assert (found.status_code, found.content) == (200, b'{"charge":1}')
-        assert found.headers["landed-key-state"] == "acted"
+        assert found.headers["landed-key-state"] == "completed"
         assert found.headers["landed-response-status"] == "201"
         acted = await bank.client.post("/idempotency-keys/k/tombstone")
         assert (acted.status_code, acted.content) == (409, b'{"charge":1}')
         await bank.client.post("/idempotency-keys/k2/tombstone")
-        assert (await bank.client.get("/idempotency-keys/k2")).json() == {"state": "sealed"}
+        assert (await bank.client.get("/idempotency-keys/k2")).json() == {"state": "tombstoned"}
 
 
 async def test_a_stored_refusal_is_never_mistaken_for_an_act(ledger_db):
     async with api(ledger_db) as bank:
         assert (await bank.charge("k", b"declined")).status_code == 402
         found = await bank.client.get("/idempotency-keys/k")
-        assert (found.status_code, found.headers["landed-key-state"]) == (404, "refused")
+        assert (found.status_code, found.headers["landed-key-state"]) == (404, "rejected")
         sealed = await bank.client.post("/idempotency-keys/k/tombstone")
-        assert (sealed.status_code, sealed.headers["landed-key-state"]) == (200, "refused")
+        assert (sealed.status_code, sealed.headers["landed-key-state"]) == (200, "rejected")
         assert (await bank.charge("k", b"declined")).headers["idempotent-replayed"] == "true"
         assert bank.count() == 0
 
@@ -227,8 +227,10 @@ async def test_every_key_that_can_act_can_be_asked_about_and_sealed(ledger_db, k
         absent = await bank.client.get(path)
         assert (absent.status_code, absent.headers["landed-key-state"]) == (404, "absent")
         assert (await bank.charge(header)).status_code == 201
-        assert (await bank.client.get(path)).headers["landed-key-state"] == "acted"
-        assert (await bank.client.post(f"{path}/tombstone")).headers["landed-key-state"] == "acted"
+        assert (await bank.client.get(path)).headers["landed-key-state"] == "completed"
+        assert (await bank.client.post(f"{path}/tombstone")).headers[
+            "landed-key-state"
+        ] == "completed"
 
 
 async def test_a_question_about_what_is_no_key_is_refused_and_not_answered_absent(ledger_db):
@@ -250,7 +252,7 @@ async def test_a_caller_is_kept_as_a_digest_only(ledger_db):
             act = guard(conn, scope="Bearer s3cr3t", key=key, fingerprint=b"", fence=("d", key, 1))
             with act as op:
                 op.response = StoredResponse(201)
-        tombstone(conn, scope="Bearer s3cr3t", key="sealed")
+        tombstone(conn, scope="Bearer s3cr3t", key="tombstoned")
         kept = [tuple(row) for table in (keys, fences) for row in conn.execute(select(table))]
     assert len(kept) == 5
     assert "s3cr3t" not in repr(kept)

@@ -168,7 +168,7 @@ async def test_do_acts_once_and_gives_what_the_function_returned(ledger_db, driv
         with pytest.raises(Rejected) as caught:
             await landed.run(place, key="2", what="gone")
         assert (caught.value.code, caught.value.facts) == ("sold_out", {"left": 0})
-    with pytest.raises(Rejected, match="key-reused"):
+    with pytest.raises(Rejected, match="idempotency_key_reused"):
         await landed.run(place, key="1", what="milk")
     await engine.dispose()
     assert rows(ledger_db) == ["tea"]
@@ -186,11 +186,11 @@ def test_a_renamed_function_keeps_its_keys_and_no_other_function_gets_them(ledge
 
     keys = Landed("shop", ledger_db.engine, caller="anonymous")
     assert landed.run_sync(place, key="1", what="tea") == "tea"
-    with pytest.raises(Rejected, match="key-reused") as caught:
+    with pytest.raises(Rejected, match="idempotency_key_reused") as caught:
         landed.run_sync(place_order, key="1", what="tea")
     assert "@landed.once(name=" in caught.value.__notes__[0]
     place.__module__ = "another"
-    with pytest.raises(Rejected, match="key-reused"):
+    with pytest.raises(Rejected, match="idempotency_key_reused"):
         keys.run_sync(place, key="1", what="tea")
     renamed = keys.once(name=f"{__name__}.{place.__qualname__}")(place_order)
     assert keys.run_sync(renamed, key="1", what="tea") == "tea"
@@ -240,6 +240,6 @@ def test_an_old_response_is_erased_and_its_key_never_executes_again(ledger_db, l
     assert asyncio.run(landed.purge_responses(timedelta(days=1))) == 0
     assert landed.run_sync(add, key="1", what="tea")["what"] == "tea"
     assert asyncio.run(landed.purge_responses(timedelta(seconds=-60))) == 1
-    with pytest.raises(Rejected, match="answer-erased"):
+    with pytest.raises(Rejected, match="response_expired"):
         landed.run_sync(add, key="1", what="tea")
     assert rows(ledger_db) == ["tea"]

@@ -380,7 +380,9 @@ async def test_a_key_may_be_optional_or_made_of_the_arguments(ledger_db, driver)
         for path, key in [("/optional", None), ("/optional", "k"), ("/carts/c1", None)]:
             for _ in range(2):
                 assert (await made.post(path, key=key)).status_code == 200
-        assert (await made.post("/carts/none", key=None)).json()["code"] == "bad-key"
+        assert (await made.post("/carts/none", key=None)).json()[
+            "code"
+        ] == "idempotency_key_invalid"
         assert await made.rows() == ["optional"] * 3 + ["c1"]
 
 
@@ -404,7 +406,7 @@ async def test_forms_and_own_responses_are_compared_and_kept_whole(ledger_db, dr
         assert (first.status_code, first.text, first.headers["x-name"]) == (402, "1", "n")
         assert (again.text, again.headers["idempotent-replayed"]) == ("1", "true")
         assert again.headers["content-type"] == first.headers["content-type"]
-        assert (other.status_code, other.json()["code"]) == (422, "key-reused")
+        assert (other.status_code, other.json()["code"]) == (422, "idempotency_key_reused")
         assert await made.rows() == ["n"], "an answer that is returned is kept with its changes"
 
 
@@ -428,7 +430,7 @@ async def test_a_copy_waits_no_longer_than_it_was_told_and_a_cancelled_request_l
         first = asyncio.create_task(made.post("/rows"))
         await entered.wait()
         refused = await made.post("/rows")
-        assert (refused.status_code, refused.json()["code"]) == (409, "key-in-use")
+        assert (refused.status_code, refused.json()["code"]) == (409, "idempotency_key_in_use")
         assert refused.headers["retry-after"] == "1"
         first.cancel()
         await asyncio.wait([first])
@@ -495,7 +497,7 @@ async def test_a_request_of_nobody_is_refused_and_nothing_is_written(ledger_db, 
             db.add(Row(what="tea"))
 
         answer = await made.post("/rows")
-        assert (answer.status_code, answer.json()["code"]) == (401, "no-caller")
+        assert (answer.status_code, answer.json()["code"]) == (401, "unauthenticated")
         assert await made.rows() == []
 
 

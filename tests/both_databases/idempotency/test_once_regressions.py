@@ -553,7 +553,7 @@ async def test_the_fingerprint_depends_on_the_digest_key(make_shop, monkeypatch)
         shop = make_shop()
         shop.route("/")(shop.once(key=lambda email: email)(sign_up))
         await shop.post("/?email=ann&password=summer", None)
-        fingerprints += shop.sql("DELETE FROM landed_r_keys RETURNING fingerprint")
+        fingerprints += shop.sql("DELETE FROM landed_idempotency_keys RETURNING fingerprint")
     assert fingerprints[0] == fingerprints[1] != fingerprints[2]
 
 

@@ -89,7 +89,7 @@ class FileBus:
 
 async def _lookup(api: ApiClient) -> Found | NotFound | InProgress:
     response = await api.get(f"/effects/{api.key}")
-    if response.headers["landed-key-state"] == "acted":
+    if response.headers["landed-key-state"] == "completed":
         return Found(response.json())
     return NotFound() if response.status_code == 404 else InProgress()
 

@@ -186,7 +186,7 @@ async def test_a_retained_event_replayed_is_a_repeat_and_beyond_the_boundary_is_
         for event in ("e1", "e0"):
             rejected = await service.invoice(event, time=old)
             assert rejected.status_code == 400
-            assert rejected.json()["type"] == "urn:landed:problem:beyond-retention"
+            assert rejected.json()["type"] == "urn:landed:problem:beyond_retention"
         await service.work()
         await is_done_once(service)
         receiver = httpx.ASGITransport(await service.landed.intake.app())

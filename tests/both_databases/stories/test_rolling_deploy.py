@@ -164,14 +164,14 @@ class Deployment:
                 await self.start(number)
 
     def check_nothing_failed(self) -> None:
-        work = select(outbox.c.destination, outbox.c.state, outbox.c.tries).where(
+        work = select(outbox.c.destination, outbox.c.state, outbox.c.attempts).where(
             outbox.c.kind != "alert"
         )
         with self.db.engine.connect() as conn:
             failed = [
                 row
                 for row in conn.execute(work)
-                if row.tries or row.state not in ("queued", "done")
+                if row.attempts or row.state not in ("queued", "done")
             ]
         assert failed == [], "no function ever raises, so no work may count as failed"
 

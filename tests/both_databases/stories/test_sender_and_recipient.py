@@ -91,7 +91,7 @@ class Shop:
 
         async def find(api: ApiClient, user: int, revision: int, plan: str) -> object:
             response = await api.get(f"/idempotency-keys/{api.key}")
-            if response.headers["landed-key-state"] == "acted":
+            if response.headers["landed-key-state"] == "completed":
                 return Found(response.json())
             return NotFound() if response.status_code == 404 else InProgress()
 

@@ -92,7 +92,7 @@ def test_a_repeat_by_the_network_acts_twice_only_without_keys(far, client):
         careless.next("twice")
         act(client, careless)
         assert careless.acted == {"k": 2}
-        assert client.get(f"{careless.url}/effects/k").headers["landed-key-state"] == "acted"
+        assert client.get(f"{careless.url}/effects/k").headers["landed-key-state"] == "completed"
 
 
 def test_forgotten_keys_act_again(far, client):

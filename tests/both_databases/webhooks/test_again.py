@@ -74,12 +74,12 @@ async def test_handled_events_go_once_more_through_the_corrected_function_and_ch
         assert len(program.notes()) == 2, "a dry run keeps nothing"
 
         def approved(conn: Connection) -> Any:
-            run_id = runs.create(context.on(conn), plan, by="ann", why="wrong rows")
-            runs.approve(context.on(conn), run_id, by="bob", plan_digest=plan.digest())
-            return run_id
+            replay_id = runs.create(context.on(conn), plan, by="ann", why="wrong rows")
+            runs.approve(context.on(conn), replay_id, by="bob", plan_digest=plan.digest())
+            return replay_id
 
-        run_id = ledger_db.transact(approved)
+        replay_id = ledger_db.transact(approved)
         await program.work()  # the approval was the last thing that a person had to do
-        assert (await go(run_context, run_id, source)).state == "completed", "no harm is done"
+        assert (await go(run_context, replay_id, source)).state == "completed", "no harm is done"
         assert sorted(program.notes()[2:]) == ["evt_1 right", "evt_2 right"]
         assert len(program.asked) == 4, "only what is new is asked for"

@@ -164,7 +164,7 @@ async def test_events_that_fail_for_one_cause_are_one_matter(ledger_db: LedgerDb
         await program.work()
         todo = (await page.get("/api/todo")).json()
         assert (todo["total"], len(todo["retrying"])) == (0, 3), "seen from the first failure"
-        ledger_db.transact(lambda conn: conn.execute(update(outbox).values(tries=9)))
+        ledger_db.transact(lambda conn: conn.execute(update(outbox).values(attempts=9)))
         ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
         await program.work()
         (matter,) = (await page.get("/api/todo")).json()["matters"]
@@ -204,7 +204,7 @@ async def test_a_function_hears_of_what_needs_a_person_and_a_monitor_reads_one_n
         await api.post("/charges")
 
     async with program, page_of(program) as page, page_of(program, "") as stranger:
-        assert "\nlanded_todo 0\n" in (await page.get("/metrics")).text
+        assert "\nlanded_open_incidents 0\n" in (await page.get("/metrics")).text
         program.answers = lambda _request: httpx.Response(500)
         with program.sessions.begin() as db:
             charge.later(db, 77)
@@ -215,7 +215,7 @@ async def test_a_function_hears_of_what_needs_a_person_and_a_monitor_reads_one_n
         ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
         await program.work()
         assert heard == ["order/77"], "what it missed comes again, once"
-        assert "\nlanded_todo 1\n" in (await page.get("/metrics")).text
+        assert "\nlanded_open_incidents 1\n" in (await page.get("/metrics")).text
         assert (await stranger.get("/metrics")).status_code == 403
 
 

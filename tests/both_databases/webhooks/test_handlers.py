@@ -182,7 +182,7 @@ def test_two_workers_that_hold_one_event_run_its_handler_once(ledger_db: LedgerD
         asyncio.run(both())
         assert len(made.seen) == 1
         assert made.billed() == {"i1": 1200}
-        assert (row_of(made).state, row_of(made).tries) == ("done", 1), "its first claim ran out"
+        assert (row_of(made).state, row_of(made).attempts) == ("done", 1), "its first claim ran out"
 
 
 @pytest.mark.parametrize("is_kept", [True, False])
@@ -211,7 +211,7 @@ def test_a_commit_whose_answer_is_lost_is_looked_up_and_counts_only_if_it_was_no
         expire_leases(made)
         work(made)
         assert made.billed() == {"i1": 1200}
-        assert (row_of(made).state, row_of(made).tries) == ("done", 0 if is_kept else 1)
+        assert (row_of(made).state, row_of(made).attempts) == ("done", 0 if is_kept else 1)
 
 
 @pytest.mark.parametrize("point", ["crash-7", "crash-8"])
@@ -294,7 +294,7 @@ def test_a_handler_that_fails_comes_again_and_its_writes_are_present_once(ledger
     with shop(ledger_db, handler) as made:
         made.receive("i1")
         work(made)
-        assert (row_of(made).tries, row_of(made).last_error) == (1, "ValueError: not ready (1)")
+        assert (row_of(made).attempts, row_of(made).last_error) == (1, "ValueError: not ready (1)")
         assert made.billed() == {}
         work(made)
         work(made)
@@ -432,7 +432,7 @@ def test_an_event_stays_with_a_reason_whatever_its_handler_does(
         made.receive("i1")
         work(made)
         row = row_of(made)
-        assert (row.state, row.tries) == ("queued", 1)
+        assert (row.state, row.attempts) == ("queued", 1)
         assert row.last_error
         assert reason in row.last_error
         assert made.billed() == {}
@@ -451,7 +451,7 @@ def test_a_serialization_failure_runs_the_handler_again_at_once_and_counts_no_tr
         assert work(made) == 1
         assert len(made.seen) == 3
         assert made.billed() == {"i1": 1200}
-        assert row_of(made).tries == 0
+        assert row_of(made).attempts == 0
 
 
 def test_a_handler_that_is_no_longer_declared_keeps_its_events(ledger_db: LedgerDb):
@@ -465,7 +465,7 @@ def test_a_handler_that_is_no_longer_declared_keeps_its_events(ledger_db: Ledger
         rows = {row.destination: row for row in made.outbox()}
         assert rows[f"handler:shop.bill/{TYPE}"].state == "done"
         left = rows[f"handler:shop.gone/{TYPE}"]
-        assert (left.state, left.tries) == ("queued", 0)
+        assert (left.state, left.attempts) == ("queued", 0)
         assert work(made) == 0, "it does not keep everybody busy"
 
 
@@ -544,7 +544,7 @@ def test_a_handler_that_hangs_is_left_behind_and_can_write_nothing_later(
         (measured,) = [fields for name, fields in facts if name == "handling.ended"]
         assert measured["outcome"] == "overdue"
         assert 0.8 <= measured["seconds"] < 20
-        assert (row_of(made).tries, row_of(made).last_error) == (
+        assert (row_of(made).attempts, row_of(made).last_error) == (
             1,
             "it ran longer than 0.8 s",
         )
@@ -576,7 +576,7 @@ def test_a_handler_in_a_statement_without_end_is_cut_off_and_the_worker_lives(le
         work(made, settings=HandlingSettings(backoff_us=0, limit_s=1.0))
         assert ended.wait(60)
         assert made.billed() == {}
-        assert row_of(made).tries == 1
+        assert row_of(made).attempts == 1
         work(made)
         assert made.billed() == {"i1": 1200}, "another run does it"
 
@@ -606,21 +606,23 @@ def test_a_run_that_may_cause_no_more_effects_is_paused_and_its_item_kept(ledger
                 source="file",
                 ceilings=runs.Ceilings(effects=1),
             )
-            run_id = runs.create(made.app_context.on(conn), plan, by="ann", why="we were down")
-            runs.approve(made.app_context.on(conn), run_id, by="bob", plan_digest=plan.digest())
-            runs.start(made.app_context.on(conn), run_id)
-            return run_id
+            replay_id = runs.create(made.app_context.on(conn), plan, by="ann", why="we were down")
+            runs.approve(made.app_context.on(conn), replay_id, by="bob", plan_digest=plan.digest())
+            runs.start(made.app_context.on(conn), replay_id)
+            return replay_id
 
-        run_id = made.db.transact(begin)
+        replay_id = made.db.transact(begin)
         for id in ("i1", "i2"):
-            made.receive(id, origin=origin_of("backfill", run_id))
+            made.receive(id, origin=origin_of("backfill", replay_id))
         work(made)
         assert len(made.billed()) == 1
         with made.engine.connect() as conn:
-            assert runs.load(conn, run_id)["state"] == "paused"
+            assert runs.load(conn, replay_id)["state"] == "paused"
             assert len(conn.execute(select(effects)).all()) == 1
         left = [row for row in made.outbox() if row.kind == "handle" and row.state == "queued"]
-        assert [(row.tries, "may cause no more" in row.last_error) for row in left] == [(0, True)]
+        assert [(row.attempts, "may cause no more" in row.last_error) for row in left] == [
+            (0, True)
+        ]
 
 
 def test_a_handler_that_opens_a_connection_is_found_and_set_aside(ledger_db: LedgerDb):

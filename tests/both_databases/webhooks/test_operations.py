@@ -167,7 +167,7 @@ from landed.webhooks import Api
 engine = create_engine(os.environ["TEST_DATABASE"])
 landed = Landed("tests", engine)
 promises = describe(Capabilities(key_retention_s=86_400.0, success=(200,)))
-contract = replace(contract_from(promises, source="test"), concurrency=20, lookup=None, seal=None)
+contract = replace(contract_from(promises, source="test"), concurrency=20, lookup=None, tombstone=None)
 
 
 @landed.effect(Api("acme", os.environ["TEST_BANK"], contract=contract))

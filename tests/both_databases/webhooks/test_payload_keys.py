@@ -144,7 +144,7 @@ async def test_nothing_that_a_payload_says_stands_readable_in_any_table(
             program.landed.run_sync(refuse, key="r", email=PERSON)
         assert sorted(program.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
         assert program.landed.run_sync(order, key="o", email=PERSON) == {"placed_for": PERSON}
-        ledger_db.transact(lambda conn: conn.execute(update(outbox).values(tries=9)))
+        ledger_db.transact(lambda conn: conn.execute(update(outbox).values(attempts=9)))
         due_now(ledger_db)
         await program.work()
         (failing,) = (entry for entry in entries(ledger_db) if entry["kind"] == "failing")
@@ -172,7 +172,7 @@ async def test_a_lost_key_loses_payloads_and_nothing_else(ledger_db: LedgerDb) -
         assert await program.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
 
         hold(TWO)
-        with pytest.raises(Rejected, match="answer-erased"):
+        with pytest.raises(Rejected, match="response_expired"):
             program.landed.run_sync(order, key="o", email=PERSON)
         with pytest.raises(Rejected, match="another request"):
             program.landed.run_sync(order, key="o", email="bob@example.org")
@@ -223,7 +223,7 @@ async def test_a_content_is_not_found_by_hashing_what_it_may_be(ledger_db: Ledge
     private = {
         *("landed_receipts.fingerprint", "landed_receipt_conflicts.fingerprint"),
         *("landed_effects.fingerprint", "landed_effects.result_digest"),
-        *("landed_attempts.answer_digest", "landed_r_keys.fingerprint"),
+        *("landed_attempts.response_digest", "landed_idempotency_keys.fingerprint"),
     }
     kept = stored(ledger_db)
     assert private <= set(kept)
@@ -311,7 +311,7 @@ async def test_a_persons_data_is_erased_everywhere_and_nothing_is_done_twice_for
         assert [name for name, kept in left.items() if b"bob@" in b" ".join(kept)]
 
         assert await program.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
-        with pytest.raises(Rejected, match="answer-erased"):
+        with pytest.raises(Rejected, match="response_expired"):
             program.landed.run_sync(order, key="o", email=PERSON)
         with program.sessions.begin() as db:
             again = program.landed._effects["thank"].later(db, "ch_1", to=PERSON)

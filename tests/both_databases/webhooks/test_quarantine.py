@@ -86,7 +86,7 @@ def test_what_todays_declarations_still_refuse_is_not_released(ledger_db):
         release(ledger_db, receipt_id, producer=STRICTER)
     with ledger_db.engine.connect() as conn:
         assert conn.execute(select(quarantine_rows.c.decision)).scalar() == "open"
-        assert worker_lives.counts(conn)["landed_actions"] == 0
+        assert worker_lives.counts(conn)["landed_audit_log"] == 0
 
 
 def test_an_event_that_is_ignored_today_is_released_and_settled(ledger_db):
@@ -145,7 +145,7 @@ def test_two_who_release_and_one_who_rejects_make_one_decision(ledger_db):
         handlings = conn.execute(
             select(outbox_rows.c.outbox_id).where(outbox_rows.c.kind == "handle")
         ).all()
-    assert rows["landed_actions"] == 1
+    assert rows["landed_audit_log"] == 1
     assert len(handlings) == (1 if decision == "released" else 0)
 
 
@@ -194,7 +194,7 @@ def test_one_act_sent_many_times_at_once_is_done_once(ledger_db):
     )
     assert sorted(r.is_repeat for r in results) == [False, True, True, True]
     with ledger_db.engine.connect() as conn:
-        assert worker_lives.counts(conn)["landed_actions"] == 1
+        assert worker_lives.counts(conn)["landed_audit_log"] == 1
 
 
 @pytest.mark.parametrize(("actor", "reason"), [("ann", ""), ("ann", "  "), ("", "why")])
@@ -307,4 +307,4 @@ def test_a_parked_handling_keeps_no_place_on_the_schedule_until_it_is_retried(le
     with ledger_db.engine.connect() as conn:
         (row,) = outbox.rows(conn, [handling])
         assert conn.execute(select(schedule.c.queue)).scalars().all() == ["handle"]
-    assert (row.state, row.tries, row.cause_id) == ("queued", 0, kept.receipt_id)
+    assert (row.state, row.attempts, row.cause_id) == ("queued", 0, kept.receipt_id)

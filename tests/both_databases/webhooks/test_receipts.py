@@ -80,7 +80,7 @@ def test_an_ignored_event_is_stored_and_leaves_no_work(ledger_db):
     with ledger_db.engine.connect() as conn:
         rows = worker_lives.counts(conn)
         assert conn.execute(select(receipt_rows.c.settled_at)).scalar() is not None
-    assert (rows["landed_payloads"], rows["landed_outbox"], rows["landed_schedule"]) == (1, 0, 0)
+    assert (rows["landed_payloads"], rows["landed_outbox"], rows["landed_queue"]) == (1, 0, 0)
 
 
 def test_another_payload_under_one_identity_is_kept_once_as_evidence(ledger_db):
@@ -128,7 +128,7 @@ def test_a_quarantined_event_brings_its_review_and_alert_or_nothing(ledger_db):
         assert conn.execute(select(outbox.c.kind)).scalars().all() == ["alert"]
     assert (row.reason, row.owner, row.decision) == ("unsupported_type", "team-billing", "open")
     assert bytes(row.payload) == b'{"cents": 1200}'
-    assert rows["landed_reviews"] == rows["landed_quarantine"] == 1
+    assert rows["landed_incidents"] == rows["landed_quarantine"] == 1
 
 
 def test_many_deliveries_of_one_event_at_once_are_one_receipt(ledger_db):

@@ -108,12 +108,12 @@ def backfilled(cli: Cli, path: Path, *lines: str, **options: str) -> dict[str, A
         *["replay", "create", "shop", "--app", cli.target, "--source", str(path)],
         *["--reason", "an outage", "--actor", "bob", *more],
     )
-    run_id, digest = made["run_id"], made["plan_digest"]
+    replay_id, digest = made["replay_id"], made["plan_digest"]
     code, out, _ = cli(
-        *["replay", "approve", run_id, "--plan", digest, "--database", cli.url, "--actor", "ann"]
+        *["replay", "approve", replay_id, "--plan", digest, "--database", cli.url, "--actor", "ann"]
     )
-    assert (code, out.startswith(f"replay {run_id} is approved; start it")) == (0, True)
-    return cli.json("replay", "start", run_id, "--app", cli.target)
+    assert (code, out.startswith(f"replay {replay_id} is approved; start it")) == (0, True)
+    return cli.json("replay", "start", replay_id, "--app", cli.target)
 
 
 def test_a_run_is_planned_approved_done_and_reported_with_its_gap(cli: Cli, tmp_path: Path):
@@ -137,14 +137,14 @@ def test_another_file_than_the_one_that_was_approved_is_refused(cli: Cli, tmp_pa
     path.write_text(stored("i1"))
     words = ["replay", "create", "shop", "--app", cli.target, "--source", str(path)]
     made = cli.json(*words, "--reason", "x", "--actor", "bob", "--sensitive")
-    run_id, plan = made["run_id"], made["plan_digest"]
-    approve = ["replay", "approve", run_id, "--database", cli.url]
+    replay_id, plan = made["replay_id"], made["plan_digest"]
+    approve = ["replay", "approve", replay_id, "--database", cli.url]
     assert cli(*approve, "--plan", plan, "--actor", "bob")[0] == 1
     assert cli(*approve, "--plan", "00" * 32, "--actor", "ann")[0] == 1
     assert cli(*approve, "--plan", "zz", "--actor", "ann")[0] == 2
     assert cli(*approve, "--plan", plan, "--actor", "ann")[0] == 0
     path.write_text(stored("i2"))
-    code, _, err = cli("replay", "start", run_id, "--app", cli.target)
+    code, _, err = cli("replay", "start", replay_id, "--app", cli.target)
     assert (code, "not the file that was planned" in err) == (1, True)
 
 
@@ -183,7 +183,7 @@ def test_an_unknown_outcome_is_listed_and_looked_up(cli: Cli, ledger_db: LedgerD
         conn.execute(
             update(effect_rows)
             .where(effect_rows.c.effect_id == made)
-            .values(state="unknown", reason="timeout", attempt_no=1, doubt_from=1)
+            .values(state="unknown", reason="timeout", attempt_no=1, first_unknown_attempt=1)
         )
         return str(made)
 
@@ -223,7 +223,7 @@ def test_a_decision_about_an_unknown_outcome_needs_a_reason_and_an_approver_or_n
     assert cli(*resolve, *reason, *approval)[0] == 0
     with ledger_db.engine.connect() as conn:
         assert conn.scalars(select(effect_rows.c.state)).one() == state
-        audit = conn.execute(select(actions).where(actions.c.verb.like("todo.%"))).one()
+        audit = conn.execute(select(actions).where(actions.c.verb.like("incident.%"))).one()
     approver = "ann" if "ann" in approval else None
     assert (audit.actor, audit.reason) == ("bob", "statement 12")
     assert json.loads(audit.after)["approved_by"] == approver
@@ -273,14 +273,14 @@ def test_a_paused_run_is_resumed_with_a_reason_and_goes_on(cli: Cli, tmp_path: P
     backfilled(cli, path, stored("i1"))
     lines = [stored("i1", cents=7), stored("i2")]
     paused = backfilled(cli, path, *lines, label="again")
-    assert (paused["state"], "another payload" in paused["paused_because"]) == ("paused", True)
-    resume = ["replay", "resume", paused["run_id"], "--app", cli.target, "--actor", "ann"]
+    assert (paused["state"], "another payload" in paused["pause_reason"]) == ("paused", True)
+    resume = ["replay", "resume", paused["replay_id"], "--app", cli.target, "--actor", "ann"]
     assert cli(*resume)[0] == 2, "a reason is part of it"
     assert cli.json(*resume, "--reason", "the conflict is looked into")["state"] == "completed"
     code, _, err = cli(*resume, "--reason", "again")
     assert (code, "only a paused run is resumed" in err) == (1, True)
     with ledger_db.engine.connect() as conn:
-        (kept,) = conn.execute(select(actions).where(actions.c.verb == "run.resume")).all()
+        (kept,) = conn.execute(select(actions).where(actions.c.verb == "replay.resume")).all()
     assert (kept.actor, kept.reason) == ("ann", "the conflict is looked into")
 
 

@@ -81,7 +81,7 @@ async def test_a_signed_event_is_durably_held_when_it_is_acknowledged(ledger_db:
         assert str(held.receipt_id) == answer.headers["landed-receipt"]
         assert (held.namespace, held.source, held.event_id) == ("shop", "shop", "msg_1")
         assert (held.auth_key_id, held.identity_rule) == ("shop-1", "field")
-        assert at.counts() == {"receipts": 1, "payloads": 1, "outbox": 1, "schedule": 1}
+        assert at.counts() == {"receipts": 1, "payloads": 1, "outbox": 1, "queue": 1}
 
 
 async def test_a_repeat_changes_no_row_and_names_the_first_receipt(ledger_db: LedgerDb):
@@ -138,7 +138,7 @@ async def test_an_old_attempt_is_refused_and_the_same_event_signed_afresh_is_not
 ):
     async with door(ledger_db) as at:
         old = await at.post(at.webhook(INVOICE, at_s=at.now_s() - 360))
-        assert (old.status_code, old.json()["reason"]) == (401, "not_fresh")
+        assert (old.status_code, old.json()["code"]) == (401, "timestamp_out_of_range")
         assert (await at.post(at.webhook(INVOICE))).headers["landed-disposition"] == "accepted"
         assert (await at.post(at.webhook(INVOICE))).headers["landed-disposition"] == "duplicate"
 
@@ -149,7 +149,7 @@ async def test_what_is_too_large_too_deep_or_too_often_signed_is_refused(ledger_
         exact = json.dumps(INVOICE | {"pad": "x" * padding}).encode()
         assert (await at.post(at.webhook(exact))).status_code == 200
         above = await at.post(at.webhook(exact + b" ", id="msg_2"))
-        assert (above.status_code, above.json()["reason"]) == (413, "too_large")
+        assert (above.status_code, above.json()["code"]) == (413, "too_large")
         deep = {"type": TYPE, "data": [[[1]]]}
         assert (await at.post(at.webhook(deep, id="msg_3"))).status_code == 200
         deeper = b'{"type":"invoice.finalized","data":%b}' % (b"[" * 20_000 + b"]" * 20_000)
@@ -253,7 +253,7 @@ async def test_the_same_event_with_another_payload_is_kept_as_evidence_once(ledg
         kept = one(ledger_db, receipt_conflicts)
         assert json.loads(kept.body) == other
         assert json.loads(one(ledger_db, payloads).body) == INVOICE
-        assert at.counts()["reviews"] == 1
+        assert at.counts()["incidents"] == 1
         with ledger_db.engine.connect() as conn:
             kinds = sorted(conn.execute(select(outbox.c.kind)).scalars())
         assert kinds == ["alert", "handle"], "nothing is handled from the second payload"
@@ -285,7 +285,7 @@ async def test_a_producer_speaks_only_in_its_own_name(ledger_db: LedgerDb):
         own = await at.post(at.cloudevent())
         assert own.headers["landed-disposition"] == "accepted", "no repeat of the rival's"
         elsewhere = await at.post(at.cloudevent("e2"), "rival")
-        assert (elsewhere.status_code, elsewhere.json()["reason"]) == (403, "not_allowed")
+        assert (elsewhere.status_code, elsewhere.json()["code"]) == (403, "not_allowed")
         assert at.counts()["receipts"] == 2
 
 
@@ -366,7 +366,7 @@ async def test_an_event_older_than_the_replay_floor_is_refused(ledger_db: Ledger
         )
         refused = await at.post(at.cloudevent("e2", time=old))
         assert refused.status_code == 400
-        assert refused.json()["type"] == "urn:landed:problem:beyond-retention"
+        assert refused.json()["type"] == "urn:landed:problem:beyond_retention"
         assert at.counts()["receipts"] == 1
         told = (await at.client.get("/.well-known/landed?producer=shop")).json()
         assert told["replay_floor_us"] == now_us - DAY_US

@@ -38,28 +38,32 @@ def draft(db, made=None):
     )
 
 
-def approve(db, run_id, digest, by="bob"):
-    db.transact(lambda conn: runs.approve(db.on(conn), run_id, by=by, plan_digest=digest))
+def approve(db, replay_id, digest, by="bob"):
+    db.transact(lambda conn: runs.approve(db.on(conn), replay_id, by=by, plan_digest=digest))
 
 
 def running(db, made=None):
     made = made or plan()
-    run_id = draft(db, made)
-    approve(db, run_id, made.digest())
-    db.transact(lambda conn: runs.start(db.on(conn), run_id))
-    return run_id
+    replay_id = draft(db, made)
+    approve(db, replay_id, made.digest())
+    db.transact(lambda conn: runs.start(db.on(conn), replay_id))
+    return replay_id
 
 
-def loaded(db, run_id):
+def loaded(db, replay_id):
     with db.engine.connect() as conn:
-        return runs.load(conn, run_id)
+        return runs.load(conn, replay_id)
 
 
-def take(db, run_id, arrivals, cursor):
+def take(db, replay_id, arrivals, cursor):
     def work(conn):
         taken = receipts.keep(db.on(conn), arrivals)
         runs.count_items(
-            db.on(conn), run_id, cursor_from=cursor, cursor_to=cursor + len(arrivals), taken=taken
+            db.on(conn),
+            replay_id,
+            cursor_from=cursor,
+            cursor_to=cursor + len(arrivals),
+            taken=taken,
         )
         return taken
 
@@ -68,14 +72,14 @@ def take(db, run_id, arrivals, cursor):
 
 def test_nothing_runs_that_nobody_approved(ledger_db):
     made = plan(is_sensitive=True)
-    run_id = draft(ledger_db, made)
+    replay_id = draft(ledger_db, made)
     with pytest.raises(ApprovalMissingError, match="draft"):
-        ledger_db.transact(lambda conn: runs.start(ledger_db.on(conn), run_id))
+        ledger_db.transact(lambda conn: runs.start(ledger_db.on(conn), replay_id))
     with pytest.raises(ApprovalMissingError, match="another person than ann"):
-        approve(ledger_db, run_id, made.digest(), by="ann")
+        approve(ledger_db, replay_id, made.digest(), by="ann")
     with pytest.raises(ApprovalMissingError, match="look at it again"):
-        approve(ledger_db, run_id, plan(label="other").digest())
-    approve(ledger_db, run_id, made.digest())
+        approve(ledger_db, replay_id, plan(label="other").digest())
+    approve(ledger_db, replay_id, made.digest())
 
 
 def test_a_run_without_a_reason_is_not_written_down(ledger_db):
@@ -84,8 +88,8 @@ def test_a_run_without_a_reason_is_not_written_down(ledger_db):
 
 
 def test_items_and_their_counters_are_one_commit(ledger_db):
-    run_id = running(ledger_db)
-    origin = origins.origin_of(runs.BACKFILL, run_id)
+    replay_id = running(ledger_db)
+    origin = origins.origin_of(runs.BACKFILL, replay_id)
     ledger_db.transact(
         lambda conn: receipts.keep(
             ledger_db.on(conn), [worker_lives.arrival("held"), worker_lives.arrival("other", b"{}")]
@@ -98,8 +102,8 @@ def test_items_and_their_counters_are_one_commit(ledger_db):
         worker_lives.arrival("new", origin=origin),
         worker_lives.arrival("broken", origin=origin, disposition=broken),
     ]
-    take(ledger_db, run_id, batch, 0)
-    row = loaded(ledger_db, run_id)
+    take(ledger_db, replay_id, batch, 0)
+    row = loaded(ledger_db, replay_id)
     assert (
         row["cursor"],
         row["accepted"],
@@ -115,19 +119,19 @@ def test_items_and_their_counters_are_one_commit(ledger_db):
 
 
 def test_two_workers_never_take_the_same_items(ledger_db):
-    run_id = running(ledger_db)
+    replay_id = running(ledger_db)
     engines = [ledger_db.open() for _ in range(2)]
 
     def work(engine):
         def items(conn):
             taken = receipts.keep(ledger_db.on(conn), [worker_lives.arrival("a")])
-            runs.count_items(ledger_db.on(conn), run_id, cursor_from=0, cursor_to=1, taken=taken)
+            runs.count_items(ledger_db.on(conn), replay_id, cursor_from=0, cursor_to=1, taken=taken)
 
         return transact(engine, items)
 
     results = worker_lives.together(*(lambda engine=engine: work(engine) for engine in engines))
     assert sorted(type(r).__name__ for r in results) == ["ActionRejectedError", "NoneType"]
-    assert loaded(ledger_db, run_id)["cursor"] == 1
+    assert loaded(ledger_db, replay_id)["cursor"] == 1
 
 
 @pytest.mark.parametrize(
@@ -139,7 +143,7 @@ def test_two_workers_never_take_the_same_items(ledger_db):
     ],
 )
 def test_the_item_that_would_exceed_a_ceiling_is_not_taken(ledger_db, ceilings, taken_before):
-    run_id = running(ledger_db, plan(ceilings=ceilings))
+    replay_id = running(ledger_db, plan(ceilings=ceilings))
     aside = QuarantinedEvent(QuarantineReason.SCHEMA_INVALID, "x")
     items = [worker_lives.arrival(f"e{n}") for n in range(5)] + [
         worker_lives.arrival("q", disposition=aside)
@@ -147,20 +151,20 @@ def test_the_item_that_would_exceed_a_ceiling_is_not_taken(ledger_db, ceilings, 
     for cursor, item in enumerate(items):
         if cursor == taken_before:
             with pytest.raises(CeilingReachedError):
-                take(ledger_db, run_id, [item], cursor)
+                take(ledger_db, replay_id, [item], cursor)
             break
-        take(ledger_db, run_id, [item], cursor)
-    assert loaded(ledger_db, run_id)["cursor"] == taken_before
+        take(ledger_db, replay_id, [item], cursor)
+    assert loaded(ledger_db, replay_id)["cursor"] == taken_before
     with ledger_db.engine.connect() as conn:
         assert worker_lives.counts(conn)["landed_receipts"] == taken_before
     assert ledger_db.transact(
-        lambda conn: runs.pause(ledger_db.on(conn), run_id, because="ceiling")
+        lambda conn: runs.pause(ledger_db.on(conn), replay_id, because="ceiling")
     )
 
 
 def test_a_ceiling_of_new_effects_holds_where_effects_are_made(ledger_db):
-    run_id = running(ledger_db, plan(ceilings=runs.Ceilings(effects=3)))
-    cause = Cause(kind="receipt", id="r", origin=origins.origin_of("backfill", run_id))
+    replay_id = running(ledger_db, plan(ceilings=runs.Ceilings(effects=3)))
+    cause = Cause(kind="receipt", id="r", origin=origins.origin_of("backfill", replay_id))
 
     def ask(key):
         return ledger_db.transact(
@@ -172,19 +176,19 @@ def test_a_ceiling_of_new_effects_holds_where_effects_are_made(ledger_db):
     with pytest.raises(CeilingReachedError):
         ask("d")
     assert not ask("c").is_created
-    assert loaded(ledger_db, run_id)["new_effects"] == 3
+    assert loaded(ledger_db, replay_id)["new_effects"] == 3
     with ledger_db.engine.connect() as conn:
         assert worker_lives.counts(conn)["landed_effects"] == 3
 
 
 def test_the_bucket_is_shared_and_a_restart_does_not_refill_it(ledger_db):
     made_ms = SystemClock().monotonic_ms()
-    run_id = running(ledger_db, plan(rate_per_s=20.0))
+    replay_id = running(ledger_db, plan(rate_per_s=20.0))
 
     def tokens(wanted, engine=None):
         return transact(
             engine or ledger_db.engine,
-            lambda conn: runs.take_tokens(ledger_db.on(conn), run_id, wanted=wanted),
+            lambda conn: runs.take_tokens(ledger_db.on(conn), replay_id, wanted=wanted),
         )
 
     def passed(seconds):
@@ -203,26 +207,26 @@ def test_the_bucket_is_shared_and_a_restart_does_not_refill_it(ledger_db):
     engines = [ledger_db.open() for _ in range(2)]
     both = worker_lives.together(*(lambda engine=engine: tokens(15, engine) for engine in engines))
     assert 20 <= sum(both) <= 25 + (SystemClock().monotonic_ms() - began_ms) * 20 / 1000
-    ledger_db.transact(lambda conn: runs.pause(ledger_db.on(conn), run_id, because="x"))
+    ledger_db.transact(lambda conn: runs.pause(ledger_db.on(conn), replay_id, because="x"))
     passed(3600)
     assert tokens(5) == 0
-    ledger_db.transact(lambda conn: runs.start(ledger_db.on(conn), run_id))
+    ledger_db.transact(lambda conn: runs.start(ledger_db.on(conn), replay_id))
     assert tokens(5) == 5
 
 
 def test_a_run_that_is_over_is_over(ledger_db):
-    run_id = running(ledger_db)
-    ledger_db.transact(lambda conn: runs.complete(ledger_db.on(conn), run_id))
+    replay_id = running(ledger_db)
+    ledger_db.transact(lambda conn: runs.complete(ledger_db.on(conn), replay_id))
     for act in (
-        lambda conn: runs.start(ledger_db.on(conn), run_id),
-        lambda conn: runs.abort(ledger_db.on(conn), run_id, because="x"),
+        lambda conn: runs.start(ledger_db.on(conn), replay_id),
+        lambda conn: runs.abort(ledger_db.on(conn), replay_id, because="x"),
     ):
         with pytest.raises(ActionRejectedError, match="is completed"):
             ledger_db.transact(act)
 
 
 def test_gaps_are_exact_against_a_manifest_and_not_measured_without(ledger_db):
-    run_id = running(ledger_db)
+    replay_id = running(ledger_db)
     app_context = ledger_db.app_context
     keep = lambda *ids: ledger_db.transact(  # noqa: E731
         lambda conn: receipts.keep(app_context.on(conn), [worker_lives.arrival(id) for id in ids])
@@ -238,7 +242,7 @@ def test_gaps_are_exact_against_a_manifest_and_not_measured_without(ledger_db):
                 namespace="shop",
                 manifest=listed,
                 phase=phase,
-                run_id=run_id,
+                replay_id=replay_id,
                 window_us=window,
             )
         )

@@ -99,16 +99,16 @@ class Shop:
         plan = self.plan(**more)
 
         def work(conn):
-            run_id = runs.create(
+            replay_id = runs.create(
                 self.landed.runtime.app_context.on(conn), plan, by="bob", why="an outage"
             )
             runs.approve(
                 self.landed.runtime.app_context.on(conn),
-                run_id,
+                replay_id,
                 by="ann",
                 plan_digest=plan.digest(),
             )
-            return run_id
+            return replay_id
 
         return self.db.transact(work)
 
@@ -120,11 +120,11 @@ class Shop:
             **more,
         )
 
-    def run(self, run_id, source, **more: Any):
-        return asyncio.run(go(self.run_context(**more), run_id, source))
+    def run(self, replay_id, source, **more: Any):
+        return asyncio.run(go(self.run_context(**more), replay_id, source))
 
-    def counts(self, run_id) -> dict[str, int]:
-        row = self.db.transact(lambda conn: runs.load(conn, run_id))
+    def counts(self, replay_id) -> dict[str, int]:
+        row = self.db.transact(lambda conn: runs.load(conn, replay_id))
         names = ("accepted", "duplicates", "quarantined", "conflicts", "rejected")
         return {name: row[name] for name in names if row[name]}
 
@@ -204,23 +204,23 @@ def test_a_backfill_counts_every_item_and_pauses_on_a_conflict(shop: Shop):
 
 def test_an_unapproved_run_takes_nothing(shop: Shop):
     plan = shop.plan()
-    run_id = shop.db.transact(
+    replay_id = shop.db.transact(
         lambda conn: runs.create(
             shop.landed.runtime.app_context.on(conn), plan, by="bob", why="an outage"
         )
     )
     with pytest.raises(ApprovalMissingError):
-        shop.run(run_id, shop.source(shop.line("i1")))
-    assert shop.counts(run_id) == {}
+        shop.run(replay_id, shop.source(shop.line("i1")))
+    assert shop.counts(replay_id) == {}
 
 
 def test_a_ceiling_stops_the_run_before_the_item_that_would_be_too_many(shop: Shop):
-    run_id = shop.approved(ceilings=runs.Ceilings(receipts=7))
+    replay_id = shop.approved(ceilings=runs.Ceilings(receipts=7))
     source = shop.source(*[shop.line(f"i{n}") for n in range(20)])
-    paused = shop.run(run_id, source, batch=5)
+    paused = shop.run(replay_id, source, batch=5)
     assert (paused.state, paused.done) == ("paused", 7)
     assert "7 receipts" in paused.why
-    assert shop.counts(run_id) == {"accepted": 7}
+    assert shop.counts(replay_id) == {"accepted": 7}
 
 
 @pytest.mark.parametrize("ledger_db", ["sqlite"], indirect=True)  # PostgreSQL has its own clock
@@ -236,17 +236,17 @@ def test_the_rate_holds_over_two_workers_and_a_restart(shop: Shop):
 
     clock = Turned()
     app_context = replace(shop.landed.runtime.app_context, clock=clock)
-    run_id = shop.approved(rate_per_s=20.0, is_stale_approved=True)
+    replay_id = shop.approved(rate_per_s=20.0, is_stale_approved=True)
     source = shop.source(*[shop.line(f"i{n}") for n in range(100)])
     taken: list[int] = []
     workers = [replace(shop.run_context(), app_context=app_context) for _ in range(2)]
     housekeepers = [worker.verifier() for worker in workers]
-    transact(shop.landed.runtime.engine, lambda conn: runs.start(app_context.on(conn), run_id))
+    transact(shop.landed.runtime.engine, lambda conn: runs.start(app_context.on(conn), replay_id))
     for tick in range(30):
         if tick == 15:
             workers = [replace(shop.run_context(), app_context=app_context) for _ in range(2)]
         for worker, housekeeper in zip(workers, housekeepers, strict=True):
-            progress = step(worker, housekeeper, run_id, source)
+            progress = step(worker, housekeeper, replay_id, source)
         taken.append(progress.done)
         clock.ms += 100
     assert taken[-1] > 40, "it goes on"
@@ -255,12 +255,12 @@ def test_the_rate_holds_over_two_workers_and_a_restart(shop: Shop):
 
 
 def test_a_run_in_doubt_is_paused_with_the_numbers_and_goes_on_once_it_is_settled(shop: Shop):
-    run_id = shop.approved()
+    replay_id = shop.approved()
     source = shop.source(*[shop.line(f"i{n}") for n in range(40)])
     worker, app_context = shop.run_context(batch=20), shop.landed.runtime.app_context
     housekeeper = worker.verifier()
-    transact(shop.landed.runtime.engine, lambda conn: runs.start(app_context.on(conn), run_id))
-    assert step(worker, housekeeper, run_id, source).done == 20
+    transact(shop.landed.runtime.engine, lambda conn: runs.start(app_context.on(conn), replay_id))
+    assert step(worker, housekeeper, replay_id, source).done == 20
     shop.handle()
     with shop.db.engine.connect() as conn:
         ids = list(conn.execute(select(effect_rows.c.effect_id)).scalars())
@@ -270,7 +270,7 @@ def test_a_run_in_doubt_is_paused_with_the_numbers_and_goes_on_once_it_is_settle
                 app_context.on(conn), effect_id, Ambiguous("reset"), ACME
             )
         )
-    paused = step(worker, housekeeper, run_id, source)
+    paused = step(worker, housekeeper, replay_id, source)
     assert (paused.state, paused.done) == ("paused", 20)
     assert paused.why == "5 of its 20 effects are in doubt"
     shop.db.transact(
@@ -278,12 +278,12 @@ def test_a_run_in_doubt_is_paused_with_the_numbers_and_goes_on_once_it_is_settle
             app_context.on(conn), ids[0], Success(b"", None, "200"), ACME
         )
     )
-    assert shop.run(run_id, source).state == "completed", "four of twenty are no alarm"
-    assert shop.counts(run_id) == {"accepted": 40}
+    assert shop.run(replay_id, source).state == "completed", "four of twenty are no alarm"
+    assert shop.counts(replay_id) == {"accepted": 40}
 
 
 def test_killed_anywhere_a_run_neither_skips_nor_recounts(shop: Shop):
-    run_id = shop.approved()
+    replay_id = shop.approved()
     source = shop.source(*[shop.line(f"i{n}") for n in range(40)])
     chance = random.Random(3)
     kills = 0
@@ -301,20 +301,20 @@ def test_killed_anywhere_a_run_neither_skips_nor_recounts(shop: Shop):
         housekeeper = worker.verifier()
         transact(
             shop.landed.runtime.engine,
-            lambda conn: runs.start(shop.landed.runtime.app_context.on(conn), run_id),
+            lambda conn: runs.start(shop.landed.runtime.app_context.on(conn), replay_id),
         )
         try:
-            while step(worker, housekeeper, run_id, source).state == "running":
+            while step(worker, housekeeper, replay_id, source).state == "running":
                 pass
             break
         except KilledError:
             kills += 1
-            done = shop.db.transact(lambda conn: runs.load(conn, run_id))["cursor"]
-            assert shop.counts(run_id).get("accepted", 0) == done
+            done = shop.db.transact(lambda conn: runs.load(conn, replay_id))["cursor"]
+            assert shop.counts(replay_id).get("accepted", 0) == done
             with shop.db.engine.connect() as conn:
                 assert len(conn.execute(select(receipts.c.receipt_id)).all()) == done
     assert kills > 2
-    assert shop.counts(run_id) == {"accepted": 40}
+    assert shop.counts(replay_id) == {"accepted": 40}
 
 
 def test_a_dry_run_says_what_the_run_then_does_and_leaves_no_row(shop: Shop):
@@ -336,10 +336,10 @@ def test_a_dry_run_says_what_the_run_then_does_and_leaves_no_row(shop: Shop):
     with shop.db.engine.connect() as conn:
         assert len(conn.execute(select(receipts.c.receipt_id)).all()) == rows_before
         assert sorted(conn.execute(select(effect_rows.c.effect_key)).scalars()) == before
-    run_id = shop.approved(label="second")
-    while shop.run(run_id, source).state != "completed":
+    replay_id = shop.approved(label="second")
+    while shop.run(replay_id, source).state != "completed":
         pass
-    assert {name: n for name, n in foreseen.counts.items() if n} == shop.counts(run_id)
+    assert {name: n for name, n in foreseen.counts.items() if n} == shop.counts(replay_id)
     new = sorted(set(shop.handle()) - set(before))
     assert sorted(key.removeprefix("collect/") for key in foreseen.effects) == new
     assert [failure.partition(":")[0] for failure in foreseen.failures] == ["minus"]
@@ -364,14 +364,14 @@ def test_a_run_yields_to_live_events_that_wait(shop: Shop):
     assert shop.deliver(shop.line("live")) == "accepted"
     late = update(schedule).values(ready_at=schedule.c.ready_at - 120_000_000)
     shop.db.transact(lambda conn: conn.execute(late))
-    run_id = shop.approved()
+    replay_id = shop.approved()
     source = shop.source(shop.line("old"))
     run_context = shop.run_context()
     housekeeper = run_context.verifier()
-    shop.db.transact(lambda conn: runs.start(shop.landed.runtime.app_context.on(conn), run_id))
-    assert step(run_context, housekeeper, run_id, source)[2:] == ("running", "live traffic")
+    shop.db.transact(lambda conn: runs.start(shop.landed.runtime.app_context.on(conn), replay_id))
+    assert step(run_context, housekeeper, replay_id, source)[2:] == ("running", "live traffic")
     shop.handle()
-    assert step(run_context, housekeeper, run_id, source).done == 1
+    assert step(run_context, housekeeper, replay_id, source).done == 1
 
 
 def test_a_run_refuses_what_is_older_than_the_replay_floor(shop: Shop):
@@ -387,17 +387,17 @@ def test_a_run_refuses_what_is_older_than_the_replay_floor(shop: Shop):
         "webhook-timestamp": str(at_s),
         "webhook-signature": sign(body.encode(), id="a", at_s=at_s),
     }
-    run_id = shop.approved()
-    shop.run(run_id, shop.source(json.dumps({"headers": headers, "body": body})))
-    assert shop.counts(run_id) == {"rejected": 1}
+    replay_id = shop.approved()
+    shop.run(replay_id, shop.source(json.dumps({"headers": headers, "body": body})))
+    assert shop.counts(replay_id) == {"rejected": 1}
 
 
 def test_a_reprocessing_releases_what_the_declarations_of_today_accept(
     shop: Shop, monkeypatch: pytest.MonkeyPatch
 ):
-    run_id = shop.approved()
-    shop.run(run_id, shop.source(shop.line("good", cents="5"), shop.line("bad", cents="x")))
-    assert shop.counts(run_id) == {"quarantined": 2}
+    replay_id = shop.approved()
+    shop.run(replay_id, shop.source(shop.line("good", cents="5"), shop.line("bad", cents="x")))
+    assert shop.counts(replay_id) == {"quarantined": 2}
     assert shop.handle() == []
     monkeypatch.setattr(Invoice, "accepts_strings", True)
     again = shop.approved(kind=runs.REPROCESS, label="schema 2", source="quarantine")
@@ -407,7 +407,7 @@ def test_a_reprocessing_releases_what_the_declarations_of_today_accept(
     assert shop.handle() == ["invoice/good/collect"]
     with shop.db.engine.connect() as conn:
         decided = conn.execute(
-            select(quarantine.c.run_id).where(quarantine.c.decision == "released")
+            select(quarantine.c.replay_id).where(quarantine.c.decision == "released")
         ).scalar_one()
     assert decided == again
     assert shop.deliver(shop.line("good", cents="5")) == "duplicate"

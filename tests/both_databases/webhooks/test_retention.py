@@ -43,7 +43,7 @@ def aged(db, *, wall_us, received_us):
 
     def work(conn):
         conn.execute(ingest_clock.delete())
-        conn.execute(ingest_clock.insert().values(id=1, ticked_us=received_us, beat_at=0))
+        conn.execute(ingest_clock.insert().values(id=1, elapsed_us=received_us, heartbeat_at=0))
         for table in (receipt_rows, effect_rows):
             conn.execute(
                 update(table)
@@ -165,10 +165,12 @@ def test_the_ingest_clock_stands_still_while_nobody_beats(ledger_db):
     def beat_after(passed_us):
         def work(conn):
             conn.execute(
-                update(ingest_clock).values(beat_at=ledger_db.app_context.on(conn).now - passed_us)
+                update(ingest_clock).values(
+                    heartbeat_at=ledger_db.app_context.on(conn).now - passed_us
+                )
             )
             receiving_time.beat(ledger_db.on(conn))
-            return conn.execute(select(ingest_clock.c.ticked_us)).scalar()
+            return conn.execute(select(ingest_clock.c.elapsed_us)).scalar()
 
         return ledger_db.transact(work)
 

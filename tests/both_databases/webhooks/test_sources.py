@@ -545,17 +545,18 @@ async def test_commands_read_the_secret_from_the_environment(
         *options,
     )
     draft = json.loads(output)
-    await command("replay", "approve", draft["run_id"], "--plan", draft["plan_digest"], *options)
+    await command("replay", "approve", draft["replay_id"], "--plan", draft["plan_digest"], *options)
     assert (
-        "set IN_WEBHOOK_SECRET" in (await command("replay", "start", draft["run_id"], *options))[1]
+        "set IN_WEBHOOK_SECRET"
+        in (await command("replay", "start", draft["replay_id"], *options))[1]
     )
     assert (
-        json.loads((await command("replay", "report", draft["run_id"], *options))[1])["state"]
+        json.loads((await command("replay", "report", draft["replay_id"], *options))[1])["state"]
         == "approved"
     )
 
     monkeypatch.setenv("IN_WEBHOOK_SECRET", SECRET)
-    assert (await command("replay", "start", draft["run_id"], *options))[0] == 0
+    assert (await command("replay", "start", draft["replay_id"], *options))[0] == 0
     async with shop:
         await shop.work()
         assert shop.notes() == ["last-year"]

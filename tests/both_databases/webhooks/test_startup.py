@@ -22,7 +22,7 @@ from landed.effects.database.tables import contracts, effects
 from landed.effects.errors import PayloadMismatchError
 from landed.effects.publishing import LogSink
 from landed.effects.queue import agent
-from landed.effects.rules.contract import Contract, Seal
+from landed.effects.rules.contract import Contract, Tombstone
 from landed.shared.errors import ConfigurationError
 from landed.shared.fingerprint import canonical_json
 from landed.webhooks.declaring.event_type import check_of
@@ -57,7 +57,10 @@ async def collect(api, key: str):
 @ON_SQLITE
 @pytest.mark.parametrize(
     ("contract", "needs"),
-    [(ACME, "look-?up"), (replace(ACME, lookup=None, fence=None, seal=Seal()), "seal|tombstone")],
+    [
+        (ACME, "look-?up"),
+        (replace(ACME, lookup=None, fence=None, tombstone=Tombstone()), "seal|tombstone"),
+    ],
 )
 async def test_a_capability_in_a_contract_requires_its_function(
     ledger_db: LedgerDb, contract: Contract, needs: str

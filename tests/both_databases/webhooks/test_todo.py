@@ -188,6 +188,6 @@ async def test_a_worker_tells_a_monitor_how_many_things_need_a_person(
         httpx.AsyncClient() as client,
     ):
         url = capsys.readouterr().err.split()[-1]
-        assert "\nlanded_todo 1\n" in (await client.get(url)).text
+        assert "\nlanded_open_incidents 1\n" in (await client.get(url)).text
         assert (await client.get(url.replace("metrics", "healthz"))).json()["is_healthy"]
     await landed.close()

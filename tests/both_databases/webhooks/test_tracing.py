@@ -63,7 +63,7 @@ async def test_spans_lead_from_a_webhook_over_its_function_to_the_attempts_at_it
     assert not failed.status.is_ok
     (asked,) = handled.events
     assert (asked.attributes or {})["landed.effect"] == told(attempt, "effect")
-    assert (told(attempt, "key"), told(attempt, "outcome")) == ("tell/ch_1", "refused")
+    assert (told(attempt, "key"), told(attempt, "outcome")) == ("tell/ch_1", "rejected")
     assert not attempt.status.is_ok
 
 
@@ -73,7 +73,7 @@ def test_a_program_without_opentelemetry_works_as_before() -> None:
         "import sys; sys.modules['opentelemetry'] = None\n"
         "from landed.shared import tracing\n"
         "with tracing.span('landed.receive') as tell: tell(outcome='accepted')\n"
-        "tracing.note_effect(1, 'tell/1')"
+        "tracing.record_effect_enqueued(1, 'tell/1')"
     )
     subprocess.run([sys.executable, "-c", code], check=True, timeout=120)
 

@@ -23,7 +23,7 @@ from landed.effects.database.tables import runs as run_rows
 from landed.effects.database.tables import schedule
 from landed.effects.queue import outbox, reviews, stopped_queues
 from landed.effects.records import contracts, effects, settle
-from landed.effects.rules.answers import Ambiguous, NotSent, RefusedByRecipient, Success
+from landed.effects.rules.answers import Ambiguous, NotSent, RejectedByRecipient, Success
 from landed.effects.rules.states import HALTING, TERMINAL
 from landed.webhooks import ReceivedEvent, StandardWebhooks
 from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
@@ -169,21 +169,21 @@ def run_in(state: str) -> Make:
     return make
 
 
-SPENT = replace(NOTHING, non_acts_max=1)
+SPENT = replace(NOTHING, failed_attempts_max=1)
 MADE: Final[dict[str, tuple[str, Make]]] = {
-    "effect unknown": ("doubt", effect_after(Ambiguous("reset"))),
+    "effect unknown": ("unknown_outcome", effect_after(Ambiguous("reset"))),
     **{
         f"effect unknown, {halt}": (halt.value, effect_after(Ambiguous("bug", halt=halt)))
         for halt in HALTING
     },
     "effect parked": ("absent", did_not_happen),
-    "effect parked, never sent": ("not_done", effect_after(NotSent("refused"), contract=SPENT)),
-    "effect parked, with proof": ("acted", contradicted(did_not_happen)),
-    "effect refused": ("refused", effect_after(RefusedByRecipient(b"", "402"))),
+    "effect parked, never sent": ("not_executed", effect_after(NotSent("refused"), contract=SPENT)),
+    "effect parked, with proof": ("late_success", contradicted(did_not_happen)),
+    "effect refused": ("rejected", effect_after(RejectedByRecipient(b"", "402"))),
     "effect refused, with proof": (
         "contradiction",
         contradicted(
-            effect_after(RefusedByRecipient(b"", "402"), settled_handlers=("collect.done",))
+            effect_after(RejectedByRecipient(b"", "402"), settled_handlers=("collect.done",))
         ),
     ),
     "effect pending, with other parameters": ("arguments_mismatch", mismatched),
@@ -194,13 +194,13 @@ MADE: Final[dict[str, tuple[str, Make]]] = {
     "outbox cancelled, of a bus": ("skipped", row_that("publisher_skipped", "event", "cancelled")),
     "outbox queued, without a function": ("unreadable", row_that("unreadable", "handle", "queued")),
     "outbox queued, without a key": ("no_key", row_that("no_key", "handle", "queued")),
-    "quarantine open": ("set_aside", set_aside),
+    "quarantine open": ("quarantined", set_aside),
     "review open": ("conflict", two_contents),
     "run draft": ("draft", run_in("draft")),
     "run approved": ("approved", run_in("approved")),
     "run paused": ("paused", run_in("paused")),
     "run running": ("stalled", run_in("running")),
-    "rejection": ("forged", forged),
+    "rejection": ("invalid_signature", forged),
     "rejection, too large": ("oversized", oversized),
     "queue stopped": ("stopped", stopped),
     "schedule due": ("no_worker", no_worker),
@@ -208,7 +208,7 @@ MADE: Final[dict[str, tuple[str, Make]]] = {
 """Whatever does not end by itself: the kind of its sentences, and how it is brought about."""
 ENDS_BY_ITSELF: Final = {
     *("effect pending", "effect sending", "effect retry", "effect accepted"),
-    *("outbox queued", "review again"),
+    *("outbox queued", "review retrying"),
 }
 """By a worker, or by the answer that is awaited."""
 OVER: Final = {

@@ -78,8 +78,8 @@ async def test_a_failing_agent_comes_again_and_stops_nobody():
     await until(lambda: failing.ran > 3 and other.ran > 2)
     worker.stop()
     await running
-    assert [name for name, _ in facts if name == "agent.storage_failed"] == [
-        "agent.storage_failed"
+    assert [name for name, _ in facts if name == "worker.storage_failed"] == [
+        "worker.storage_failed"
     ] * 2
     assert facts[-1][0] == "worker.stopped"
 
@@ -380,14 +380,14 @@ def flow_of(clock, *, rate_per_s=None, worker_settings=None, note=ignore_event):
 
 
 def test_a_breaker_opens_after_failures_in_a_row_lets_one_probe_by_and_closes_on_an_answer():
-    from landed.effects.rules.answers import Ambiguous, NotExecuted, NotSent, RefusedByRecipient
+    from landed.effects.rules.answers import Ambiguous, NotExecuted, NotSent, RejectedByRecipient
 
     clock = workers.Turned()
     rate_limiter = flow_of(clock)
     for answer in (
         NotSent(),
         Ambiguous(),
-        RefusedByRecipient(),
+        RejectedByRecipient(),
         NotSent(),
         Ambiguous(),
         NotExecuted(),
@@ -409,16 +409,16 @@ def test_a_breaker_opens_after_failures_in_a_row_lets_one_probe_by_and_closes_on
     assert rate_limiter.room(8) == 0, "the pause grows"
     clock.turn(12)
     assert rate_limiter.take_some(1)
-    rate_limiter.answered(RefusedByRecipient())
+    rate_limiter.answered(RejectedByRecipient())
     assert rate_limiter.room(8) == 8
 
 
 def test_sends_and_resends_together_take_no_more_places_than_the_contract_has():
-    from landed.effects.rules.answers import RefusedByRecipient
+    from landed.effects.rules.answers import RejectedByRecipient
 
     rate_limiter = flow_of(workers.Turned())
     assert [rate_limiter.take_some(1) for _ in range(9)] == [True] * 8 + [False]
-    rate_limiter.answered(RefusedByRecipient())
+    rate_limiter.answered(RejectedByRecipient())
     assert rate_limiter.room(8) == 1
 
 
@@ -446,7 +446,7 @@ def test_questions_come_ever_more_slowly_up_to_a_cap(ledger_db):
     effect = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_db.on(conn), "k"))
     for questions, low, high in ((0, 500, 1_000), (3, 4_000, 8_000), (40, 50_000, 100_000)):
         delays = {
-            worker_context.question_us(structs.replace(effect, questions=questions))
+            worker_context.question_us(structs.replace(effect, lookup_count=questions))
             for _ in range(50)
         }
         assert low <= min(delays) <= max(delays) <= high
@@ -475,7 +475,7 @@ def forgetful(
         (
             forgetful(
                 RetentionLimits(),
-                replace(worker_lives.REPLAYS, series_max_s=2 * DAY_S),
+                replace(worker_lives.REPLAYS, retry_window_s=2 * DAY_S),
                 retry_s=DAY_S,
             ),
             ["acme forgets a key after 1.00 days, but attempts go on for 2.00 days"],

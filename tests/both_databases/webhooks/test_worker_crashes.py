@@ -76,7 +76,7 @@ async def test_without_a_key_a_killed_worker_never_makes_a_second_effect(
                 assert far.effects == 1
             else:
                 assert effect.state is EffectState.UNKNOWN
-                assert acme.reviews() == [("doubt", "warning")]
+                assert acme.reviews() == [("unknown_outcome", "warning")]
                 assert far.effects == acted
                 assert len(acme.attempts(effect_id)) == 1
             assert _broken(ledger_db) == []
@@ -93,7 +93,7 @@ async def test_without_a_key_a_killed_worker_never_makes_a_second_effect(
 async def test_a_worker_killed_while_it_asks_or_rescues_is_followed_by_one_that_asks_again(
     ledger_db, point, fault, left, state
 ):
-    contract = replace(worker_lives.SEALED, timeout_s=5.0)
+    contract = replace(worker_lives.TOMBSTONED, timeout_s=5.0)
     with fake_recipients(faults=deque([fault] if fault else [])) as far:
         async with workers.acme(ledger_db, far, contract=contract) as acme:
             effect_id = acme.ask("k1")
@@ -163,7 +163,7 @@ def test_work_that_ends_its_process_is_set_aside_and_the_rest_is_done_meanwhile(
         assert exits.count(DEATH) == QUICK.tries_max
         assert rest_done_after in (1, 2), "1: the rest was through before its process ended"
         (left,) = [row for row in made.outbox() if row.kind != "alert" and row.state != "done"]
-        assert (left.state, left.tries) == ("parked", QUICK.tries_max)
+        assert (left.state, left.attempts) == ("parked", QUICK.tries_max)
         assert left.last_error == schedule.ENDED_ITS_PROCESS
     with ledger_db.engine.connect() as conn:
         (note,) = conn.execute(select(reviews.c.note).where(reviews.c.state == "open")).scalars()
@@ -191,7 +191,7 @@ async def test_an_effect_that_ends_its_process_each_time_stays_unknown_and_is_le
             assert await acme.reconciler.run_once() == 0
             assert far.requests == seen
             assert acme.see(deadly).state is EffectState.UNKNOWN
-            assert acme.reviews() == [("doubt", "warning")]
+            assert acme.reviews() == [("unknown_outcome", "warning")]
 
 
 def handle(done, db: Session):

@@ -141,7 +141,7 @@ def test_a_name_that_is_not_for_the_user_is_refused_and_the_others_go_on(shop, d
     shop.ask("/rules", {"barred": [f"{name}2"]})
     tab = device().tab(name)
     tab.save("x", name=f"{name}2")
-    assert until(lambda: tab.status()["rejected"])[0]["code"] == "not-allowed"
+    assert until(lambda: tab.status()["rejected"])[0]["code"] == "not_allowed"
     tab.save("milk")
     until(lambda: shop.has(name) == ["milk"])
 
@@ -258,7 +258,7 @@ def test_a_page_saves_what_the_program_s_class_knows(shop, device, name):
     tab.page.evaluate(save, [stock, {"count": 12}])
     until(lambda: shop.ask("/stock", name=stock) == 12)
     tab.page.evaluate(save, [stock, {"count": "many"}])
-    assert until(lambda: tab.status()["rejected"])[0]["code"] == "bad-event"
+    assert until(lambda: tab.status()["rejected"])[0]["code"] == "invalid_event"
 
 
 def test_what_no_server_would_take_is_refused_before_it_is_saved(device, name):

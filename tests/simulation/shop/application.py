@@ -135,7 +135,7 @@ class Shop:
             async def find(api: ApiClient, id: str, version: int) -> Found | NotFound:
                 return await _look_up(api)
 
-        if provider.contract.seal is not None:
+        if provider.contract.tombstone is not None:
 
             @send.tombstone
             async def forbid(api: ApiClient, id: str, version: int) -> Found | Tombstoned:

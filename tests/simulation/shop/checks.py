@@ -105,7 +105,7 @@ def what_is_recorded_happened(seen: Observations, conn: Connection) -> Iterator[
         if row.state == EffectState.CONFIRMED and not has_acted:
             yield f"{told}, and never acted"
         elif (
-            row.state in (EffectState.REFUSED, EffectState.FENCED, EffectState.CANCELLED)
+            row.state in (EffectState.REJECTED, EffectState.FENCED, EffectState.CANCELLED)
             and has_acted
         ):
             if not row.is_contradicted:
@@ -149,8 +149,8 @@ def what_is_called_absent_never_acts(seen: Observations, conn: Connection) -> It
         .join(reconciliations, reconciliations.c.effect_id == effects.c.effect_id)
         .where(
             reconciliations.c.finality.in_(final),
-            reconciliations.c.decision != "nothing changes",
-            attempts.c.begun_at <= reconciliations.c.asked_at,
+            reconciliations.c.decision != "no_change",
+            attempts.c.started_at <= reconciliations.c.checked_at,
         )
     )
     for row in rows:
@@ -162,12 +162,12 @@ def what_is_called_absent_never_acts(seen: Observations, conn: Connection) -> It
 
 
 def what_is_sealed_never_acts(seen: Observations, conn: Connection) -> Iterator[str]:
-    """After the answer "sealed" the recipient never acts for that key."""
+    """After the answer "tombstoned" the recipient never acts for that key."""
     acted = {one.key for one in seen.acted}
     rows = conn.execute(
         select(effects.c.effect_key, effects.c.idempotency_key)
         .join(reconciliations, reconciliations.c.effect_id == effects.c.effect_id)
-        .where(reconciliations.c.answer == "sealed")
+        .where(reconciliations.c.result == "tombstoned")
     )
     for row in rows:
         if str(row.idempotency_key) in acted:

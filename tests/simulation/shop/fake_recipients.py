@@ -16,7 +16,6 @@ import httpx
 
 from landed.effects.rules.contract import (
     Ambiguity,
-    Answers,
     Contract,
     Expiry,
     Fence,
@@ -24,7 +23,8 @@ from landed.effects.rules.contract import (
     Lookup,
     PayloadEquality,
     SameKey,
-    Seal,
+    StatusMap,
+    Tombstone,
 )
 from landed.effects.rules.headers import parse_expires, parse_fence
 from landed.effects.rules.states import Finality
@@ -41,7 +41,7 @@ _SLOW: Final = 0.85
 _SLACK_S: Final = 30.0
 """A request that arrives so long after its attempt's deadline still counts as sent in time. It is half of
 the margin between the last resend and the moment at which the bank forgets the key."""
-_ANSWERS: Final = Answers(
+_ANSWERS: Final = StatusMap(
     success=("200",),
     is_success_durable=True,
     not_executed=("503",),
@@ -59,11 +59,11 @@ def bank_contract(terms: RecipientTerms) -> Contract:
             payload_equality=PayloadEquality.REJECTED,
             retention_s=terms.retention_s,
         ),
-        answers=_ANSWERS,
+        statuses=_ANSWERS,
         lookup=Lookup(lag_s=terms.lag_s) if terms.is_bank_asked else None,
         fence=Fence(is_key_consulted_first=True, retention_s=CONTROL_S),
         timeout_s=5.0,
-        series_max_s=terms.retention_s / 2,
+        retry_window_s=terms.retention_s / 2,
     )
 
 
@@ -72,7 +72,7 @@ def post_contract(terms: RecipientTerms) -> Contract:
     is_expiry = terms.absence is Finality.EXPIRY
     return Contract(
         source="the post of this run",
-        answers=_ANSWERS,
+        statuses=_ANSWERS,
         lookup=Lookup(
             lag_s=terms.lag_s,
             absence=terms.absence,
@@ -85,8 +85,8 @@ def post_contract(terms: RecipientTerms) -> Contract:
 
 PAGER: Final = Contract(
     source="the pager of this run",
-    answers=_ANSWERS,
-    ambiguity=Ambiguity.HUMAN,
+    statuses=_ANSWERS,
+    ambiguity=Ambiguity.MANUAL,
     ambiguity_reason="nobody but the person paged can tell",
     timeout_s=5.0,
 )
@@ -94,8 +94,8 @@ PAGER: Final = Contract(
 OFFICE: Final = Contract(
     source="the office of this run",
     key=Key(),
-    answers=_ANSWERS,
-    seal=Seal(retention_s=CONTROL_S),
+    statuses=_ANSWERS,
+    tombstone=Tombstone(retention_s=CONTROL_S),
     timeout_s=5.0,
 )
 """Enters each request into its register, compares no versions, and can seal a key for ever."""

@@ -86,7 +86,7 @@ _EFFECTS: Final = select(
 _ATTEMPTS: Final = select(
     attempts.c.effect_id,
     attempts.c.attempt_no,
-    attempts.c.begun_at,
+    attempts.c.started_at,
     attempts.c.ended_at,
     attempts.c.outcome,
     attempts.c.late_outcome,
@@ -95,7 +95,7 @@ _QUESTIONS: Final = select(
     reconciliations.c.reconciliation_id,
     reconciliations.c.effect_id,
     reconciliations.c.method,
-    reconciliations.c.answer,
+    reconciliations.c.result,
     reconciliations.c.finality,
     reconciliations.c.decision,
 )
@@ -107,8 +107,8 @@ def _what_is_written_stays(before: _Snapshot, now: _Snapshot, _now_us: int) -> I
     always = {
         "receipts": ("identity_digest", "fingerprint", "received_at"),
         "effects": ("fingerprint", "idempotency_key", "contract_digest", "version"),
-        "attempts": ("begun_at",),
-        "questions": ("effect_id", "method", "answer", "finality", "decision"),
+        "attempts": ("started_at",),
+        "questions": ("effect_id", "method", "result", "finality", "decision"),
     }
     once = {
         "receipts": ("settled_at",),
@@ -182,7 +182,7 @@ def _nothing_is_erased_too_early(before: _Snapshot, now: _Snapshot, now_us: int)
                 yield f"{what} was erased to level {row.erased_level} before its retention period was over"
 
 
-_NOTHING: Final = "nothing changes"
+_NOTHING: Final = "no_change"
 _stays: Final = ("what_is_written_stays", _what_is_written_stays)
 _doubt_ends_by_evidence: Final = ("doubt_ends_only_by_evidence", _doubt_ends_only_by_evidence)
 _forgets_late: Final = (

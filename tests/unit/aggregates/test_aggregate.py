@@ -299,9 +299,9 @@ async def test_an_old_response_is_erased_and_its_key_never_executes_again():
     assert await store.purge_responses(int(now_ms) + 1_000) == 2
     assert await store.purge_responses(int(now_ms) + 1_000) == 0
     for process in (store, AggregateStore("shop", log)):
-        with pytest.raises(Rejected, match="answer-erased"):
+        with pytest.raises(Rejected, match="response_expired"):
             await take(process, "1", 5)
-        with pytest.raises(Rejected, match="key-reused"):
+        with pytest.raises(Rejected, match="idempotency_key_reused"):
             await take(process, "1", 6)
         assert (await take(process, "2", 5)).is_replayed
         assert (await process.get(Card, "x")).cents == 490

@@ -163,7 +163,7 @@ def test_who_has_not_seen_the_newest_version_changes_nothing(landed):
 
     seen = landed.run_sync(add, key="1", card="x", cents=5)
     landed.run_sync(add, key="2", card="x", cents=1, expect_version=seen.version)
-    with pytest.raises(Rejected, match="changed") as refused:
+    with pytest.raises(Rejected, match="version_conflict") as refused:
         landed.run_sync(add, key="3", card="x", cents=1, expect_version=seen.version)
     assert refused.value.facts == {"version": 2}
     assert landed.get_sync(Card, "x").cents == 6
@@ -256,7 +256,7 @@ def test_a_server_purges_old_responses_automatically():
                 await shop.run(add, key="1", card="x")
 
     shop.run_sync(add, key="1", card="x")
-    with pytest.raises(Rejected, match="answer-erased"):
+    with pytest.raises(Rejected, match="response_expired"):
         asyncio.run(serve())
     assert shop.get_sync(Card, "x").cents == 1
     asyncio.run(shop.close())

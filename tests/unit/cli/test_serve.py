@@ -273,7 +273,7 @@ async def test_a_certificate_is_renewed_although_the_callers_make_no_sense(tmp_p
     async with asyncio.timeout(60):
         await loaded.wait()
     following.cancel()
-    assert notes[0] == "server.files_refused"
+    assert notes[0] == "server.files_rejected"
 
 
 def test_callers_with_certificates_need_an_authority_when_the_server_starts(tmp_path, capsys):

@@ -414,7 +414,7 @@ async def _find_owners(
             )
             if isinstance(owner, OwnEvent):
                 call.note(
-                    "loop.asked_owner",
+                    "loop.owner_checked",
                     {"event_id": call.event_id, "owner": StepResult.OWN_EVENT.value},
                 )
                 call.committed_at = {**call.committed_at, index: owner.version}
@@ -425,7 +425,7 @@ async def _find_owners(
     except LandedError as error:
         return read_failed(call, error)
     result = StepResult.OTHER_REQUEST if is_sibling else StepResult.UNWRITTEN
-    call.note("loop.asked_owner", {"event_id": call.event_id, "owner": result.value})
+    call.note("loop.owner_checked", {"event_id": call.event_id, "owner": result.value})
     return result
 
 

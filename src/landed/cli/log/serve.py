@@ -425,7 +425,7 @@ async def _watch_files(
             try:
                 take()
             except ConfigurationError as error:
-                note("server.files_refused", {"error": str(error)})
+                note("server.files_rejected", {"error": str(error)})
             else:
                 note("server.files_reloaded", {"files": len(files)})
 

@@ -23,8 +23,8 @@ def gaps_of(opened_database: OpenedDatabase, id: UUID) -> list[dict[str, Any]]:
     rows = opened_database.read(
         lambda conn: conn.execute(
             select(gap_reports.c.phase, gap_reports.c.report)
-            .where(gap_reports.c.run_id == id)
-            .order_by(gap_reports.c.made_at)
+            .where(gap_reports.c.replay_id == id)
+            .order_by(gap_reports.c.created_at)
         ).all()
     )
     return [{"phase": row.phase, **json.loads(row.report)} for row in rows]
@@ -34,7 +34,7 @@ def measure(opened_database: OpenedDatabase, row: RowMapping, phase: str) -> Non
     """Measure the gap once per phase; without a manifest the report says that it was not measured."""
     from landed.webhooks.records import gaps
 
-    if any(gap["phase"] == phase for gap in gaps_of(opened_database, row["run_id"])):
+    if any(gap["phase"] == phase for gap in gaps_of(opened_database, row["replay_id"])):
         return
     selection = json.loads(row["plan"])["selection"]
     path = selection["manifest"]
@@ -45,7 +45,7 @@ def measure(opened_database: OpenedDatabase, row: RowMapping, phase: str) -> Non
             namespace=row["namespace"],
             manifest=manifest,
             phase=phase,
-            run_id=row["run_id"],
+            replay_id=row["replay_id"],
         )
     )
 

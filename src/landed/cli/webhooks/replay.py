@@ -132,14 +132,14 @@ def create(
             raise ConfigurationError("--dry-run is for events from a file, or --kind again")
         _load_secrets(db)
         return _dry_run(db, plan, DeliveryFile(source))
-    run_id = db.act(runs.create, plan, by=actor_of(by), why=why)
+    replay_id = db.act(runs.create, plan, by=actor_of(by), why=why)
     digest = plan.digest().hex()
     return Answer(
-        {"run_id": run_id, "state": "draft", "plan_digest": digest},
+        {"replay_id": replay_id, "state": "draft", "plan_digest": digest},
         [
-            f"replay {run_id} is a draft",
+            f"replay {replay_id} is a draft",
             f"plan {digest}",
-            f"approve it with: landed replay approve {run_id} --plan {digest}",
+            f"approve it with: landed replay approve {replay_id} --plan {digest}",
         ],
     )
 
@@ -179,7 +179,7 @@ def approve(
     is_file = db.read(lambda conn: runs.load(conn, id))["kind"] == RunKind.BACKFILL.value
     where = f"start it where its file is: landed replay start {id} --app MODULE:APP"
     line = f"replay {id} is approved; {where if is_file else 'a worker carries it out'}"
-    return Answer({"run_id": id, "state": "approved"}, [line])
+    return Answer({"replay_id": id, "state": "approved"}, [line])
 
 
 @command(replay)
@@ -225,7 +225,7 @@ def pause(
     paused = db.act(runs.pause, id, because=f"{actor_of(by)}: {why}")
     state = db.read(lambda conn: runs.load(conn, id))["state"]
     line = f"replay {id} is paused" if paused else f"replay {id} was not running: it is {state}"
-    return Answer({"run_id": id, "state": state}, [line])
+    return Answer({"replay_id": id, "state": state}, [line])
 
 
 @command(replay)
@@ -246,7 +246,7 @@ def report(
         return _report(db, id)
     rows = db.read(runs.all_runs)
     lines = [
-        f"{row['run_id']}  {when(row['created_at'])}  {row['state']}  {row['kind']} "
+        f"{row['replay_id']}  {when(row['created_at'])}  {row['state']}  {row['kind']} "
         f"{row['namespace']}  {row['label']}"
         for row in rows
     ]
@@ -290,7 +290,7 @@ def _report(db: OpenedDatabase, id: UUID) -> Answer:
 
     row = db.read(lambda conn: runs.load(conn, id))
     gaps = gaps_of(db, id)
-    because = f": {row['paused_because']}" if row["paused_because"] else ""
+    because = f": {row['pause_reason']}" if row["pause_reason"] else ""
     counts = "  ".join(f"{row[name]} {name}" for name in _COUNTERS)
     lines = [
         f"replay {id} is {row['state']}{because}",

@@ -13,7 +13,7 @@ from landed.effects.database.payload_type import Payload, PayloadText
 from landed.effects.database.schema import SCHEMA
 from landed.shared.payload_keys import MARK, TEXT_MARK
 
-_REFUSE = f"""CREATE OR REPLACE FUNCTION {SCHEMA}.landed_refuse() RETURNS trigger LANGUAGE plpgsql AS $$
+_REFUSE = f"""CREATE OR REPLACE FUNCTION {SCHEMA}.landed_reject() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN RAISE EXCEPTION '%%', TG_ARGV[0] USING ERRCODE = 'integrity_constraint_violation'; END
 $$"""
 
@@ -30,7 +30,7 @@ def store(table: Table, settings: str) -> None:
 
 def keep_rows(table: Table) -> None:
     """Never delete a row."""
-    _refuse(table, "stays", "DELETE", "", "rows are never deleted")
+    _refuse(table, "no_delete", "DELETE", "", "rows are never deleted")
 
 
 def keep_columns(
@@ -57,7 +57,7 @@ def keep_columns(
     ]
     _refuse(
         table,
-        "stands",
+        "immutable",
         f"UPDATE OF {', '.join([*columns, *erasable, *blankable])}",
         f"WHEN ({' OR '.join(changed)})",
         "what was recorded stands; a payload may only be erased",
@@ -77,14 +77,14 @@ def _unless_protected(table: Table, name: str) -> str:
 def keep_whole_rows(table: Table) -> None:
     """Never change or delete a row."""
     keep_rows(table)
-    _refuse(table, "stands", "UPDATE", "", "what was recorded stands")
+    _refuse(table, "immutable", "UPDATE", "", "what was recorded stands")
 
 
 def _refuse(table: Table, name: str, act: str, condition: str, reason: str) -> None:
     begin = f"CREATE TRIGGER {table.name}_{name} BEFORE {act} ON %(fullname)s FOR EACH ROW"
     message = f"'{table.name}: {reason}'"
     on_sqlite = f"{begin} {condition} BEGIN SELECT RAISE(ABORT, {message}); END"
-    on_postgres = f"{begin} {condition} EXECUTE FUNCTION {SCHEMA}.landed_refuse({message})"
+    on_postgres = f"{begin} {condition} EXECUTE FUNCTION {SCHEMA}.landed_reject({message})"
     _with(table, "after_create", "sqlite", _spelled(on_sqlite, "IS NOT", f"x'{MARK.hex()}'"))
     on_postgres = _spelled(on_postgres, "IS DISTINCT FROM", f"'\\x{MARK.hex()}'::bytea")
     _with(table, "after_create", "postgresql", on_postgres)

@@ -19,7 +19,7 @@ BEAT_US: Final = 60_000_000
 
 def ingest_us() -> ColumnElement[int]:
     """The ingest clock, microseconds, as an SQL expression."""
-    ticked = select(ingest_clock.c.ticked_us).where(ingest_clock.c.id == 1).scalar_subquery()
+    ticked = select(ingest_clock.c.elapsed_us).where(ingest_clock.c.id == 1).scalar_subquery()
     return func.coalesce(ticked, 0)
 
 
@@ -29,16 +29,16 @@ def beat(db: AppConnection, *, apart_max_us: int = BEAT_US) -> None:
     A longer silence than ``apart_max_us`` counts as downtime, and downtime ages nothing.
     """
     at = db.now
-    statement = insert_into(db.conn, ingest_clock).values(id=1, ticked_us=0, beat_at=at)
-    passed = statement.excluded.beat_at - ingest_clock.c.beat_at
+    statement = insert_into(db.conn, ingest_clock).values(id=1, elapsed_us=0, heartbeat_at=at)
+    passed = statement.excluded.heartbeat_at - ingest_clock.c.heartbeat_at
     db.conn.execute(
         statement.on_conflict_do_update(
             index_elements=["id"],
             set_={
-                "ticked_us": ingest_clock.c.ticked_us
+                "elapsed_us": ingest_clock.c.elapsed_us
                 + case((and_(passed > 0, passed <= apart_max_us), passed), else_=0),
-                "beat_at": case(
-                    (passed > 0, statement.excluded.beat_at), else_=ingest_clock.c.beat_at
+                "heartbeat_at": case(
+                    (passed > 0, statement.excluded.heartbeat_at), else_=ingest_clock.c.heartbeat_at
                 ),
             },
         )

@@ -38,7 +38,7 @@ def resume(db: AppConnection) -> int:
         db.conn.execute(select(func.max(column))).scalar()
         for column in (receipts.c.receipt_id, outbox.c.outbox_id, effects.c.effect_id)
     ]
-    beat_us = db.conn.execute(select(func.max(ingest_clock.c.beat_at))).scalar() or 0
+    beat_us = db.conn.execute(select(func.max(ingest_clock.c.heartbeat_at))).scalar() or 0
     stored_us = max([_marked(db.conn), beat_us, *(_us_of(id) for id in newest if id is not None)])
     return db.context.not_below(stored_us)
 

@@ -144,7 +144,7 @@ class Publisher:
         claimed = []
         for claim in claims:
             row = rows.get(claim.subject_id)
-            if row is not None and claim.lost and row.tries >= self._crashes_max:
+            if row is not None and claim.expired_leases and row.attempts >= self._crashes_max:
                 self._park(db, row, schedule.ENDED_ITS_PROCESS)
             elif row is not None and isinstance(row.body, UnreadablePayload):
                 wait_for_key(db, claim, row.body.why)
@@ -197,8 +197,12 @@ class Publisher:
             self._note("publish.unrecorded", {"queue": self.queue, "why": str(e)})
         for one in sent:
             self._note(
-                "publish.handed",
-                {"queue": self.queue, "outcome": type(one.handed).__name__, "tries": one.row.tries},
+                "publish.attempted",
+                {
+                    "queue": self.queue,
+                    "outcome": type(one.handed).__name__,
+                    "attempts": one.row.attempts,
+                },
             )
             if isinstance(one.handed, NotDelivered) and one.handed.retry_after_s is not None:
                 until_ms = self._database.monotonic_ms() + one.handed.retry_after_s * 1000
@@ -219,11 +223,11 @@ class Publisher:
                 case Delivered():
                     pass
                 case NotDelivered(error=error, retry_after_s=wait_s):
-                    if row.tries + 1 >= self._settings.tries_max:
+                    if row.attempts + 1 >= self._settings.tries_max:
                         self._park(db, row, error)
                         continue
                     outbox.note_failure(db.conn, row.outbox_id, error)
-                    schedule.rearm(db, claim, delay_us=self._delay_us(row.tries, wait_s))
+                    schedule.rearm(db, claim, delay_us=self._delay_us(row.attempts, wait_s))
                 case Undeliverable(error=error):
                     self._park(db, row, error)
                 case Gone(error=error):

@@ -195,11 +195,11 @@ def note_failure(note: EventCallback, name: str, error: BaseException) -> None:
     An error that is not ours is named by its class and its line: its text may hold a payload.
     """
     if isinstance(error, StorageError):
-        note("agent.storage_failed", {"agent": name, "detail": str(error)[:500]})
+        note("worker.storage_failed", {"agent": name, "detail": str(error)[:500]})
         return
     frames = traceback.extract_tb(error.__traceback__)
     line = f"{frames[-1].filename}:{frames[-1].lineno}" if frames else ""
-    note("agent.failed", {"agent": name, "error": type(error).__name__, "at": line})
+    note("worker.loop_failed", {"agent": name, "error": type(error).__name__, "at": line})
 
 
 class QueueAgent(ABC, Generic[W]):
@@ -279,7 +279,7 @@ class QueueAgent(ABC, Generic[W]):
                 task.cancel()
             await asyncio.gather(*left, return_exceptions=True)
             if left:
-                self._note("agent.left_open", {"agent": self.name, "count": len(left)})
+                self._note("worker.loop_left_open", {"agent": self.name, "count": len(left)})
 
     def _free_beside(self, running: set[asyncio.Future[None]]) -> int:
         """How many slots may be filled beside what is at work."""

@@ -62,9 +62,9 @@ class OutboxRow(Struct, frozen=True, gc=False):
     created_at: int
     origin: str
     state: str
-    tries: int
+    attempts: int
     last_error: str | None
-    failed_in: str | None
+    error_location: str | None
     proof: str | None
     not_before: int | None
 
@@ -318,21 +318,27 @@ def mark_handed_on(db: AppConnection, proofs: Mapping[UUID, str]) -> int:
 
 
 def note_failure(
-    conn: Connection, outbox_id: UUID, error: str, *, where: str | None = None, tries: int = 1
+    conn: Connection, outbox_id: UUID, error: str, *, where: str | None = None, attempts: int = 1
 ) -> None:
-    """Note why a row stays queued, and where in the program that arose; ``tries`` is 0 if nothing was tried."""
+    """Note why a row stays queued, and where in the program that arose; ``attempts`` is 0 if nothing was tried."""
     conn.execute(
         update(outbox)
         .where(outbox.c.outbox_id == outbox_id, outbox.c.state == "queued")
-        .values(tries=outbox.c.tries + tries, last_error=storable(error[:1000]), failed_in=where)
+        .values(
+            attempts=outbox.c.attempts + attempts,
+            last_error=storable(error[:1000]),
+            error_location=where,
+        )
     )
 
 
 def count_lost(conn: Connection, claims: Sequence[schedule.Claim]) -> None:
     """Count claims that never came back as tries: each may have ended its process."""
-    lost = [claim for claim in claims if claim.lost]
+    lost = [claim for claim in claims if claim.expired_leases]
     for claim in lost:
-        note_failure(conn, claim.subject_id, schedule.ENDED_ITS_PROCESS, tries=claim.lost)
+        note_failure(
+            conn, claim.subject_id, schedule.ENDED_ITS_PROCESS, attempts=claim.expired_leases
+        )
     if lost:
         schedule.forget_lost(conn, lost)
 
@@ -355,7 +361,7 @@ def park(
     parked = db.conn.execute(
         update(outbox)
         .where(outbox.c.outbox_id == outbox_id, outbox.c.state == "queued")
-        .values(state="parked", last_error=storable(error[:1000]), failed_in=where)
+        .values(state="parked", last_error=storable(error[:1000]), error_location=where)
     )
     if parked.rowcount != 1:
         return False
@@ -414,7 +420,7 @@ _RETRY: Final = Prepared(
     lambda shape: (
         update(outbox)
         .where(shape.among(outbox.c.outbox_id, "ids"), _OPEN)
-        .values(state="queued", tries=0)
+        .values(state="queued", attempts=0)
         .returning(outbox.c.outbox_id, outbox.c.kind, outbox.c.destination, outbox.c.order_key)
     )
 )

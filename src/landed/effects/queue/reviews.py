@@ -68,7 +68,7 @@ def open_review(db: AppConnection, review: Review) -> bool:
         close_subjects(db, [id], note=storable(why), but=review.kind)
     at = db.now
     statement = insert_into(db.conn, reviews).values(
-        review_id=db.new_id(),
+        incident_id=db.new_id(),
         kind=review.kind,
         subject_kind=review.subject_kind,
         subject_id=review.subject_id,
@@ -87,8 +87,8 @@ def open_review(db: AppConnection, review: Review) -> bool:
                 "note": statement.excluded.note,
                 "cause": statement.excluded.cause,
             },
-            where=reviews.c.state == "again",
-        ).returning(reviews.c.review_id)
+            where=reviews.c.state == "retrying",
+        ).returning(reviews.c.incident_id)
     ).first()
     if opened is None:
         return False
@@ -100,7 +100,7 @@ def open_review(db: AppConnection, review: Review) -> bool:
 def is_open(conn: Connection, *, kind: str, subject_id: str) -> bool:
     """Whether a person is asked about this already."""
     found = conn.execute(
-        select(reviews.c.review_id).where(
+        select(reviews.c.incident_id).where(
             IS_OPEN, reviews.c.kind == kind, reviews.c.subject_id == subject_id
         )
     )
@@ -113,7 +113,7 @@ def work_again(conn: Connection, subject_ids: Collection[UUID], decision_id: UUI
         conn.execute(
             update(reviews)
             .where(IS_OPEN, reviews.c.subject_id.in_(page))
-            .values(state="again", decision_id=decision_id)
+            .values(state="retrying", decision_id=decision_id)
         )
 
 
@@ -130,7 +130,7 @@ def hand_over(conn: Connection, subject_id: UUID, to: UUID, decision_id: UUID) -
     conn.execute(
         update(reviews)
         .where(IS_OPEN, reviews.c.subject_id == str(subject_id))
-        .values(subject_id=str(to), state="again", decision_id=decision_id)
+        .values(subject_id=str(to), state="retrying", decision_id=decision_id)
     )
 
 
@@ -169,7 +169,7 @@ def close_subjects(
                 state="closed",
                 closed_by=by or "the program",
                 closed_at=db.now,
-                closing_note=note or "it is over",
+                resolution_note=note or "it is over",
             )
         ).rowcount
         for page in _pages(subject_ids)

@@ -41,7 +41,7 @@ LEASE_US: Final = 30_000_000
 ENDED_ITS_PROCESS: Final = "the process that worked on it ended without a word"
 LOST_MAX: Final = 10
 """Claims in a row that may never come back before a person is asked."""
-_LOST: Final = schedule.c.lost + case((schedule.c.lease_token.is_(None), 0), else_=1)
+_LOST: Final = schedule.c.expired_leases + case((schedule.c.lease_token.is_(None), 0), else_=1)
 """Lost claims, with the open one: it is claimed again only once its holder is gone."""
 
 
@@ -65,7 +65,7 @@ class Claim(Struct, frozen=True, gc=False):
     subject_id: UUID
     claims: int
     token: UUID
-    lost: int = 0
+    expired_leases: int = 0
     """How many claims in a row never came back: each may have ended its process."""
 
 
@@ -135,17 +135,17 @@ def claim(
     )
     rows: list[Any] = sorted(claimed.all(), key=itemgetter(0))
     claims = [
-        Claim(work_id, queue, kind, subject_id, count, token, lost)
-        for _, work_id, kind, subject_id, count, lost in rows
+        Claim(work_id, queue, kind, subject_id, count, token, expired_leases)
+        for _, work_id, kind, subject_id, count, expired_leases in rows
     ]
     return _kept_apart(db.conn, claims, is_idle=is_idle)
 
 
 def _kept_apart(conn: Connection, claims: list[Claim], *, is_idle: bool) -> list[Claim]:
     """Keep what may be worked on together; the rest is free again, and as suspect as before."""
-    if not any(claim.lost for claim in claims):
+    if not any(claim.expired_leases for claim in claims):
         return claims
-    kept = list(takewhile(lambda claim: not claim.lost, claims))
+    kept = list(takewhile(lambda claim: not claim.expired_leases, claims))
     if not kept and is_idle:
         kept = claims[:1]
     release(conn, claims[len(kept) :])
@@ -215,7 +215,7 @@ def _claiming(shape: StatementParts, *conditions: ColumnElement[bool]) -> Update
             lease_token=shape["token"],
             lease_until=shape.at + shape["lease_us"],
             claims=schedule.c.claims + 1,
-            lost=_LOST,
+            expired_leases=_LOST,
         )
         .returning(
             schedule.c.ready_at,
@@ -223,7 +223,7 @@ def _claiming(shape: StatementParts, *conditions: ColumnElement[bool]) -> Update
             schedule.c.kind,
             schedule.c.subject_id,
             schedule.c.claims,
-            schedule.c.lost,
+            schedule.c.expired_leases,
         )
     )
 
@@ -284,7 +284,9 @@ _FREE: Final = Prepared(
         .values(lease_owner=None, lease_token=None, lease_until=None)
     )
 )
-_COUNTED: Final = Prepared(lambda shape: update(schedule).where(_are_ours(shape)).values(lost=0))
+_COUNTED: Final = Prepared(
+    lambda shape: update(schedule).where(_are_ours(shape)).values(expired_leases=0)
+)
 _RENEW: Final = Prepared(
     lambda shape: (
         update(schedule).where(_are_ours(shape)).values(lease_until=shape.at + shape["lease_us"])
@@ -332,7 +334,7 @@ def rearm(
         .values(
             queue=claim.queue if queue is None else queue,
             ready_at=None if delay_us is None else at + delay_us,
-            lost=schedule.c.lost if is_untouched else 0,
+            expired_leases=schedule.c.expired_leases if is_untouched else 0,
             lease_owner=None,
             lease_token=None,
             lease_until=None,
@@ -365,7 +367,7 @@ def move(
     ``has_ended_process`` counts a claim that never came back; False forgets those before, None does not.
     """
     at = db.now
-    lost = {None: schedule.c.lost, True: _LOST, False: 0}[has_ended_process]
+    expired_leases = {None: schedule.c.expired_leases, True: _LOST, False: 0}[has_ended_process]
     values = {
         "queue": queue,
         "ready_at": None if delay_us is None else at + delay_us,
@@ -376,7 +378,7 @@ def move(
     updated = db.conn.execute(
         update(schedule)
         .where(schedule.c.kind == kind, schedule.c.subject_id == subject_id)
-        .values(lost=lost, **values)
+        .values(expired_leases=expired_leases, **values)
     )
     if updated.rowcount == 0:
         db.conn.execute(

@@ -16,7 +16,7 @@ _LATER_US: Final = 60_000_000
 def wait_for_key(db: AppConnection, claim: schedule.Claim, why: str) -> None:
     """Put claimed work off; it goes on by itself once the program has the key."""
     if claim.kind == outbox.OUTBOX:
-        outbox.note_failure(db.conn, claim.subject_id, why, tries=0)
+        outbox.note_failure(db.conn, claim.subject_id, why, attempts=0)
     schedule.rearm(db, claim, delay_us=_LATER_US)
     reviews.open_review(
         db,

@@ -60,13 +60,13 @@ def proof_of(conn: Connection, effect: EffectView, types: tuple[str, ...]) -> Pr
         types: of the events that prove an effect of its type (``Contract.evidence_of``): a charge and a
             refund of one order may have the same correlation values.
     """
-    if not types or effect.first_begun_at is None:
+    if not types or effect.first_started_at is None:
         return None
     is_shared = conn.execute(_SHARING, _identity(effect)).first() is not None
     wanted: Mapping[str, str] = {} if is_shared else json.loads(effect.correlation or "{}")
     # The database looks for the values, so that of many events only a few are read here.
     sought = [str(effect.idempotency_key), *list(wanted.values())[:1]]
-    held = _held(effect.recipient, types, effect.first_begun_at)
+    held = _held(effect.recipient, types, effect.first_started_at)
     is_plain = all(map(_PLAIN.fullmatch, sought))
     if is_plain:
         found = [_contains(conn, text) for text in sought]
@@ -153,7 +153,7 @@ _SHARING: Final = select(effects.c.effect_id).where(
     effects.c.correlation == bindparam("correlation"),
     effects.c.correlation != literal_column("'{}'"),  # as its index has it
     effects.c.effect_id != bindparam("effect_id"),
-    effects.c.first_begun_at.is_not(None),
+    effects.c.first_started_at.is_not(None),
 )
 
 

@@ -106,7 +106,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         taken = await self._worker_context.transact(
             lambda db: self._claim(db, limit), is_durable=False
         )
-        self.is_alone = any(claimed.claim.lost for claimed in taken)
+        self.is_alone = any(claimed.claim.expired_leases for claimed in taken)
         return taken
 
     def _wake_proven(self, db: AppConnection) -> None:
@@ -128,13 +128,13 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             )
             return
         contract = doubt.contract
-        if claimed.claim.lost >= schedule.LOST_MAX:
+        if claimed.claim.expired_leases >= schedule.LOST_MAX:
             await self._worker_context.transact(lambda db: self._set_aside(db, claimed, doubt))
             return
         if doubt.is_overtaken:
             await self._seal(doubt, is_cancelling=False)
             return
-        if doubt.effect.is_cancel_requested and contract.seal is not None:
+        if doubt.effect.is_cancel_requested and contract.tombstone is not None:
             await self._seal(doubt, is_cancelling=True)
             return
         has_asked = contract.lookup is not None and doubt.effect_type.has_lookup
@@ -142,7 +142,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             return
         if self._may_resend(doubt) and await self._has_resent(claimed, doubt):
             return
-        if doubt.is_newer_waiting and contract.seal is not None and contract.fence is None:
+        if doubt.is_newer_waiting and contract.tombstone is not None and contract.fence is None:
             await self._seal(doubt, is_cancelling=False)
             return
         await self._worker_context.transact(
@@ -326,7 +326,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             )
 
         asked = await shielded(worker_context.transact(_work))
-        self._note_asked(doubt, Method.SEAL, type(answer).__name__, asked)
+        self._note_asked(doubt, Method.TOMBSTONE, type(answer).__name__, asked)
 
     async def _sealed(self, doubt: OpenDoubt) -> SealAnswer:
         return await self._call(doubt.effect_type.run_tombstone, doubt)
@@ -338,7 +338,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         settle.ask_person(
             db,
             doubt.effect,
-            why=f"{schedule.ENDED_ITS_PROCESS}, {claimed.claim.lost} times in a row",
+            why=f"{schedule.ENDED_ITS_PROCESS}, {claimed.claim.expired_leases} times in a row",
         )
         schedule.rearm(db, claimed.claim, delay_us=None)
 
@@ -373,7 +373,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         later_us: int | None = _RECHECK_US
         if doubt.contract.evidence_of(effect.effect_type):
             later_us = worker_context.worker_settings.question_max_us
-        elif doubt.contract.seal is not None:
+        elif doubt.contract.tombstone is not None:
             later_us = None  # a newer effect wakes it, for its tombstone
         schedule.rearm(db, claimed.claim, delay_us=later_us)
 
@@ -381,7 +381,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         self, doubt: OpenDoubt, method: Method, answer: str, asked: reconcile.QuestionResult
     ) -> None:
         self._worker_context.note(
-            "effect.asked",
+            "effect.checked",
             {
                 "effect_id": str(doubt.effect.effect_id),
                 "recipient": doubt.effect.recipient,

@@ -54,5 +54,5 @@ class Rescuer:
         is_rescued = await worker_context.transact(_work)
         worker_context.crash_point("crash-25")
         if is_rescued:
-            worker_context.note("attempt.rescued", {"effect_id": str(effect_id)})
+            worker_context.note("attempt.recovered", {"effect_id": str(effect_id)})
         return is_rescued

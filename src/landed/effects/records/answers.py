@@ -16,7 +16,7 @@ from landed.effects.rules.answers import (
     KeyConflict,
     NotExecuted,
     NotSent,
-    RefusedByRecipient,
+    RejectedByRecipient,
     Success,
 )
 
@@ -61,8 +61,8 @@ def outcome_of(answer: AttemptAnswer) -> str:
             return "success"
         case Accepted():
             return "accepted"
-        case RefusedByRecipient():
-            return "refused"
+        case RejectedByRecipient():
+            return "rejected"
         case Fenced():
             return "fenced"
         case NotExecuted():
@@ -83,7 +83,7 @@ def evidence_of(db: AppConnection, answer: AttemptAnswer) -> dict[str, object]:
     """The columns of evidence; None where the answer has none."""
     result = getattr(answer, "result", None)
     return {
-        "answer_code": getattr(answer, "code", "") or None,
-        "answer_digest": None if result is None else db.context.content_digest(result),
+        "response_code": getattr(answer, "code", "") or None,
+        "response_digest": None if result is None else db.context.content_digest(result),
         "error": getattr(answer, "detail", "")[:500] or None,
     }

@@ -70,8 +70,8 @@ class _Opened(Struct, frozen=True):
 
     effect_id: UUID
     attempt_no: int
-    first_begun_at: int
-    last_begun_at: int
+    first_started_at: int
+    last_started_at: int
     key_known_since: int
     send_deadline: int
 
@@ -118,7 +118,7 @@ def begin_all(
             {
                 "effect_id": effect_id,
                 "attempt_no": row.attempt_no,
-                "begun_at": row.last_begun_at,
+                "started_at": row.last_started_at,
                 "worker": worker,
             }
             for effect_id, row in opened.items()
@@ -135,8 +135,8 @@ def begin_all(
                 attempt_no=row.attempt_no,
                 reason=None,
                 is_absence_final=False,
-                first_begun_at=row.first_begun_at,
-                last_begun_at=row.last_begun_at,
+                first_started_at=row.first_started_at,
+                last_started_at=row.last_started_at,
                 key_known_since=row.key_known_since,
                 send_deadline=row.send_deadline,
             ),
@@ -185,8 +185,8 @@ def _opening(each: StatementParts) -> Update:
             attempt_no=effects.c.attempt_no + 1,
             reason=None,
             is_absence_final=False,
-            first_begun_at=func.coalesce(effects.c.first_begun_at, each.at),
-            last_begun_at=each.at,
+            first_started_at=func.coalesce(effects.c.first_started_at, each.at),
+            last_started_at=each.at,
             key_known_since=func.coalesce(effects.c.key_known_since, each.at),
             send_deadline=each.at + each["timeout_us"],
         )
@@ -201,13 +201,13 @@ _RECORD: Final = Each(
     lambda each: each.insert(attempts),
     effect_id=ID,
     attempt_no=NUMBER,
-    begun_at=NUMBER,
+    started_at=NUMBER,
     worker=TEXT,
 )
 
 
 def _begin_before(effect: EffectView, contract: Contract) -> int | None:
     """The last moment of a resend in doubt; None where there is no doubt, or no end."""
-    if effect.doubt_from is None or effect.is_absence_final:
+    if effect.first_unknown_attempt is None or effect.is_absence_final:
         return None
     return resend_limit_us(effect.doubt, contract)

@@ -88,7 +88,7 @@ def is_key_forgotten(effect: EffectView, contract: Contract, *, now_us: int) -> 
     limit = resend_limit_us(effect.doubt, contract)
     return (
         effect.state is EffectState.UNKNOWN
-        and effect.doubt_from is not None
+        and effect.first_unknown_attempt is not None
         and contract.is_same_key_safe
         and not effect.doubt.is_halted
         and limit is not None
@@ -101,18 +101,18 @@ def report_forgotten_key(db: AppConnection, effect: EffectView, contract: Contra
 
     Transaction: reason, review and alert, or nothing. Returns whether it was news.
     """
-    if effect.reason in (EffectReason.KEY_FORGOTTEN.value, EffectReason.KEY_CONFLICT.value):
+    if effect.reason in (EffectReason.KEY_EXPIRED.value, EffectReason.KEY_CONFLICT.value):
         return False
     verdict = decide(Happening.RESEND_OVER, situation_of(effect.doubt, contract))
     if verdict.kind is not VerdictKind.STAY:
         return False
-    if not moved(db.conn, effect, verdict.to, {"reason": EffectReason.KEY_FORGOTTEN.value}):
+    if not moved(db.conn, effect, verdict.to, {"reason": EffectReason.KEY_EXPIRED.value}):
         return False
     note = (
         f"{effect.recipient}: it may have acted, and the recipient may have forgotten the key; a look-up, "
         "a seal or a person may still settle it"
     )
-    settle.review(db, effect, EffectReason.KEY_FORGOTTEN.value, note)
+    settle.review(db, effect, EffectReason.KEY_EXPIRED.value, note)
     return True
 
 
@@ -141,7 +141,7 @@ def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bo
     """
     if (
         effect.order_policy != OrderPolicy.STRICT.value
-        or contract.seal is None
+        or contract.tombstone is None
         or contract.fence is not None
     ):
         return False

@@ -42,9 +42,9 @@ class EffectView(Struct, frozen=True, gc=False):
     reason: str | None
     certainty: str | None
     attempt_no: int
-    doubt_from: int | None
-    first_begun_at: int | None
-    last_begun_at: int | None
+    first_unknown_attempt: int | None
+    first_started_at: int | None
+    last_started_at: int | None
     key_known_since: int | None
     send_deadline: int | None
     not_before: int | None
@@ -58,7 +58,7 @@ class EffectView(Struct, frozen=True, gc=False):
     result_digest: bytes | None
     recipient_ref: str | None
     correlation: str
-    questions: int
+    lookup_count: int
     supersedes: UUID | None
     superseded_by: UUID | None
     origin: str
@@ -77,7 +77,7 @@ class EffectView(Struct, frozen=True, gc=False):
         return Doubt(
             state=self.state,
             attempt_no=self.attempt_no,
-            doubt_from=self.doubt_from,
+            first_unknown_attempt=self.first_unknown_attempt,
             key_known_since_us=self.key_known_since,
             is_absence_final=self.is_absence_final,
             is_halted=self.reason in HALTING,

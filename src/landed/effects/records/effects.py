@@ -190,7 +190,7 @@ def repeat(db: AppConnection, refused: EffectView, cause: Cause) -> EffectRef:
     Raises:
         ActionRejectedError: it was not refused, or cannot be done again as it was.
     """
-    if refused.state is not EffectState.REFUSED or refused.superseded_by is not None:
+    if refused.state is not EffectState.REJECTED or refused.superseded_by is not None:
         raise ActionRejectedError("only what was refused, and not done again since, is done again")
     if refused.payload is None or refused.effect_key is None or refused.order_key is not None:
         raise ActionRejectedError(

@@ -42,7 +42,7 @@ from landed.effects.rules.answers import (
     AttemptAnswer,
     NotExecuted,
     NotSent,
-    RefusedByRecipient,
+    RejectedByRecipient,
     Success,
 )
 from landed.effects.rules.contract import Contract
@@ -207,8 +207,8 @@ def _closing(each: StatementParts) -> Update:
         .values(
             ended_at=each.at,
             outcome=each["outcome"],
-            answer_code=each["answer_code"],
-            answer_digest=each["answer_digest"],
+            response_code=each["response_code"],
+            response_digest=each["response_digest"],
             error=each["error"],
         )
         .returning(attempts.c.effect_id, attempts.c.attempt_no)
@@ -220,8 +220,8 @@ _CLOSE: Final = Each(
     effect_id=ID,
     attempt_no=NUMBER,
     outcome=TEXT,
-    answer_code=TEXT,
-    answer_digest=BYTES,
+    response_code=TEXT,
+    response_digest=BYTES,
     error=PAYLOAD_TEXT,
 )
 
@@ -230,7 +230,7 @@ class _Target(Struct, frozen=True, gc=False):
     """The next state of an effect, and what its row holds then."""
 
     to: EffectState
-    doubt_from: int | None
+    first_unknown_attempt: int | None
     reason: str | None
     is_proven_unsent: bool
     """Proven unsent: the recipient cannot have seen the key in this attempt."""
@@ -243,7 +243,7 @@ class _Target(Struct, frozen=True, gc=False):
 def _target(one: AnsweredAttempt) -> _Target:
     """What the table makes of an answer to the open attempt."""
     effect, contract, answer = one.effect, one.contract, one.answer
-    doubt_from = doubt_after(effect.doubt, contract, answer, one.attempt_no)
+    first_unknown_attempt = doubt_after(effect.doubt, contract, answer, one.attempt_no)
     verdict = decide(
         happening_of(answer), situation_of(effect.doubt, contract, attempt_no=one.attempt_no)
     )
@@ -251,17 +251,18 @@ def _target(one: AnsweredAttempt) -> _Target:
     to = verdict.to
     if effect.has_late_success and to not in TERMINAL:
         # An earlier attempt's success came in while this one was open.
-        to, doubt_from = late_target(LateMove.CONFIRM, to), None
+        to, first_unknown_attempt = late_target(LateMove.CONFIRM, to), None
     is_settled = to in TERMINAL
     return _Target(
         to=to,
-        doubt_from=None if is_settled else doubt_from,
-        reason=_reason(answer, to, doubt_from),
-        is_proven_unsent=doubt_from is None and isinstance(answer, NotSent | NotExecuted),
+        first_unknown_attempt=None if is_settled else first_unknown_attempt,
+        reason=_reason(answer, to, first_unknown_attempt),
+        is_proven_unsent=first_unknown_attempt is None
+        and isinstance(answer, NotSent | NotExecuted),
         recipient_ref=answer.recipient_ref if isinstance(answer, Success | Accepted) else None,
         certainty=_certainty(effect, answer) if is_settled else None,
         result=answer.result
-        if is_settled and isinstance(answer, Success | RefusedByRecipient)
+        if is_settled and isinstance(answer, Success | RejectedByRecipient)
         else None,
     )
 
@@ -275,7 +276,7 @@ def _move(db: AppConnection, answered: Sequence[AnsweredAttempt]) -> dict[UUID, 
             "attempt_no": one.attempt_no,
             "has_late_success": one.effect.has_late_success,
             "to": target.to.value,
-            "doubt_from": target.doubt_from,
+            "first_unknown_attempt": target.first_unknown_attempt,
             "reason": target.reason,
             "is_proven_unsent": target.is_proven_unsent,
             "recipient_ref": target.recipient_ref,
@@ -314,7 +315,7 @@ def _moving(each: StatementParts) -> Update:
         )
         .values(
             state=each["to"],
-            doubt_from=each["doubt_from"],
+            first_unknown_attempt=each["first_unknown_attempt"],
             reason=each["reason"],
             key_known_since=case((each["is_proven_unsent"], None), else_=effects.c.key_known_since),
             recipient_ref=func.coalesce(each["recipient_ref"], effects.c.recipient_ref),
@@ -334,7 +335,7 @@ _MOVE: Final = Each(
     attempt_no=NUMBER,
     has_late_success=FLAG,
     to=TEXT,
-    doubt_from=NUMBER,
+    first_unknown_attempt=NUMBER,
     reason=TEXT,
     is_proven_unsent=FLAG,
     recipient_ref=TEXT,
@@ -351,10 +352,12 @@ def _certainty(effect: EffectView, answer: AttemptAnswer) -> Certainty:
     return weakest(Certainty.PROVEN, Certainty(effect.certainty))
 
 
-def _reason(answer: AttemptAnswer, to: EffectState, doubt_from: int | None) -> str | None:
+def _reason(
+    answer: AttemptAnswer, to: EffectState, first_unknown_attempt: int | None
+) -> str | None:
     if to is not EffectState.UNKNOWN:
         return None
     reason = reason_of(answer)
     if reason is not None:
         return reason.value
-    return EffectReason.NO_ANSWER.value if doubt_from is not None else None
+    return EffectReason.NO_RESPONSE.value if first_unknown_attempt is not None else None

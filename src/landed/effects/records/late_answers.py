@@ -69,7 +69,7 @@ def _apply(
     is_same = (
         result is None
         or effect.result_digest is None
-        or not contract.is_answer_final_for_all
+        or not contract.is_response_final_for_all
         or db.context.content_digest(result) == effect.result_digest
     )
     step = late(
@@ -78,13 +78,13 @@ def _apply(
         is_newest=attempt_no == effect.attempt_no,
         is_same_result=is_same,
     )
-    if step is LateMove.CONFIRM and effect.reason == EffectReason.ABSENT_BY_HAND.value:
+    if step is LateMove.CONFIRM and effect.reason == EffectReason.MARKED_FAILED.value:
         # A person said that it did not act, and it did: an incident, never a silent change.
         step = LateMove.CONTRADICT
     match step:
         case LateMove.CONFIRM:
             values = {
-                "doubt_from": None,
+                "first_unknown_attempt": None,
                 "reason": None,
                 **settle.terminal_values(db, result, Certainty.PROVEN),
             }

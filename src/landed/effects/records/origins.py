@@ -13,9 +13,9 @@ from landed.effects.errors import CeilingReachedError
 LIVE: Final = "live"
 
 
-def origin_of(kind: str, run_id: UUID) -> str:
+def origin_of(kind: str, replay_id: UUID) -> str:
     """The label of everything that a run causes."""
-    return f"{kind}:{run_id}"
+    return f"{kind}:{replay_id}"
 
 
 def run_of(origin: str) -> UUID | None:
@@ -30,16 +30,16 @@ def count_effect(conn: Connection, origin: str) -> None:
     Raises:
         CeilingReachedError: it would be one too many; the caller's transaction must roll back.
     """
-    run_id = run_of(origin)
-    if run_id is None:
+    replay_id = run_of(origin)
+    if replay_id is None:
         return
     counted = conn.execute(
         update(runs)
         .where(
-            runs.c.run_id == run_id,
+            runs.c.replay_id == replay_id,
             or_(runs.c.effects_max.is_(None), runs.c.new_effects < runs.c.effects_max),
         )
         .values(new_effects=runs.c.new_effects + 1)
     )
     if counted.rowcount != 1:
-        raise CeilingReachedError(f"run {run_id} may cause no more new effects")
+        raise CeilingReachedError(f"run {replay_id} may cause no more new effects")

@@ -14,7 +14,7 @@ from landed.effects.records import settle
 from landed.effects.records.effect_view import EffectView, moved, view
 from landed.effects.rules.answers import (
     Absent,
-    AlreadyActed,
+    AlreadyCompleted,
     Inconclusive,
     InProgress,
     LookupAnswer,
@@ -76,20 +76,20 @@ def record_lookup(
     """
     happening = _happening(answer)
     verdict = decide(happening, situation_of(effect.doubt, contract))
-    decision = "nothing changes"
+    decision = "no_change"
     to = effect.state
     if verdict.kind is VerdictKind.MOVE:
         to = verdict.to
         decision = to.value
     elif verdict.kind is VerdictKind.LATE:
         _late(db, effect, contract, happening, answer)
-        decision = "recorded late"
+        decision = "recorded_late"
     _note(db, effect, evidence, answer, decision)
     if verdict.kind is not VerdictKind.MOVE:
         _ask_again(db, effect, contract, delays)
         return QuestionResult(effect.state, is_settled=effect.state in TERMINAL)
-    values: dict[str, object] = {"reason": None, "doubt_from": None, "questions": 0}
-    if isinstance(answer, Present | AlreadyActed):
+    values: dict[str, object] = {"reason": None, "first_unknown_attempt": None, "lookup_count": 0}
+    if isinstance(answer, Present | AlreadyCompleted):
         if answer.recipient_ref is not None:
             values["recipient_ref"] = answer.recipient_ref
         values |= settle.terminal_values(db, answer.result, certainty)
@@ -116,21 +116,21 @@ def record_seal(
     delays: settle.Delays,
 ) -> QuestionResult:
     """Write what a seal answered: never acted and never will, or acted already."""
-    evidence = Evidence(method=Method.SEAL)
-    if isinstance(answer, AlreadyActed):
+    evidence = Evidence(method=Method.TOMBSTONE)
+    if isinstance(answer, AlreadyCompleted):
         present = Present(answer.result, answer.recipient_ref)
         return record_lookup(db, effect, contract, present, evidence=evidence, delays=delays)
     if isinstance(answer, Inconclusive):
         return record_lookup(db, effect, contract, answer, evidence=evidence, delays=delays)
     verdict = decide(
-        Happening.SEALED, situation_of(effect.doubt, contract, is_cancelling=is_cancelling)
+        Happening.TOMBSTONED, situation_of(effect.doubt, contract, is_cancelling=is_cancelling)
     )
-    _note(db, effect, evidence, answer, verdict.to.value, finality=Finality.SEAL)
+    _note(db, effect, evidence, answer, verdict.to.value, finality=Finality.TOMBSTONE)
     if verdict.kind is not VerdictKind.MOVE:
         return QuestionResult(effect.state, is_settled=effect.state in TERMINAL)
     values = {
-        "reason": EffectReason.SEALED.value,
-        "doubt_from": None,
+        "reason": EffectReason.TOMBSTONED.value,
+        "first_unknown_attempt": None,
         **settle.terminal_values(db, None, Certainty.PROVEN),
     }
     if moved(db.conn, effect, verdict.to, values):
@@ -165,7 +165,7 @@ def _late(
     is_same = True
     if isinstance(answer, Present) and effect.result_digest is not None:
         same = db.context.content_digest(answer.result) == effect.result_digest
-        is_same = same or not contract.is_answer_final_for_all
+        is_same = same or not contract.is_response_final_for_all
     if late(happening, effect.state, is_newest=True, is_same_result=is_same) is LateMove.CONTRADICT:
         settle.contradict(db, effect, "a look-up finds that it acted")
 
@@ -176,9 +176,9 @@ def _ask_again(
     """Come back later, ever more slowly: a doubt is never given up."""
     if effect.state in TERMINAL:
         return
-    moved(db.conn, effect, effect.state, {"questions": effect.questions + 1})
+    moved(db.conn, effect, effect.state, {"lookup_count": effect.lookup_count + 1})
     settle.after_move(db, effect, contract, effect.state, delays=delays)
-    if effect.questions + 1 == QUESTIONS_BEFORE_REVIEW:
+    if effect.lookup_count + 1 == QUESTIONS_BEFORE_REVIEW:
         settle.ask_person(
             db, effect, why=f"still {effect.state.value} after {QUESTIONS_BEFORE_REVIEW} questions"
         )
@@ -196,31 +196,31 @@ def _note(
     """Keep the answer as a row; equal useless ones after the tenth are counted."""
     word = _word(answer)
     why = finality or (answer.finality if isinstance(answer, Absent) else Finality.NONE)
-    if decision == "nothing changes" and effect.questions >= REPEATS_KEPT:
+    if decision == "no_change" and effect.lookup_count >= REPEATS_KEPT:
         last: UUID | None = db.conn.execute(
             select(reconciliations.c.reconciliation_id)
             .where(
                 reconciliations.c.effect_id == effect.effect_id,
-                reconciliations.c.answer == word,
+                reconciliations.c.result == word,
                 reconciliations.c.decision == decision,
             )
-            .order_by(reconciliations.c.asked_at.desc())
+            .order_by(reconciliations.c.checked_at.desc())
             .limit(1)
         ).scalar()
         if last is not None:
             db.conn.execute(
                 update(reconciliations)
                 .where(reconciliations.c.reconciliation_id == last)
-                .values(repeats=reconciliations.c.repeats + 1, asked_at=db.now)
+                .values(repeats=reconciliations.c.repeats + 1, checked_at=db.now)
             )
             return
     db.conn.execute(
         insert(reconciliations).values(
             reconciliation_id=db.new_id(),
             effect_id=effect.effect_id,
-            asked_at=db.now,
+            checked_at=db.now,
             method=evidence.method.value,
-            answer=word,
+            result=word,
             finality=why.value,
             evidence_digest=None
             if evidence.digest is None
@@ -240,8 +240,8 @@ def _word(answer: LookupAnswer | SealAnswer) -> str:
         case Absent():
             return "absent"
         case Sealed():
-            return "sealed"
-        case AlreadyActed():
-            return "already_acted"
+            return "tombstoned"
+        case AlreadyCompleted():
+            return "already_completed"
         case Inconclusive():
             return "inconclusive"

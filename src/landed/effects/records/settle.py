@@ -34,7 +34,7 @@ from landed.effects.rules.transitions import EffectSituation, Happening, Verdict
 
 CALL: Final = "call"
 """The cause of an effect whose answer a caller waits for."""
-DOUBT: Final = "doubt"
+DOUBT: Final = "unknown_outcome"
 """The review of an effect of which nothing but a person can say what became."""
 
 
@@ -55,7 +55,7 @@ def terminal_values(
         "settled_at": db.now,
         "settled_ingest_us": ingest_us(),
         "certainty": certainty.value,
-        "doubt_from": None,
+        "first_unknown_attempt": None,
     }
     if result is not None:
         values["result"] = result
@@ -91,12 +91,12 @@ def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
     """Write what several moves bring with them; those that settle share their statements."""
     settled = _with_subscribers(db.conn, [move for move in moves if move.to in TERMINAL])
     schedule.drop_all(db.conn, kind=EFFECT, subject_ids=[move.effect.effect_id for move in settled])
-    over = [move.effect for move in settled if move.to is not EffectState.REFUSED]
+    over = [move.effect for move in settled if move.to is not EffectState.REJECTED]
     asked = [effect.effect_id for effect in over if _may_need_person(effect)]
     reviews.close_subjects(db, asked)
     outbox.add(db, [message for move in settled for message in _announced(move)])
     for move in settled:
-        if move.to is EffectState.REFUSED:
+        if move.to is EffectState.REJECTED:
             _tell_refused(db, move)
         if (
             move.to is EffectState.CONFIRMED
@@ -121,7 +121,7 @@ def _with_subscribers(conn: Connection, moves: Sequence[Moved]) -> list[Moved]:
 
 def _tell_refused(db: AppConnection, move: Moved) -> None:
     """A refusal that no function of the program hears of, and no caller waits for, needs a person."""
-    effect, kind = move.effect, EffectState.REFUSED.value
+    effect, kind = move.effect, EffectState.REJECTED.value
     called = select(effect_causes.c.effect_id).where(
         effect_causes.c.effect_id == effect.effect_id, effect_causes.c.cause_kind == CALL
     )
@@ -143,7 +143,7 @@ def _tell_refused(db: AppConnection, move: Moved) -> None:
 def _may_need_person(effect: EffectView) -> bool:
     """Whether a review may be open: not of an effect that is settled by its first answer."""
     is_first_answer = effect.attempt_no == 1 and effect.state is EffectState.SENDING
-    return not is_first_answer or effect.questions > 0 or effect.supersedes is not None
+    return not is_first_answer or effect.lookup_count > 0 or effect.supersedes is not None
 
 
 def _go_on(db: AppConnection, move: Moved) -> None:
@@ -155,7 +155,7 @@ def _go_on(db: AppConnection, move: Moved) -> None:
     if to is EffectState.RETRY:
         wait = answer.retry_after_s if isinstance(answer, NotExecuted) else None
         delay = delays.retry_us if wait is None else max(delays.retry_us, int(wait * 1_000_000))
-        if _non_acts(db.conn, effect.effect_id) >= contract.non_acts_max:
+        if _non_acts(db.conn, effect.effect_id) >= contract.failed_attempts_max:
             _park(db, replace(effect, state=to))
             return
         _come_again(db, effect, effect_queue(effect.recipient), delay, answer)
@@ -257,7 +257,7 @@ def cancel(
         return False
     verdict = decide(
         Happening.CANCEL,
-        EffectSituation(state=effect.state, is_in_doubt=effect.doubt_from is not None),
+        EffectSituation(state=effect.state, is_in_doubt=effect.first_unknown_attempt is not None),
     )
     if verdict.kind is VerdictKind.STAY:
         moved(db.conn, effect, effect.state, {"is_cancel_requested": True})
@@ -267,7 +267,7 @@ def cancel(
     if verdict.kind is not VerdictKind.MOVE:
         return effect.state is EffectState.CANCELLED and not effect.is_given_up
     values = {
-        "reason": EffectReason.PROGRAM.value,
+        "reason": EffectReason.APPLICATION.value,
         **terminal_values(db, None, Certainty.PROVEN),
     }
     if not moved(db.conn, effect, verdict.to, values):
@@ -342,8 +342,8 @@ def _non_acts(conn: Connection, effect_id: UUID) -> int:
         .select_from(attempts.join(effects, effects.c.effect_id == attempts.c.effect_id))
         .where(
             attempts.c.effect_id == effect_id,
-            attempts.c.attempt_no > effects.c.budget_from,
-            attempts.c.answer_code.is_distinct_from(DEFERRED),
+            attempts.c.attempt_no > effects.c.retry_budget_start,
+            attempts.c.response_code.is_distinct_from(DEFERRED),
         )
     ).scalar_one()
 
@@ -357,14 +357,14 @@ def _park(db: AppConnection, effect: EffectView) -> None:
         Happening.NON_ACTS_SPENT, EffectSituation(state=effect.state, is_in_doubt=False)
     )
     if verdict.kind is not VerdictKind.MOVE or not moved(
-        db.conn, effect, verdict.to, {"reason": EffectReason.BUDGET_SPENT.value}
+        db.conn, effect, verdict.to, {"reason": EffectReason.RETRIES_EXHAUSTED.value}
     ):
         return
     schedule.drop(db.conn, kind=EFFECT, subject_id=effect.effect_id)
     review(
         db,
         effect,
-        EffectReason.BUDGET_SPENT.value,
+        EffectReason.RETRIES_EXHAUSTED.value,
         "every attempt was proven not to have acted; it needs a person",
         severity="warning",
         cause=reviews.cause_of("not done", effect.recipient, effect.effect_type),

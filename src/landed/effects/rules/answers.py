@@ -24,7 +24,7 @@ class Accepted(NamedTuple):
     code: str = ""
 
 
-class RefusedByRecipient(NamedTuple):
+class RejectedByRecipient(NamedTuple):
     """It proves, with authority, that no effect occurred and none will."""
 
     result: bytes = b""
@@ -84,7 +84,7 @@ class Abandoned(NamedTuple):
 AttemptAnswer = (
     Success
     | Accepted
-    | RefusedByRecipient
+    | RejectedByRecipient
     | Fenced
     | NotExecuted
     | NotSent
@@ -129,9 +129,9 @@ class Sealed(NamedTuple):
     """It never acted under this identity, and never will."""
 
 
-class AlreadyActed(NamedTuple):
+class AlreadyCompleted(NamedTuple):
     result: bytes
     recipient_ref: str | None = None
 
 
-SealAnswer = Sealed | AlreadyActed | Inconclusive
+SealAnswer = Sealed | AlreadyCompleted | Inconclusive

@@ -24,7 +24,7 @@ from landed.effects.rules.answers import (
     InFlight,
     KeyConflict,
     NotExecuted,
-    RefusedByRecipient,
+    RejectedByRecipient,
     Success,
 )
 from landed.effects.rules.states import Finality
@@ -36,7 +36,7 @@ class SameKey(StrEnum):
     """What happens to a second request under one key."""
 
     UNSAFE = "unsafe"
-    ACTS_ONCE = "acts_once_without_result"
+    DEDUPLICATES = "deduplicates_without_result"
     REPLAYS = "replays_first_result"
 
 
@@ -59,7 +59,7 @@ class StoredErrors(StrEnum):
 class Ambiguity(StrEnum):
     """What to do when nothing can settle a doubt."""
 
-    HUMAN = "human"
+    MANUAL = "manual"
     DUPLICATES_TOLERATED = "duplicates_tolerated"
 
 
@@ -112,7 +112,7 @@ class Fence:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Seal:
+class Tombstone:
     """A call after which an identity can never act there."""
 
     retention_s: float | None = None
@@ -127,7 +127,7 @@ class Expiry:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Answers:
+class StatusMap:
     """Which answers, by HTTP status or the text code of another transport, mean what.
 
     An answer that is in none of the lists is ambiguous, whatever its number.
@@ -137,7 +137,7 @@ class Answers:
     is_success_durable: bool = False
     """Success is durable on its own. If not, it only counts as accepted until looked up."""
     accepted: tuple[str, ...] = ()
-    refusals: tuple[str, ...] = ()
+    rejections: tuple[str, ...] = ()
     not_executed: tuple[str, ...] = ()
     in_flight: tuple[str, ...] = ()
     key_conflict: tuple[str, ...] = ()
@@ -154,7 +154,7 @@ class Answers:
 _STATUS_LISTS: Final = (
     "success",
     "accepted",
-    "refusals",
+    "rejections",
     "not_executed",
     "in_flight",
     "key_conflict",
@@ -178,13 +178,13 @@ class Contract:
     source: str = ""
     """Where the provider documents these guarantees. Documentation that ``landed doctor`` shows."""
     key: Key | None = None
-    answers: Answers = field(default_factory=Answers)
+    statuses: StatusMap = field(default_factory=StatusMap)
     stores_errors: StoredErrors | None = None
     """Documentation that ``landed doctor`` shows. An error after an unknown outcome is classified by the
     response itself, such as its ``Idempotent-Replayed`` header, and never by this field."""
     lookup: Lookup | None = None
     fence: Fence | None = None
-    seal: Seal | None = None
+    tombstone: Tombstone | None = None
     expiry: Expiry | None = None
     evidence_events: tuple[EvidenceEvent, ...] = ()
     """Events from that recipient that settle an effect."""
@@ -192,13 +192,13 @@ class Contract:
     """One attempt, from the first byte to the answer."""
     concurrency: int = 8
     rate_per_s: float | None = None
-    series_max_s: float = 24 * 3600.0
+    retry_window_s: float = 24 * 3600.0
     """How long attempts and questions about one effect may go on before a person is asked."""
-    non_acts_max: int = 20
+    failed_attempts_max: int = 20
     """Attempts proven not to have acted before the effect is parked."""
     sends_max: int | None = None
     """Attempts after which an unknown outcome is not resent, although the recipient deduplicates."""
-    ambiguity: Ambiguity = Ambiguity.HUMAN
+    ambiguity: Ambiguity = Ambiguity.MANUAL
     ambiguity_reason: str = ""
     """Why ``ambiguity`` is acceptable. Documentation that ``landed doctor`` shows."""
 
@@ -221,7 +221,7 @@ class Contract:
             "key retention": key and key.retention_s and f"{key.retention_s:g} s",
             "stored errors": self.stores_errors,
             "lookup": f"absence is final by {lookup.absence}" if lookup else "none",
-            "durable success": "yes" if self.answers.is_success_durable else "no",
+            "durable success": "yes" if self.statuses.is_success_durable else "no",
             "unresolved outcomes": f"{self.ambiguity} ({self.ambiguity_reason or 'default'})",
         }
         return {name: str(value or "not recorded") for name, value in values.items()}
@@ -235,11 +235,11 @@ class Contract:
         return self.key is not None and self.key.same_key is not SameKey.UNSAFE
 
     @property
-    def is_answer_final_for_all(self) -> bool:
+    def is_response_final_for_all(self) -> bool:
         """A definite answer speaks for every earlier attempt under the key."""
         return self.key is not None and self.key.same_key is SameKey.REPLAYS
 
-    def meaning_of(
+    def classify_status(
         self,
         code: str,
         *,
@@ -255,7 +255,7 @@ class Contract:
             recipient_ref: the recipient's own id of what it did.
             retry_after_s: what the answer asked for, seconds.
         """
-        answers = self.answers
+        answers = self.statuses
         if code in answers.success:
             if answers.is_success_durable:
                 return Success(result, recipient_ref, code)
@@ -266,8 +266,8 @@ class Contract:
             self.fence is not None and code in map(str, self.fence.rejected_by)
         ):
             return Fenced(code)
-        if code in answers.refusals:
-            return RefusedByRecipient(result, code)
+        if code in answers.rejections:
+            return RejectedByRecipient(result, code)
         if code in answers.in_flight:
             return InFlight(retry_after_s, code)
         if code in answers.key_conflict:
@@ -305,10 +305,10 @@ def contract_of(declaration: bytes) -> Contract:
 _PARTS: Final[Mapping[str, type]] = MappingProxyType(
     {
         "key": Key,
-        "answers": Answers,
+        "statuses": StatusMap,
         "lookup": Lookup,
         "fence": Fence,
-        "seal": Seal,
+        "tombstone": Tombstone,
         "expiry": Expiry,
     }
 )
@@ -361,8 +361,8 @@ def check_contract(contract: Contract, *, recipient: str) -> tuple[str, ...]:
 
 def _faults(contract: Contract) -> list[str]:
     faults = []
-    can_settle = contract.lookup or contract.seal or contract.evidence_events
-    states_ambiguity = contract.ambiguity is not Ambiguity.HUMAN or contract.ambiguity_reason
+    can_settle = contract.lookup or contract.tombstone or contract.evidence_events
+    states_ambiguity = contract.ambiguity is not Ambiguity.MANUAL or contract.ambiguity_reason
     if not contract.is_same_key_safe and not can_settle and not states_ambiguity:
         faults.append(
             "the same key is not safe and nothing can settle a doubt (no look-up, seal or evidence "
@@ -371,8 +371,8 @@ def _faults(contract: Contract) -> list[str]:
     if contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED and not contract.ambiguity_reason:
         faults.append("duplicates are tolerated, but without a reason: give ambiguity_reason")
     if (
-        contract.answers.success
-        and not contract.answers.is_success_durable
+        contract.statuses.success
+        and not contract.statuses.is_success_durable
         and not contract.lookup
         and not contract.evidence_events
     ):
@@ -384,14 +384,14 @@ def _faults(contract: Contract) -> list[str]:
     if (
         contract.is_same_key_safe
         and retention is not None
-        and contract.series_max_s > retention - resend_margin_s(contract)
+        and contract.retry_window_s > retention - resend_margin_s(contract)
         and not contract.lookup
-        and not contract.seal
+        and not contract.tombstone
     ):
         faults.append(
-            f"attempts may go on for {contract.series_max_s:g} s, but the recipient forgets the key "
+            f"attempts may go on for {contract.retry_window_s:g} s, but the recipient forgets the key "
             f"after {retention:g} s (less {resend_margin_s(contract):g} s of margin) and no look-up "
-            "or seal takes over; shorten series_max_s"
+            "or seal takes over; shorten retry_window_s"
         )
     if (
         contract.lookup is not None
@@ -410,13 +410,13 @@ def _faults(contract: Contract) -> list[str]:
 
 def _unusable_fields(contract: Contract) -> Iterator[str]:
     """Yield a message for each field that is out of range, or that nothing would apply."""
-    key, lookup, answers = contract.key, contract.lookup, contract.answers
+    key, lookup, answers = contract.key, contract.lookup, contract.statuses
     for name, value, is_zero_allowed in (
         ("timeout_s", contract.timeout_s, False),
         ("concurrency", contract.concurrency, False),
         ("rate_per_s", contract.rate_per_s, False),
-        ("series_max_s", contract.series_max_s, False),
-        ("non_acts_max", contract.non_acts_max, False),
+        ("retry_window_s", contract.retry_window_s, False),
+        ("failed_attempts_max", contract.failed_attempts_max, False),
         ("sends_max", contract.sends_max, False),
         ("key.retention_s", key.retention_s if key else None, False),
         ("lookup.lag_s", lookup.lag_s if lookup else None, True),
@@ -430,10 +430,10 @@ def _unusable_fields(contract: Contract) -> Iterator[str]:
     meanings = {name: set(getattr(answers, name)) for name in _STATUS_LISTS}
     for first, second in combinations(_STATUS_LISTS, 2):
         for code in sorted(meanings[first] & meanings[second]):
-            yield f"status {code} is in both answers.{first} and answers.{second}. Remove it from one"
+            yield f"status {code} is in both statuses.{first} and statuses.{second}. Remove it from one"
     if lookup is None:
         return
-    if lookup.absence is Finality.SEAL:
+    if lookup.absence is Finality.TOMBSTONE:
         yield "lookup.absence cannot rely on a tombstone, whose own response is the proof. Remove it"
     control = {Finality.EXPIRY: "expiry", Finality.FENCE: "fence"}.get(lookup.absence)
     if control is not None and getattr(contract, control) is None:

@@ -14,7 +14,7 @@ from landed.effects.rules.answers import (
     KeyConflict,
     NotExecuted,
     NotSent,
-    RefusedByRecipient,
+    RejectedByRecipient,
     Success,
 )
 from landed.effects.rules.contract import Ambiguity, Contract, resend_margin_s
@@ -29,7 +29,7 @@ class Doubt(Struct, frozen=True, kw_only=True):
     state: EffectState
     attempt_no: int
     """Attempts begun."""
-    doubt_from: int | None
+    first_unknown_attempt: int | None
     """The lowest attempt whose outcome is unsettled."""
     key_known_since_us: int | None
     """Begin of the earliest attempt not proven unsent: the recipient may know the key since."""
@@ -56,12 +56,14 @@ def situation_of(
         now_us: for a resend, the database's time; without it no resend is allowed.
         is_cancelling: a seal was asked for to cancel.
     """
-    earlier = doubt.doubt_from is not None and (attempt_no is None or doubt.doubt_from < attempt_no)
+    earlier = doubt.first_unknown_attempt is not None and (
+        attempt_no is None or doubt.first_unknown_attempt < attempt_no
+    )
     return EffectSituation(
         state=doubt.state,
         is_in_doubt=earlier,
         may_resend=now_us is not None and may_resend(doubt, contract, now_us=now_us),
-        answer_speaks_for_all=contract.is_answer_final_for_all,
+        answer_speaks_for_all=contract.is_response_final_for_all,
         is_key_consulted_first=contract.fence is not None and contract.fence.is_key_consulted_first,
         is_cancelling=is_cancelling,
     )
@@ -93,7 +95,7 @@ def resend_limit_us(doubt: Doubt, contract: Contract) -> int | None:
         return None
     retention_s = contract.key.retention_s if contract.key is not None else None
     if retention_s is None:
-        return doubt.key_known_since_us + _us(contract.series_max_s)
+        return doubt.key_known_since_us + _us(contract.retry_window_s)
     return resend_until_us(
         doubt.key_known_since_us, _us(retention_s), _us(resend_margin_s(contract))
     )
@@ -116,8 +118,8 @@ def happening_of(answer: AttemptAnswer) -> Happening:
             return Happening.SUCCESS
         case Accepted():
             return Happening.ACCEPTED
-        case RefusedByRecipient():
-            return Happening.REFUSED
+        case RejectedByRecipient():
+            return Happening.REJECTED
         case Fenced():
             return Happening.FENCED
         case NotExecuted():
@@ -144,27 +146,31 @@ def doubt_after(
 ) -> int | None:
     """The lowest unsettled attempt once this answer is in."""
     if raises_doubt(answer):
-        return attempt_no if doubt.doubt_from is None else min(doubt.doubt_from, attempt_no)
-    earlier = doubt.doubt_from is not None and doubt.doubt_from < attempt_no
+        return (
+            attempt_no
+            if doubt.first_unknown_attempt is None
+            else min(doubt.first_unknown_attempt, attempt_no)
+        )
+    earlier = doubt.first_unknown_attempt is not None and doubt.first_unknown_attempt < attempt_no
     if not earlier:
         return None
     match answer:
         case Success() | Accepted():
             return None
-        case RefusedByRecipient():
-            return None if contract.is_answer_final_for_all else doubt.doubt_from
+        case RejectedByRecipient():
+            return None if contract.is_response_final_for_all else doubt.first_unknown_attempt
         case Fenced():
             first = contract.fence is not None and contract.fence.is_key_consulted_first
-            return None if first else doubt.doubt_from
+            return None if first else doubt.first_unknown_attempt
         case _:
-            return doubt.doubt_from
+            return doubt.first_unknown_attempt
 
 
 def reason_of(answer: AttemptAnswer) -> EffectReason | None:
     """Why the effect is unknown after this answer."""
     match answer:
         case Ambiguous(code=code, halt=halt):
-            return halt or (EffectReason.AMBIGUOUS_ANSWER if code else EffectReason.NO_ANSWER)
+            return halt or (EffectReason.AMBIGUOUS_RESPONSE if code else EffectReason.NO_RESPONSE)
         case InFlight():
             return EffectReason.IN_FLIGHT
         case KeyConflict():
@@ -177,7 +183,7 @@ def reason_of(answer: AttemptAnswer) -> EffectReason | None:
 
 def weakest(*certainties: Certainty | None) -> Certainty:
     """The weakest of the steps a terminal state rests on."""
-    order = (Certainty.PROVEN, Certainty.CONTRACTUAL, Certainty.DECIDED_BY_HAND)
+    order = (Certainty.PROVEN, Certainty.CONTRACTUAL, Certainty.MANUAL)
     return max((c for c in certainties if c is not None), key=order.index, default=Certainty.PROVEN)
 
 

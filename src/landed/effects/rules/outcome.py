@@ -16,7 +16,7 @@ from landed.effects.rules.answers import (
     KeyConflict,
     NotExecuted,
     NotSent,
-    RefusedByRecipient,
+    RejectedByRecipient,
     Success,
 )
 from landed.effects.rules.contract import Ambiguity, Contract
@@ -87,7 +87,7 @@ def classify_attempt(attempt: Attempt) -> AttemptAnswer:
         return Ambiguous("a request was never awaited", halt=EffectReason.NOT_AWAITED)
     send = _classify_recorded(attempt) if attempt.sends else _classify_unrecorded(attempt)
     answer = _account_for_earlier_sends(attempt, send)
-    if isinstance(answer, RefusedByRecipient):
+    if isinstance(answer, RejectedByRecipient):
         answer = _refine_rejection(answer, attempt.claim)
     return _limit_retries(attempt, answer)
 
@@ -97,7 +97,7 @@ def _classify_recorded(attempt: Attempt) -> Send:
     send = attempt.sends[-1]
     if not attempt.error or not isinstance(send.answer, EXECUTED):  # rows 1 to 4
         return send
-    is_error_in_body = isinstance(attempt.claim, RefusedByRecipient | NotExecuted)
+    is_error_in_body = isinstance(attempt.claim, RejectedByRecipient | NotExecuted)
     if attempt.claim is not None and is_error_in_body and not attempt.is_claim_indirect:
         # Row 3. A provider that deduplicates returns the same 2xx body for every repeat.
         return Send(attempt.claim, is_replay=True)
@@ -111,7 +111,7 @@ def _classify_unrecorded(attempt: Attempt) -> Send:
     seen = attempt.unrecorded
     if not attempt.error and (seen is None or isinstance(seen.answer, EXECUTED)):  # row 1
         result = b"null" if seen is None else getattr(seen.answer, "result", b"null")
-        return Send(Success(result) if attempt.contract.answers.is_success_durable else Accepted())
+        return Send(Success(result) if attempt.contract.statuses.is_success_durable else Accepted())
     if attempt.is_read_outage and not attempt.is_key_read:  # row 2
         return Send(NotSent(f"a read failed before the write: {attempt.error or 'outage'}"))
     if seen is not None and isinstance(seen.answer, UNKNOWN):  # row 4; it outranks a claim
@@ -141,7 +141,7 @@ def _account_for_earlier_sends(attempt: Attempt, send: Send) -> AttemptAnswer:
         wait_s = getattr(answer, "retry_after_s", None)
         detail = "a response was lost, and the repeat was not executed"
         return Ambiguous(detail, retry_after_s=wait_s) if is_repeat else answer
-    if not isinstance(answer, RefusedByRecipient):
+    if not isinstance(answer, RejectedByRecipient):
         return Ambiguous("a response was lost, and the repeat was fenced") if is_repeat else answer
     if attempt.is_keyed and (answer.code == "402" or send.is_replay):
         return answer
@@ -151,9 +151,9 @@ def _account_for_earlier_sends(attempt: Attempt, send: Send) -> AttemptAnswer:
     return Ambiguous(detail, answer.code, halt=EffectReason.REJECTED_REPEAT)
 
 
-def _refine_rejection(answer: RefusedByRecipient, claim: AttemptAnswer | None) -> AttemptAnswer:
+def _refine_rejection(answer: RejectedByRecipient, claim: AttemptAnswer | None) -> AttemptAnswer:
     """Let the function describe a rejection, or mark it as temporary. Nothing was executed."""
-    if isinstance(claim, RefusedByRecipient):
+    if isinstance(claim, RejectedByRecipient):
         return answer._replace(result=claim.result)
     return claim if isinstance(claim, NotExecuted) else answer
 
@@ -171,14 +171,14 @@ def _limit_retries(attempt: Attempt, answer: AttemptAnswer) -> AttemptAnswer:
         # An outage passes, but the function's own error would recur until the key expires.
         is_explained = attempt.sends or attempt.unrecorded or attempt.is_read_outage
         is_own_error = not is_explained or answer is attempt.claim
-        limit = contract.non_acts_max if is_own_error else contract.sends_max
+        limit = contract.failed_attempts_max if is_own_error else contract.sends_max
         if limit is None or attempt.number < limit:
             return answer
-        return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_TOO_OFTEN)
+        return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_AFTER_RETRIES)
     if contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:
-        if attempt.number < contract.non_acts_max:
+        if attempt.number < contract.failed_attempts_max:
             return answer
-        return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_TOO_OFTEN)
+        return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_AFTER_RETRIES)
     if attempt.sends or stays_unknown:
         return answer  # the contract allows no retry
     return Ambiguous(detail, code, halt=_explain_halt(attempt))

@@ -22,13 +22,13 @@ class EffectState(StrEnum):
     PARKED = "parked"
     """No doubt, but it needs a person."""
     CONFIRMED = "confirmed"
-    REFUSED = "refused"
+    REJECTED = "rejected"
     FENCED = "fenced"
     CANCELLED = "cancelled"
 
 
 TERMINAL: Final = frozenset(
-    {EffectState.CONFIRMED, EffectState.REFUSED, EffectState.FENCED, EffectState.CANCELLED}
+    {EffectState.CONFIRMED, EffectState.REJECTED, EffectState.FENCED, EffectState.CANCELLED}
 )
 
 
@@ -38,29 +38,29 @@ class Certainty(StrEnum):
     PROVEN = "proven"
     CONTRACTUAL = "contractual"
     """It rests on something the recipient only declared, such as quiescence."""
-    DECIDED_BY_HAND = "decided_by_hand"
+    MANUAL = "manual"
     """A person said so."""
 
 
 class EffectReason(StrEnum):
     """Why an effect is unknown, or why it was cancelled or parked."""
 
-    NO_ANSWER = "no_answer"
+    NO_RESPONSE = "no_response"
     ABANDONED = "abandoned"
     IN_FLIGHT = "in_flight"
-    AMBIGUOUS_ANSWER = "ambiguous_answer"
+    AMBIGUOUS_RESPONSE = "ambiguous_response"
     KEY_CONFLICT = "key_conflict"
-    KEY_FORGOTTEN = "key_forgotten"
+    KEY_EXPIRED = "key_expired"
     CONTRADICTION = "contradiction"
     EXPIRED = "expired"
     SUPERSEDED = "superseded"
-    SEALED = "sealed"
+    TOMBSTONED = "tombstoned"
     OPERATOR = "operator"
-    PROGRAM = "program"
+    APPLICATION = "application"
     GIVEN_UP = "given_up"
     """An operator ended the effect while its outcome was unknown. It may have been executed."""
-    BUDGET_SPENT = "budget_spent"
-    ABSENT_BY_HAND = "absent_by_hand"
+    RETRIES_EXHAUSTED = "retries_exhausted"
+    MARKED_FAILED = "marked_failed"
     BLOCKED_WRITE = "blocked_write"
     REDIRECTED = "redirected"
     NOT_AWAITED = "not_awaited"
@@ -69,7 +69,7 @@ class EffectReason(StrEnum):
     NO_SINGLE_WRITE = "no_single_write"
     UNRECORDED_ERROR = "unrecorded_error"
     REJECTED_REPEAT = "rejected_repeat"
-    UNKNOWN_TOO_OFTEN = "unknown_too_often"
+    UNKNOWN_AFTER_RETRIES = "unknown_after_retries"
 
 
 HALTING: Final = frozenset(
@@ -82,7 +82,7 @@ HALTING: Final = frozenset(
         EffectReason.NO_SINGLE_WRITE,
         EffectReason.UNRECORDED_ERROR,
         EffectReason.REJECTED_REPEAT,
-        EffectReason.UNKNOWN_TOO_OFTEN,
+        EffectReason.UNKNOWN_AFTER_RETRIES,
     }
 )
 """Reasons for which an unknown effect is not retried, even if its provider deduplicates."""
@@ -93,7 +93,7 @@ class Finality(StrEnum):
 
     NONE = "none"
     EXPIRY = "expiry"
-    SEAL = "seal"
+    TOMBSTONE = "tombstone"
     FENCE = "fence"
     QUIESCENCE = "quiescence"
 
@@ -103,7 +103,7 @@ class Method(StrEnum):
 
     LOOKUP = "lookup"
     RESEND = "resend"
-    SEAL = "seal"
+    TOMBSTONE = "tombstone"
     EVENT = "event"
     OPERATOR = "operator"
-    PROGRAM = "program"
+    APPLICATION = "application"

@@ -24,7 +24,7 @@ class Happening(Enum):
     NOT_SENT = "not_sent"
     SUCCESS = "success"
     ACCEPTED = "accepted"
-    REFUSED = "refused"
+    REJECTED = "rejected"
     FENCED = "fenced"
     NOT_EXECUTED = "not_executed"
     AMBIGUOUS = "ambiguous"
@@ -36,14 +36,14 @@ class Happening(Enum):
     ABSENT = "absent"
     ABSENT_FINAL = "absent_final"
     ABSENT_FENCED = "absent_fenced"
-    SEALED = "sealed"
-    ALREADY_ACTED = "already_acted"
+    TOMBSTONED = "tombstoned"
+    ALREADY_COMPLETED = "already_completed"
     RESEND_OVER = "resend_over"
     NON_ACTS_SPENT = "non_acts_spent"
     QUESTIONS_SPENT = "questions_spent"
     REQUEUE = "requeue"
     CANCEL = "cancel"
-    DECIDED_ACTED = "decided_acted"
+    DECIDED_SUCCEEDED = "decided_succeeded"
     DECIDED_ABSENT = "decided_absent"
     GIVEN_UP = "given_up"
     EXPIRED = "expired"
@@ -98,7 +98,7 @@ TABLE: Final = MappingProxyType(
         Happening.NOT_SENT: ". late retry?sure:unknown late late late late",
         Happening.SUCCESS: ". late confirmed confirmed confirmed confirmed late",
         Happening.ACCEPTED: ". late accepted = accepted accepted late",
-        Happening.REFUSED: ". late refused?speaks:unknown refused refused?speaks:= late late",
+        Happening.REJECTED: ". late rejected?speaks:unknown rejected rejected?speaks:= late late",
         Happening.FENCED: ". late fenced?key_first:unknown fenced?key_first:= fenced?key_first:= late late",
         Happening.NOT_EXECUTED: ". late retry?sure:unknown late late late late",
         Happening.AMBIGUOUS: ". late unknown late = late late",
@@ -110,17 +110,17 @@ TABLE: Final = MappingProxyType(
         Happening.ABSENT: "x x x = = x x",
         Happening.ABSENT_FINAL: "x x x = retry x x",
         Happening.ABSENT_FENCED: "x x x x fenced fenced x",
-        Happening.SEALED: (
+        Happening.TOMBSTONED: (
             "cancelled?cancelling:fenced cancelled?cancelling:fenced x x"
             " cancelled?cancelling:fenced cancelled?cancelling:fenced ="
         ),
-        Happening.ALREADY_ACTED: "x x x confirmed confirmed confirmed late",
+        Happening.ALREADY_COMPLETED: "x x x confirmed confirmed confirmed late",
         Happening.RESEND_OVER: "x x x x = x x",
         Happening.NON_ACTS_SPENT: "x parked x x x x x",
         Happening.QUESTIONS_SPENT: "x x x = = x x",
         Happening.REQUEUE: "x x x x x retry x",
         Happening.CANCEL: "cancelled cancelled = x x cancelled x",
-        Happening.DECIDED_ACTED: "x x x confirmed confirmed confirmed x",
+        Happening.DECIDED_SUCCEEDED: "x x x confirmed confirmed confirmed x",
         Happening.DECIDED_ABSENT: "x x x parked parked x x",
         Happening.GIVEN_UP: "x x x cancelled cancelled x x",
         Happening.EXPIRED: "cancelled cancelled = = = cancelled =",
@@ -197,7 +197,7 @@ def late(
         is_same_result: of a confirmed effect: the late result equals the one on record, or the
             contract does not promise that repeats are equal.
     """
-    if happening not in (Happening.SUCCESS, Happening.PRESENT, Happening.ALREADY_ACTED):
+    if happening not in (Happening.SUCCESS, Happening.PRESENT, Happening.ALREADY_COMPLETED):
         return LateMove.RECORD
     match state:
         case EffectState.SENDING:
@@ -212,7 +212,7 @@ def late(
             return LateMove.CONFIRM
         case EffectState.CONFIRMED:
             return LateMove.RECORD if is_same_result else LateMove.CONTRADICT
-        case EffectState.REFUSED | EffectState.FENCED | EffectState.CANCELLED:
+        case EffectState.REJECTED | EffectState.FENCED | EffectState.CANCELLED:
             return LateMove.CONTRADICT
 
 

@@ -15,7 +15,7 @@ from typing import Any, Final
 import httpx
 
 from landed.effects.declaring.limits import Limits
-from landed.effects.rules.contract import Answers, Contract, Key, SameKey
+from landed.effects.rules.contract import Contract, Key, SameKey, StatusMap
 from landed.effects.sending.connections import ConnectionPools
 from landed.shared.errors import ConfigurationError
 
@@ -23,10 +23,10 @@ READ_METHODS: Final = frozenset({"GET", "HEAD", "OPTIONS"})
 _RETRYABLE: Final = ("401", "403", "425", "429")
 """Not rejections: a wrong API key or a rate limit must not fail every effect."""
 _DEFAULT_CONTRACT: Final = Contract(
-    answers=Answers(
+    statuses=StatusMap(
         success=tuple(str(code) for code in range(200, 300)),
         is_success_durable=True,
-        refusals=tuple(str(c) for c in range(400, 500) if str(c) not in (*_RETRYABLE, "408")),
+        rejections=tuple(str(c) for c in range(400, 500) if str(c) not in (*_RETRYABLE, "408")),
         not_executed=_RETRYABLE,
     ),
     ambiguity_reason="the provider does not deduplicate; an operator decides whether to resend",
@@ -88,10 +88,10 @@ class Api:
         if idempotency_ttl is not None:
             self.contract = _add_idempotency(name, self.contract, idempotency_ttl)
         self.contract = apply_limits(name, self.contract, rate_limit, concurrency)
-        if not self.contract.answers.success and not self.contract.answers.accepted:
+        if not self.contract.statuses.success and not self.contract.statuses.accepted:
             raise ConfigurationError(
                 f"Api {name}: its contract has no success status, so no effect could succeed. Add one, "
-                "such as Answers(success=(200,), is_success_durable=True)"
+                "such as StatusMap(success=(200,), is_success_durable=True)"
             )
         if self.contract.sends_max is not None and not self.contract.is_same_key_safe:
             raise ConfigurationError(
@@ -212,17 +212,17 @@ def _adjust_contract(given: Contract) -> Contract:
         for field in fields(Contract)
         if getattr(given, field.name) != getattr(blank, field.name)
     }
-    lists = [field.name for field in fields(Answers) if field.name != "is_success_durable"]
-    listed = {name: tuple(map(str, getattr(given.answers, name))) for name in lists}
+    lists = [field.name for field in fields(StatusMap) if field.name != "is_success_durable"]
+    listed = {name: tuple(map(str, getattr(given.statuses, name))) for name in lists}
     taken = {code for codes in listed.values() for code in codes}
     taken.update(map(str, given.fence.rejected_by if given.fence else ()))
-    defaults = _DEFAULT_CONTRACT.answers
+    defaults = _DEFAULT_CONTRACT.statuses
     merged = {
         name: (*listed[name], *(code for code in getattr(defaults, name) if code not in taken))
         for name in lists
     }
-    is_durable = given.answers.is_success_durable or not given.answers.success
-    changes["answers"] = Answers(is_success_durable=is_durable, **merged)
+    is_durable = given.statuses.is_success_durable or not given.statuses.success
+    changes["statuses"] = StatusMap(is_success_durable=is_durable, **merged)
     return replace(_DEFAULT_CONTRACT, **changes)
 
 
@@ -239,13 +239,13 @@ def _add_idempotency(name: str, contract: Contract, ttl: object) -> Contract:
             f"retention_s={key.retention_s:g}. Remove one of them"
         )
     same_key = SameKey.REPLAYS if key.same_key is SameKey.UNSAFE else key.same_key
-    is_series_set = contract.series_max_s != _DEFAULT_CONTRACT.series_max_s
+    is_series_set = contract.retry_window_s != _DEFAULT_CONTRACT.retry_window_s
     return replace(
         contract,
         key=replace(key, same_key=same_key, retention_s=ttl_s),
-        series_max_s=contract.series_max_s
+        retry_window_s=contract.retry_window_s
         if is_series_set
-        else min(contract.series_max_s, ttl_s / 2),
+        else min(contract.retry_window_s, ttl_s / 2),
     )
 
 

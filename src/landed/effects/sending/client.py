@@ -172,7 +172,7 @@ class Recorder:
             )
         if isinstance(previous.answer, EXECUTED):
             return "this write has already succeeded"
-        may_repeat = contract.is_same_key_safe or contract.ambiguity is not Ambiguity.HUMAN
+        may_repeat = contract.is_same_key_safe or contract.ambiguity is not Ambiguity.MANUAL
         if isinstance(previous.answer, UNKNOWN) and not may_repeat:
             return "this write may have been executed, and the provider does not deduplicate"
         return ""

@@ -108,13 +108,13 @@ class WorkerContext:
 
     def question_us(self, effect: EffectView) -> int:
         """The delay before the next question: at least half of the full step, so that it grows."""
-        backoff_us = self._backoff_us(effect, effect.questions)
+        backoff_us = self._backoff_us(effect, effect.lookup_count)
         if backoff_us:  # with backoff=0, a lookup would poll without a pause
             return backoff_us
         worker_settings = self.worker_settings
         step: int = min(
             worker_settings.question_max_us,
-            worker_settings.question_us << min(effect.questions, 32),
+            worker_settings.question_us << min(effect.lookup_count, 32),
         )
         return step // 2 + self.chance.randint(0, step - step // 2)
 

@@ -174,7 +174,7 @@ class Executor(RecipientAgent[AttemptToSend]):
         finally:
             self._rate_limiter.give_back(taken - begun)
             self._rate_limiter.release_types(free)
-        self.is_alone = any(one.claim.lost for one in made)
+        self.is_alone = any(one.claim.expired_leases for one in made)
         return made
 
     async def work(self, attempt: AttemptToSend) -> None:
@@ -310,7 +310,7 @@ class Executor(RecipientAgent[AttemptToSend]):
                 )
             self._retry_soon(db, claim)
         else:
-            if contract is not None and contract.seal is not None:
+            if contract is not None and contract.tombstone is not None:
                 deadlines.wake_older(db, effect)
             schedule.rearm(db, claim, delay_us=WAIT_US)
 

@@ -12,7 +12,7 @@ from landed.effects.rules.answers import (
     AttemptAnswer,
     NotExecuted,
     NotSent,
-    RefusedByRecipient,
+    RejectedByRecipient,
     Success,
 )
 from landed.effects.rules.outcome import NOT_EXECUTED, UNKNOWN, Attempt, Send, classify_attempt
@@ -51,7 +51,7 @@ def conclude_attempt(
         error: The exception that the function raised, or its timeout.
     """
     sends, contract = recorder.close(), recorder.contract
-    first_unknown = begun.effect.doubt_from
+    first_unknown = begun.effect.first_unknown_attempt
     if error is None:
         unrecorded = classify_returned(provider, contract, returned)
     else:
@@ -107,7 +107,7 @@ def _read_claim(error: BaseException | None) -> AttemptAnswer | None:
         return None
     if error.retryable:
         return NotExecuted(code=error.code)
-    return RefusedByRecipient(error.document(), error.code)
+    return RejectedByRecipient(error.document(), error.code)
 
 
 def _ended_by_outage(read: Exchange | None, error: BaseException | None, seen: Send | None) -> bool:

@@ -16,7 +16,7 @@ from landed.effects.rules.answers import (
     Ambiguous,
     NotExecuted,
     NotSent,
-    RefusedByRecipient,
+    RejectedByRecipient,
 )
 from landed.effects.rules.contract import Contract
 from landed.effects.rules.outcome import EXECUTED, NOT_EXECUTED, UNKNOWN, Send
@@ -58,7 +58,9 @@ def classify_status(
     if len(body) > RESULT_BYTES_MAX:
         body = omit_result(f"the response has {len(body)} bytes")
     headers = {name.lower(): value for name, value in headers.items()}
-    answer = contract.meaning_of(str(status), result=body, retry_after_s=parse_retry_after(headers))
+    answer = contract.classify_status(
+        str(status), result=body, retry_after_s=parse_retry_after(headers)
+    )
     return Send(answer, is_replay=headers.get("idempotent-replayed", "").lower() == "true")
 
 
@@ -150,7 +152,7 @@ def _classify_one(api: Api | None, contract: Contract, error: Any) -> Send | Non
 
 def _classify_failed_read(send: Send, detail: str) -> Send:
     """Return unknown, because the read may have followed the write. A rejection would only recur."""
-    is_rejected = isinstance(send.answer, RefusedByRecipient)
+    is_rejected = isinstance(send.answer, RejectedByRecipient)
     halt = EffectReason.UNRECORDED_ERROR if is_rejected else None
     code = getattr(send.answer, "code", "")
     return Send(Ambiguous(detail, "" if code.startswith("3") else code, halt=halt))
@@ -211,4 +213,4 @@ def _classify_smtp(error: Any, calls: set[str]) -> Send | None:
     code = min(codes, default=getattr(error, "smtp_code", 0))
     if 400 <= code < 500 or code == 530:  # 530: authentication required
         return Send(NotSent(told(error)))
-    return Send(RefusedByRecipient(str(error).encode(), str(code))) if 500 <= code < 600 else None
+    return Send(RejectedByRecipient(str(error).encode(), str(code))) if 500 <= code < 600 else None

@@ -13,11 +13,11 @@ from typing import Any, Final
 import httpx
 
 from landed.effects.rules.contract import (
-    Answers,
     Contract,
     Key,
     PayloadEquality,
     SameKey,
+    StatusMap,
     StoredErrors,
 )
 from landed.effects.sending.api import Api, apply_limits
@@ -32,11 +32,11 @@ _CONTRACT: Final = Contract(
         retention_s=86_400.0,
     ),
     stores_errors=StoredErrors.AFTER_EXECUTION,
-    series_max_s=43_200.0,
-    answers=Answers(
+    retry_window_s=43_200.0,
+    statuses=StatusMap(
         success=("200",),
         is_success_durable=True,
-        refusals=("400", "402", "404"),
+        rejections=("400", "402", "404"),
         not_executed=("401", "403", "429"),
         in_flight=("409",),
     ),

@@ -94,7 +94,7 @@ class Handshakes:
         self._forget(oldest)
         oldest.cancel()
         self._counters.connections_refused += 1
-        self._on_event("server.connection_refused", {"handshakes": len(self), "address": network})
+        self._on_event("server.connection_rejected", {"handshakes": len(self), "address": network})
 
     def _forget(self, task: asyncio.Task[None]) -> None:
         network = self._under_way.pop(task, None)

@@ -53,8 +53,8 @@ def _lines(server: Server, facts: EventCounts) -> Iterator[str]:
     yield gauge("readers_waiting", server.admission.waiting, "Connections waiting for room.")
     yield gauge("unsent_bytes", server.unsent_bytes, "Answer bytes not taken yet.")
     yield total("connections_opened", counters.connections_opened, "Connections accepted.")
-    yield total("connections_refused", counters.connections_refused, "Closed: too many.")
-    yield total("answers", counters.answers, "Answers sent.")
+    yield total("connections_rejected", counters.connections_refused, "Closed: too many.")
+    yield total("responses", counters.answers, "Responses sent.")
     yield total("writes_to_sockets", counters.writes, "Writes that carried them.")
     yield total("received_bytes", counters.received_bytes, "Bytes read.")
     yield total("sent_bytes", counters.sent_bytes, "Bytes of answers.")
@@ -64,9 +64,9 @@ def _lines(server: Server, facts: EventCounts) -> Iterator[str]:
     yield _help("requests_total", "counter", "Requests received whole.")
     for operation, count in counters.requests.items():
         yield f'landed_requests_total{{operation="{operation.name.lower()}"}} {count}\n'
-    yield _help("facts_total", "counter", "Facts noted, by name.")
+    yield _help("events_total", "counter", "Log events, by name.")
     for name, count in sorted(facts.counts.items()):
-        yield f'landed_facts_total{{name="{name}"}} {count}\n'
+        yield f'landed_events_total{{name="{name}"}} {count}\n'
 
 
 def _help(name: str, kind: str, text: str) -> str:

@@ -66,7 +66,7 @@ class Session(asyncio.BufferedProtocol):
             is_full = not shared.make_room()
         if shared.is_closing or is_full:
             shared.counters.connections_refused += 1
-            shared.on_event("server.connection_refused", {"connections": len(shared.sessions)})
+            shared.on_event("server.connection_rejected", {"connections": len(shared.sessions)})
             self._phase = SessionPhase.GONE
             self._transport.abort()
             return

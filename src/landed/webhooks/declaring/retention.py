@@ -62,11 +62,13 @@ def spans_of(producer: Producer) -> ProducerDelays:
 def memory_of(contract: Contract) -> RecipientDelays:
     """What a contract says of the recipient's memory; without keys there is none to outlast."""
     controls = [
-        control.retention_s for control in (contract.fence, contract.seal) if control is not None
+        control.retention_s
+        for control in (contract.fence, contract.tombstone)
+        if control is not None
     ]
     known = [span for span in controls if span is not None]
     return RecipientDelays(
-        series_s=contract.series_max_s,
+        series_s=contract.retry_window_s,
         key_retention_s=0.0 if contract.key is None else contract.key.retention_s,
         control_retention_s=max(known, default=0.0) if len(known) == len(controls) else None,
     )
@@ -126,10 +128,10 @@ def unsafe(
         )
     for name, contract in sorted(registry.recipients.items()):
         retention_s = None if contract.key is None else contract.key.retention_s
-        if retention_s is not None and contract.series_max_s > retention_s:
+        if retention_s is not None and contract.retry_window_s > retention_s:
             yield (
                 f"{name} forgets a key after {days(retention_s)}, but attempts go on for "
-                f"{days(contract.series_max_s)}"
+                f"{days(contract.retry_window_s)}"
             )
 
 

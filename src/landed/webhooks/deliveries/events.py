@@ -69,7 +69,7 @@ class RejectedDelivery:
 
     status: int
     reason: str
-    """A fixed word, counted: unauthenticated, not_fresh, bad_syntax, too_large, ..."""
+    """A fixed word, counted: unauthenticated, timestamp_out_of_range, bad_syntax, too_large, ..."""
     detail: str = ""
     retry_after_s: int | None = None
 

@@ -138,7 +138,7 @@ def verify(
     if signed_us is not None and abs(now_us - signed_us) > authentication.tolerance_s * _SECOND_US:
         if not is_stale_approved:
             return RejectedDelivery(
-                status=401, reason="not_fresh", detail="the signed time is too far off"
+                status=401, reason="timestamp_out_of_range", detail="the signed time is too far off"
             )
         result = "verified-stale-approved"
     return Verified(

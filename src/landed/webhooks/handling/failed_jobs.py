@@ -50,7 +50,7 @@ class FailedJobs:
         A low ``retries`` does not count here: a worker may die for another reason, or before the job starts.
         """
         attempts_max = max(self._attempts_max(job), self._settings.tries_max)
-        return job.claim.lost > 0 and job.row.tries >= attempts_max
+        return job.claim.expired_leases > 0 and job.row.attempts >= attempts_max
 
     def _attempts_max(self, job: Job) -> int:
         retries = job.handler.limits.retries
@@ -80,14 +80,14 @@ class FailedJobs:
 
     async def _try_again(self, job: Job, failure: Failure) -> str:
         """It comes again, ever later, until it is set aside."""
-        if job.row.tries + 1 >= self._attempts_max(job):
+        if job.row.attempts + 1 >= self._attempts_max(job):
             return await self._set_aside(job, QuarantineReason.HANDLER_POISON, failure)
 
         def _later(db: AppConnection) -> None:
             outbox.note_failure(db.conn, job.row.outbox_id, failure.error, where=failure.where)
-            delay_us = job.handler.limits.retry_delay_us(job.row.tries, self._chance)
+            delay_us = job.handler.limits.retry_delay_us(job.row.attempts, self._chance)
             if delay_us is None:
-                delay_us = self._delay_us(job.row.tries)
+                delay_us = self._delay_us(job.row.attempts)
             self._give_back(db, job, delay_us=delay_us)
 
         await self._record(_later)
@@ -106,11 +106,11 @@ class FailedJobs:
         """Not the handler's fault: it comes again, and no try is counted."""
 
         def _later(db: AppConnection) -> None:
-            outbox.note_failure(db.conn, job.row.outbox_id, error, tries=0)
+            outbox.note_failure(db.conn, job.row.outbox_id, error, attempts=0)
             self._give_back(db, job, delay_us=self._delay_us(0))
 
         await self._record(_later)
-        return "put_off"
+        return "deferred"
 
     async def _set_aside(self, job: Job, reason: QuarantineReason, failure: Failure) -> str:
         """It waits for a person."""
@@ -137,10 +137,10 @@ class FailedJobs:
         )
 
     def _pause_run(self, db: AppConnection, job: Job, error: str) -> None:
-        run_id = run_of(job.row.origin)
-        if run_id is not None:
-            runs.pause(db, run_id, because=error)
-        outbox.note_failure(db.conn, job.row.outbox_id, error, tries=0)
+        replay_id = run_of(job.row.origin)
+        if replay_id is not None:
+            runs.pause(db, replay_id, because=error)
+        outbox.note_failure(db.conn, job.row.outbox_id, error, attempts=0)
         self._give_back(db, job, delay_us=LATER_US)
 
     async def give_back(self, job: Job) -> None:

@@ -100,7 +100,7 @@ class HandlerAgent(QueueAgent[Job]):
         for job in jobs:
             self._slots.pool_of(job.handler).held += 1
         self._leases.hold([job.claim for job in jobs])
-        self.is_alone = any(job.claim.lost for job in jobs)
+        self.is_alone = any(job.claim.expired_leases for job in jobs)
         return jobs
 
     def _release_excess(self, db: AppConnection, jobs: list[Job]) -> list[Job]:

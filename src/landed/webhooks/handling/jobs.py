@@ -108,9 +108,9 @@ def load(
             # worker may have it; a minute later a person is asked.
             if row.last_error == str(e):
                 report_unrunnable(db, row.outbox_id, row.destination, str(e))
-            outbox.note_failure(db.conn, row.outbox_id, str(e), tries=0)
+            outbox.note_failure(db.conn, row.outbox_id, str(e), attempts=0)
             schedule.rearm(db, claim, delay_us=LATER_US)
-            note("handling.put_off", {"row": str(row.outbox_id)})
+            note("handling.deferred", {"row": str(row.outbox_id)})
         else:
             jobs.append(replace(job, claimed_ms=claimed_ms))
     return jobs

@@ -195,26 +195,26 @@ def resume_queue(db: AppConnection, action: Action, queue: str) -> ActionResult:
     return perform(db, action, "queue.resume", f"queue/{queue}", work)
 
 
-def resume_run(db: AppConnection, action: Action, run_id: UUID) -> ActionResult:
-    """``run.resume``: a paused run goes on."""
+def resume_run(db: AppConnection, action: Action, replay_id: UUID) -> ActionResult:
+    """``replay.resume``: a paused run goes on."""
 
     def work() -> tuple[Facts, Facts]:
-        run = runs.load(db.conn, run_id)
+        run = runs.load(db.conn, replay_id)
         if run["state"] != "paused":
             raise ActionRejectedError(
-                f"cannot resume: run {run_id} is {run['state']}; only a paused run is resumed"
+                f"cannot resume: run {replay_id} is {run['state']}; only a paused run is resumed"
             )
-        runs.start(db, run_id)
-        return {"state": "paused", "because": run["paused_because"]}, {"state": "running"}
+        runs.start(db, replay_id)
+        return {"state": "paused", "because": run["pause_reason"]}, {"state": "running"}
 
-    return perform(db, action, "run.resume", f"run/{run_id}", work)
+    return perform(db, action, "replay.resume", f"run/{replay_id}", work)
 
 
 def rebuild_schedule(db: AppConnection, action: Action) -> ActionResult:
-    """``schedule.rebuild``: see ``rebuild.rebuild_schedule``."""
+    """``queue.rebuild``: see ``rebuild.rebuild_schedule``."""
 
     def work() -> tuple[Facts, Facts]:
         rebuilt = rebuild.rebuild_schedule(db)
         return {}, dict(rebuilt._asdict())
 
-    return perform(db, action, "schedule.rebuild", "schedule", work)
+    return perform(db, action, "queue.rebuild", "schedule", work)

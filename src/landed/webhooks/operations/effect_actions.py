@@ -84,7 +84,7 @@ def requeue(db: AppConnection, action: Action, target: EffectToChange) -> Action
             db.conn,
             effect,
             verdict.to,
-            {"reason": None, "budget_from": effect.attempt_no},
+            {"reason": None, "retry_budget_start": effect.attempt_no},
         )
         _due(db, effect, effect_queue(effect.recipient))
         reviews.work_again(db.conn, [effect.effect_id], action.action_id)
@@ -115,7 +115,7 @@ def give_up(db: AppConnection, action: Action, target: EffectToChange) -> Action
             raise _refused(effect, "give up", "only an effect with an unknown outcome is given up")
         values = {
             "reason": EffectReason.GIVEN_UP.value,
-            **settle.terminal_values(db, None, Certainty.DECIDED_BY_HAND),
+            **settle.terminal_values(db, None, Certainty.MANUAL),
         }
         _move(db.conn, effect, verdict.to, values)
         _close(db, action, effect)
@@ -144,7 +144,7 @@ def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
             settle.after_move(db, effect, target.contract, verdict.to, delays=target.delays)
             return _states(effect, verdict.to)
         if effect.state is EffectState.UNKNOWN:
-            if target.contract.seal is None:
+            if target.contract.tombstone is None:
                 raise _refused(
                     effect,
                     "cancel",
@@ -203,18 +203,18 @@ def decide_by_hand(
     def work(effect: EffectView) -> tuple[Facts, Facts]:
         if not evidence.strip():
             raise _refused(effect, "decide", "say what it rests on")
-        happening = Happening.DECIDED_ACTED if has_acted else Happening.DECIDED_ABSENT
+        happening = Happening.DECIDED_SUCCEEDED if has_acted else Happening.DECIDED_ABSENT
         verdict = decide(happening, situation_of(effect.doubt, target.contract))
         if verdict.kind is not VerdictKind.MOVE:
             raise _refused(effect, "decide", "only an effect in doubt is decided by hand")
-        values: dict[str, object] = {"doubt_from": None, "is_cancel_requested": False}
+        values: dict[str, object] = {"first_unknown_attempt": None, "is_cancel_requested": False}
         if verdict.to in TERMINAL:
             values |= {"reason": None}
-            values |= settle.terminal_values(db, result, Certainty.DECIDED_BY_HAND)
+            values |= settle.terminal_values(db, result, Certainty.MANUAL)
         else:
             values |= {
-                "reason": EffectReason.ABSENT_BY_HAND.value,
-                "certainty": Certainty.DECIDED_BY_HAND.value,
+                "reason": EffectReason.MARKED_FAILED.value,
+                "certainty": Certainty.MANUAL.value,
                 "key_known_since": None,
             }
         _move(db.conn, effect, verdict.to, values)
@@ -225,7 +225,7 @@ def decide_by_hand(
         else:
             schedule.drop(db.conn, kind=EFFECT, subject_id=effect.effect_id)
             said = f"{action.actor} said so: {action.reason}"
-            _ask(db, effect, EffectReason.ABSENT_BY_HAND.value, said)
+            _ask(db, effect, EffectReason.MARKED_FAILED.value, said)
         before, after = _states(effect, verdict.to)
         return before, {**after, "approved_by": approved_by}
 
@@ -294,9 +294,9 @@ def _record_decision(
         insert(reconciliations).values(
             reconciliation_id=db.new_id(),
             effect_id=effect.effect_id,
-            asked_at=db.now,
+            checked_at=db.now,
             method=Method.OPERATOR.value,
-            answer="present" if has_acted else "absent",
+            result="present" if has_acted else "absent",
             finality=Finality.NONE.value,
             evidence_digest=hashlib.sha256(evidence.encode()).digest(),
             evidence=evidence[:2000],

@@ -212,8 +212,8 @@ class _Stories:
             lines += _attempt(row, written(effect.recipient))
         lines += [
             StoryLine(
-                row["asked_at"],
-                f"{_ASKED.get(row['method'], row['method'])}: {row['answer'].replace('_', ' ')}",
+                row["checked_at"],
+                f"{_ASKED.get(row['method'], row['method'])}: {row['result'].replace('_', ' ')}",
                 row["evidence"] or (f"{row['repeats']} times" if row["repeats"] > 1 else ""),
             )
             for row in self._of(reconciliations.c.effect_id, id)
@@ -261,7 +261,7 @@ class _Stories:
         for row in self._of(reviews.c.subject_id, id):
             lines.append(StoryLine(row["opened_at"], "needs a person", row["note"], BAD))
             if row["closed_at"] is not None:
-                by = f"{row['closed_by']}: {row['closing_note']}"
+                by = f"{row['closed_by']}: {row['resolution_note']}"
                 lines.append(StoryLine(row["closed_at"], "needs nobody any more", by, GOOD))
         lines += [
             StoryLine(row["at"], row["verb"].replace(".", " "), f"{row['actor']}: {row['reason']}")
@@ -289,8 +289,8 @@ def _handling(row: RowMapping) -> list[StoryLine]:
         case "cancelled":
             return [StoryLine(None, f"{function} is left undone", row["last_error"] or "")]
         case _ if row["last_error"]:
-            where = f" ({row['failed_in']})" if row["failed_in"] else ""
-            tries = f", {row['tries']} times so far" if row["tries"] > 1 else ""
+            where = f" ({row['error_location']})" if row["error_location"] else ""
+            tries = f", {row['attempts']} times so far" if row["attempts"] > 1 else ""
             return [StoryLine(None, f"{function} fails{tries}", f"{row['last_error']}{where}", BAD)]
         case _:
             return []
@@ -298,9 +298,9 @@ def _handling(row: RowMapping) -> list[StoryLine]:
 
 def _attempt(row: RowMapping, recipient: str) -> list[StoryLine]:
     number = f", attempt {row['attempt_no']}" if row["attempt_no"] > 1 else ""
-    lines = [StoryLine(row["begun_at"], f"sent to {recipient}{number}", f"by {row['worker']}")]
+    lines = [StoryLine(row["started_at"], f"sent to {recipient}{number}", f"by {row['worker']}")]
     if row["ended_at"] is not None:
-        said = " ".join(str(row[name]) for name in ("answer_code", "error") if row[name])
+        said = " ".join(str(row[name]) for name in ("response_code", "error") if row[name])
         tone = GOOD if row["outcome"] == "success" else BAD
         outcome = row["outcome"].replace("_", " ")
         lines.append(StoryLine(row["ended_at"], f"{recipient}: {outcome}", said, tone))
@@ -335,12 +335,12 @@ def _effect_why(effect: EffectView) -> str:
         case EffectState.ACCEPTED:
             return "the recipient durably took it; its result is to come"
         case EffectState.UNKNOWN:
-            return f"in doubt{reason}: attempt {effect.doubt_from} may have acted, nobody knows yet"
+            return f"in doubt{reason}: attempt {effect.first_unknown_attempt} may have acted, nobody knows yet"
         case EffectState.PARKED:
             return f"no doubt, but it needs a person{reason}"
         case EffectState.CONFIRMED:
             return f"it happened, {certainty}"
-        case EffectState.REFUSED:
+        case EffectState.REJECTED:
             return f"it did not happen and will not: its recipient refused it, {certainty}"
         case EffectState.FENCED:
             return f"it can never happen: its recipient lets it pass no more, {certainty}"
@@ -363,7 +363,7 @@ def _would_settle(effect: EffectView, contract: Contract | None, now_us: int) ->
         until = resend_limit_us(effect.doubt, contract)
         bound = "" if until is None else f" before {_utc(until)}"
         ways.append(f"sending it again under the same key{bound}")
-    if contract.seal is not None:
+    if contract.tombstone is not None:
         ways.append("a seal, if it is cancelled or stands in the way of a newer one")
     return (*ways, "a person who knows what became of it")
 

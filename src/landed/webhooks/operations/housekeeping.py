@@ -129,11 +129,11 @@ class Housekeeper:
         if is_over and deadlines.report_forgotten_key(db, effect, contract):
             return True
         if is_over and reviews.is_open(
-            db.conn, kind=EffectReason.KEY_FORGOTTEN.value, subject_id=str(effect.effect_id)
+            db.conn, kind=EffectReason.KEY_EXPIRED.value, subject_id=str(effect.effect_id)
         ):
             return False
         since_us = effect.key_known_since or effect.created_at
-        if now_us - since_us < int(contract.series_max_s * 1_000_000):
+        if now_us - since_us < int(contract.retry_window_s * 1_000_000):
             return False
         hours = (now_us - since_us) / 3_600_000_000
         return settle.ask_person(db, effect, why=f"open for {hours:.1f} h")
@@ -151,7 +151,7 @@ class Housekeeper:
 
         settled, erased = await worker_context.transact(_work)
         if erased:
-            worker_context.note("housekeeper.erased", {"rows": erased})
+            worker_context.note("retention.erased", {"rows": erased})
         elif settled < retention.BATCH:  # after a full batch the next round goes on
             self._erased_ms = self._now_ms()
         return erased

@@ -148,7 +148,7 @@ def _of_effects() -> Iterator[_Query]:
         "E21",
         "settled or sendable, yet in doubt",
         select(effects.c.effect_id).where(
-            effects.c.doubt_from.is_not(None),
+            effects.c.first_unknown_attempt.is_not(None),
             effects.c.state.not_in([EffectState.SENDING.value, EffectState.UNKNOWN.value]),
         ),
     )
@@ -156,7 +156,7 @@ def _of_effects() -> Iterator[_Query]:
         "E21",
         "unknown, yet no attempt is in doubt",
         select(effects.c.effect_id).where(
-            effects.c.state == "unknown", effects.c.doubt_from.is_(None)
+            effects.c.state == "unknown", effects.c.first_unknown_attempt.is_(None)
         ),
     )
     yield (
@@ -176,13 +176,13 @@ def _settled_without_evidence() -> ColumnElement[bool]:
     def found(*words: str) -> ColumnElement[bool]:
         return exists().where(
             reconciliations.c.effect_id == effects.c.effect_id,
-            reconciliations.c.answer.in_(words),
+            reconciliations.c.result.in_(words),
         )
 
     evidence = {
-        EffectState.CONFIRMED: or_(answered("success"), found("present", "already_acted")),
-        EffectState.REFUSED: answered("refused"),
-        EffectState.FENCED: or_(answered("fenced"), found("absent", "sealed")),
+        EffectState.CONFIRMED: or_(answered("success"), found("present", "already_completed")),
+        EffectState.REJECTED: answered("rejected"),
+        EffectState.FENCED: or_(answered("fenced"), found("absent", "tombstoned")),
         EffectState.CANCELLED: effects.c.reason.is_not(None),
     }
     return or_(*(and_(effects.c.state == state.value, ~shown) for state, shown in evidence.items()))
@@ -226,7 +226,7 @@ def _of_people(conn: Connection) -> Iterator[_Query]:
     yield (
         "H42",
         "it ran without an approval",
-        select(runs.c.run_id).where(
+        select(runs.c.replay_id).where(
             runs.c.state.in_(["running", "completed", "paused"]), runs.c.approved_by.is_(None)
         ),
     )

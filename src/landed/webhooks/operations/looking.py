@@ -15,7 +15,7 @@ from landed.webhooks.operations.actions import Action, Facts, perform
 
 REVEAL: Final = "payload.reveal"
 """A content was shown."""
-STORY: Final = "payload.story"
+STORY: Final = "payload.timeline"
 """A story was shown, whose errors may quote a content. Written down where contents are encrypted."""
 _CONTENTS: Final = {
     "receipt": (
@@ -54,7 +54,7 @@ def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes
 
 
 def note_stories(db: AppConnection, action: Action, told: Mapping[UUID, str]) -> None:
-    """``payload.story``: a person reads these stories, by id and kind."""
+    """``payload.timeline``: a person reads these stories, by id and kind."""
     if held().newest is None:
         return
     for id, kind in told.items():

@@ -119,7 +119,7 @@ class DeliveryVerifier:
         verified = self._verify(delivery, namespace)
         if isinstance(verified, Verified):
             return self.registry.producers[namespace], verified
-        if verified.reason == "not_fresh":
+        if verified.reason == "timestamp_out_of_range":
             return RefusedDelivery(verified, namespace)
         for other in sorted(self.registry.producers.keys() - {namespace})[:OTHERS_MAX]:
             if isinstance(self._verify(delivery, other), Verified):
@@ -155,7 +155,7 @@ def beyond_retention(namespace: str) -> RejectedDelivery:
     """The refusal of an event that is older than its producer's replay floor."""
     return RejectedDelivery(
         status=400,
-        reason="beyond-retention",
+        reason="beyond_retention",
         detail=f"the event is older than the retention boundary of {namespace}",
     )
 

@@ -98,11 +98,9 @@ class WebhookApp:
             return self._handshake(path, scope)
         if method != "POST":
             is_endpoint = path in self.intake.registry.producers
-            return problem(
-                RejectedDelivery(status=405 if is_endpoint else 404, reason="not_a_delivery")
-            )
+            return problem(RejectedDelivery(status=405 if is_endpoint else 404, reason="no_route"))
         if not path or "/" in path:
-            return problem(RejectedDelivery(status=404, reason="not_a_delivery"))
+            return problem(RejectedDelivery(status=404, reason="no_route"))
         return await self._delivery(path, scope, receive)
 
     async def _delivery(
@@ -212,17 +210,21 @@ class WebhookApp:
                 describe, intake.engine, intake.registry, name, intake.now_us()
             )
         except LandedError:
-            return problem(RejectedDelivery(status=503, reason="unavailable", retry_after_s=1))
+            return problem(
+                RejectedDelivery(status=503, reason="temporarily_unavailable", retry_after_s=1)
+            )
         if described is None:
             detail = "say which producer you are: ?producer=NAME"
-            return problem(RejectedDelivery(status=404, reason="not_a_delivery", detail=detail))
+            return problem(RejectedDelivery(status=404, reason="no_route", detail=detail))
         return _json(200, described)
 
     async def _health(self) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
         try:
             await asyncio.to_thread(ping, self.intake.engine)
         except LandedError:
-            return problem(RejectedDelivery(status=503, reason="unavailable", retry_after_s=1))
+            return problem(
+                RejectedDelivery(status=503, reason="temporarily_unavailable", retry_after_s=1)
+            )
         return _json(200, {"status": "ok"})
 
 

@@ -35,7 +35,7 @@ def problem(rejected: RejectedDelivery) -> tuple[int, list[tuple[bytes, bytes]],
             "title": TITLES[rejected.status],
             "status": rejected.status,
             "detail": rejected.detail,
-            "reason": rejected.reason,
+            "code": rejected.reason,
         }
     ).encode()
     headers = [(b"content-type", MEDIA_TYPE)]

@@ -149,8 +149,8 @@ class Receiver:
             return unavailable()
         if isinstance(admitted, RefusedDelivery):
             return self.refuse(admitted.rejected, admitted.namespace)
-        if (too_fast := self._throttle(admitted)) is not None:
-            return self.refuse(too_fast, admitted.producer.namespace)
+        if (rate_limited := self._throttle(admitted)) is not None:
+            return self.refuse(rate_limited, admitted.producer.namespace)
         events = [one.event for one in admitted.arrivals if isinstance(one, NewReceipt)]
         tell(event=[event.id for event in events], key=[event.subject or "" for event in events])
         try:
@@ -182,8 +182,8 @@ class Receiver:
             answer: DeliveryAnswer
             if isinstance(admitted, RefusedDelivery):
                 answer = admitted.rejected
-            elif (too_fast := self._throttle(admitted)) is not None:
-                answer = too_fast
+            elif (rate_limited := self._throttle(admitted)) is not None:
+                answer = rate_limited
             elif conn is not None:
                 answer = keep_within(context.on(conn), admitted, note=self.note)
             else:
@@ -214,7 +214,9 @@ class Receiver:
         if wait_s is None:
             return None
         detail = "more than this producer may send"
-        return RejectedDelivery(status=429, reason="too_fast", detail=detail, retry_after_s=wait_s)
+        return RejectedDelivery(
+            status=429, reason="rate_limited", detail=detail, retry_after_s=wait_s
+        )
 
     def now_us(self) -> int:
         """By the host's clock, which signed times are compared with."""

@@ -44,7 +44,7 @@ class Refusals:
             if key in self._counts or len(self._counts) < REASONS_MAX:
                 times, sample = self._counts.get(key, (0, detail))
                 self._counts[key] = (times + 1, sample)
-        self._note("intake.refused", {"namespace": key.namespace, "reason": reason})
+        self._note("intake.rejected", {"namespace": key.namespace, "reason": reason})
 
     @property
     def is_empty(self) -> bool:

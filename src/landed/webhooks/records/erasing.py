@@ -137,7 +137,7 @@ def notes(conn: Connection, ids: Sequence[UUID]) -> None:
     conn.execute(
         update(reviews)
         .where(reviews.c.subject_id.in_([str(id) for id in ids]), reviews.c.state == "closed")
-        .values(note="", closing_note="")
+        .values(note="", resolution_note="")
     )
 
 

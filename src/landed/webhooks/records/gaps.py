@@ -43,7 +43,7 @@ def measure(
     namespace: str,
     manifest: Sequence[tuple[str, str]] | None,
     phase: str,
-    run_id: UUID | None = None,
+    replay_id: UUID | None = None,
     window_us: tuple[int, int] | None = None,
 ) -> ManifestGap:
     """Compare a manifest with the receipts, and write the report down.
@@ -52,13 +52,13 @@ def measure(
         namespace: the producer.
         manifest: (source, id) of every event that it says it sent; None: it has no list.
         phase: ``before`` or ``after`` a run, or ``audit``.
-        run_id: the run that this is about.
+        replay_id: the run that this is about.
         window_us: from and to (without), microseconds of receipt, for counting the unexpected.
     """
     gap = ManifestGap(expected=None) if manifest is None else _compare(db, namespace, manifest)
     if manifest is not None and window_us is not None:
         gap = _with_unexpected(db, namespace, manifest, gap, window_us)
-    before = _missing_before(db.conn, run_id)
+    before = _missing_before(db.conn, replay_id)
     if before is not None and manifest is not None:
         still = set(gap.missing)
         gap = ManifestGap(
@@ -71,9 +71,9 @@ def measure(
     db.conn.execute(
         insert(gap_reports).values(
             report_id=db.new_id(),
-            run_id=run_id,
+            replay_id=replay_id,
             namespace=namespace,
-            made_at=db.now,
+            created_at=db.now,
             phase=phase,
             report=json.dumps(
                 {
@@ -130,13 +130,13 @@ def _with_unexpected(
     )
 
 
-def _missing_before(conn: Connection, run_id: UUID | None) -> list[tuple[str, str]] | None:
-    if run_id is None:
+def _missing_before(conn: Connection, replay_id: UUID | None) -> list[tuple[str, str]] | None:
+    if replay_id is None:
         return None
     report = conn.execute(
         select(gap_reports.c.report)
-        .where(gap_reports.c.run_id == run_id, gap_reports.c.phase == "before")
-        .order_by(gap_reports.c.made_at)
+        .where(gap_reports.c.replay_id == replay_id, gap_reports.c.phase == "before")
+        .order_by(gap_reports.c.created_at)
         .limit(1)
     ).scalar()
     if report is None:

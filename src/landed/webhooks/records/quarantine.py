@@ -112,7 +112,7 @@ def release(
     why: str,
     producer: Producer,
     routes: Routes,
-    run_id: UUID | None = None,
+    replay_id: UUID | None = None,
 ) -> Released:
     """Let a quarantined event be handled, if the declarations of today accept it (rule H18).
 
@@ -157,7 +157,7 @@ def release(
             raise ActionRejectedError(
                 f"it is still not acceptable: {found.reason.value}: {found.detail}"
             )
-    if not close_quarantine(db, receipt_id, to="released", by=by, why=why, run_id=run_id):
+    if not close_quarantine(db, receipt_id, to="released", by=by, why=why, replay_id=replay_id):
         raise _not_open(db.conn, receipt_id, "release")
     if was_unparseable:
         keep(db, arrivals)

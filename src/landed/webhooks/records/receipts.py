@@ -457,7 +457,7 @@ def close_quarantine(
     to: str,
     by: str,
     why: str,
-    run_id: UUID | None = None,
+    replay_id: UUID | None = None,
 ) -> bool:
     """Record the one resolution of a quarantined event, and unblock its order key (rule H19).
 
@@ -466,7 +466,9 @@ def close_quarantine(
     decided = db.conn.execute(
         update(quarantine)
         .where(quarantine.c.receipt_id == receipt_id, quarantine.c.decision == "open")
-        .values(decision=to, decided_by=by, decided_at=db.now, decision_reason=why, run_id=run_id)
+        .values(
+            decision=to, decided_by=by, decided_at=db.now, decision_reason=why, replay_id=replay_id
+        )
     )
     if decided.rowcount != 1:
         return False

@@ -209,7 +209,7 @@ def report(db: AppConnection, policy: bytes, counts: Erased, ids: Sequence[UUID]
     db.conn.execute(
         insert(erasure_reports).values(
             report_id=db.new_id(),
-            made_at=db.now,
+            created_at=db.now,
             policy_digest=fingerprint_json(json.loads(policy)).digest,
             policy=policy.decode(),
             counts=json.dumps(counts._asdict()),

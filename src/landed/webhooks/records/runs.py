@@ -83,11 +83,11 @@ def create(db: AppConnection, plan: RunPlan, *, by: str, why: str) -> UUID:
     """Write down a run as a draft. It does nothing before it is approved."""
     if plan.kind not in (BACKFILL, REPROCESS, AGAIN):
         raise ActionRejectedError(f"a run is {BACKFILL}, {REPROCESS} or {AGAIN}, not {plan.kind!r}")
-    run_id = db.new_id()
+    replay_id = db.new_id()
     at = db.now
     db.conn.execute(
         insert(runs).values(
-            run_id=run_id,
+            replay_id=replay_id,
             requested_by=by,
             reason=_stated(why),
             state="draft",
@@ -96,43 +96,43 @@ def create(db: AppConnection, plan: RunPlan, *, by: str, why: str) -> UUID:
             **_planned(plan),
         )
     )
-    return run_id
+    return replay_id
 
 
-def approve(db: AppConnection, run_id: UUID, *, by: str, plan_digest: bytes) -> None:
+def approve(db: AppConnection, replay_id: UUID, *, by: str, plan_digest: bytes) -> None:
     """Approve exactly the plan with this digest (rule H29).
 
     Raises:
         ApprovalMissingError: the plan is another one, or its requester may not approve it.
         ActionRejectedError: it is not a draft.
     """
-    run = load(db.conn, run_id)
+    run = load(db.conn, replay_id)
     if run["plan_digest"] != plan_digest:
         raise ApprovalMissingError(
-            f"the plan of run {run_id} is {run['plan_digest'].hex()[:16]} now; look at it again"
+            f"the plan of run {replay_id} is {run['plan_digest'].hex()[:16]} now; look at it again"
         )
     if json.loads(run["plan"])["is_sensitive"] and by == run["requested_by"]:
         raise ApprovalMissingError(
             f"{run['namespace']} is sensitive: another person than {by} must approve the run"
         )
-    _change(db, run_id, frm=("draft",), to="approved", approved_by=by, verb="be approved")
+    _change(db, replay_id, frm=("draft",), to="approved", approved_by=by, verb="be approved")
 
 
-def start(db: AppConnection, run_id: UUID) -> None:
+def start(db: AppConnection, replay_id: UUID) -> None:
     """Let an approved or paused run go on.
 
     Raises:
         ApprovalMissingError: it is not approved.
         ActionRejectedError: it is over.
     """
-    if load(db.conn, run_id)["state"] == "draft":
-        raise ApprovalMissingError(f"run {run_id} is a draft: it must be approved first")
+    if load(db.conn, replay_id)["state"] == "draft":
+        raise ApprovalMissingError(f"run {replay_id} is a draft: it must be approved first")
     _change(
         db,
-        run_id,
+        replay_id,
         frm=("approved", "paused", "running"),
         to="running",
-        paused_because=None,
+        pause_reason=None,
         verb="start",
     )
 
@@ -147,21 +147,21 @@ def for_workers(conn: Connection, namespaces: Sequence[str]) -> Sequence[RowMapp
     return conn.execute(found.order_by(runs.c.created_at)).mappings().all()
 
 
-def begin(db: AppConnection, run_id: UUID) -> None:
+def begin(db: AppConnection, replay_id: UUID) -> None:
     """Let an approved run begin; no other, for it may have been paused since it was looked at."""
     db.conn.execute(
         update(runs)
-        .where(runs.c.run_id == run_id, runs.c.state == "approved")
+        .where(runs.c.replay_id == replay_id, runs.c.state == "approved")
         .values(state="running", changed_at=db.now)
     )
 
 
-def pause(db: AppConnection, run_id: UUID, *, because: str) -> bool:
+def pause(db: AppConnection, replay_id: UUID, *, because: str) -> bool:
     """Stop a run until it is started again. Returns whether it was running."""
     paused = db.conn.execute(
         update(runs)
-        .where(runs.c.run_id == run_id, runs.c.state == "running")
-        .values(state="paused", paused_because=because[:500], changed_at=db.now)
+        .where(runs.c.replay_id == replay_id, runs.c.state == "running")
+        .values(state="paused", pause_reason=because[:500], changed_at=db.now)
     )
     return paused.rowcount == 1
 
@@ -171,37 +171,37 @@ def pause_all(db: AppConnection, *, because: str) -> int:
     paused = db.conn.execute(
         update(runs)
         .where(runs.c.state == "running")
-        .values(state="paused", paused_because=because[:500], changed_at=db.now)
+        .values(state="paused", pause_reason=because[:500], changed_at=db.now)
     )
     return paused.rowcount
 
 
-def complete(db: AppConnection, run_id: UUID) -> None:
+def complete(db: AppConnection, replay_id: UUID) -> None:
     """Note that every item was taken."""
-    _change(db, run_id, frm=("running",), to="completed", verb="be completed")
+    _change(db, replay_id, frm=("running",), to="completed", verb="be completed")
 
 
-def abort(db: AppConnection, run_id: UUID, *, because: str) -> None:
+def abort(db: AppConnection, replay_id: UUID, *, because: str) -> None:
     """Give a run up for good; what it did stays, labelled."""
     _change(
         db,
-        run_id,
+        replay_id,
         frm=("draft", "approved", "running", "paused"),
         to="aborted",
-        paused_because=because[:500],
+        pause_reason=because[:500],
         verb="be aborted",
     )
 
 
-def load(conn: Connection, run_id: UUID) -> RowMapping:
+def load(conn: Connection, replay_id: UUID) -> RowMapping:
     """One run as it stands.
 
     Raises:
         ActionRejectedError: there is none.
     """
-    row = conn.execute(select(runs).where(runs.c.run_id == run_id)).mappings().first()
+    row = conn.execute(select(runs).where(runs.c.replay_id == replay_id)).mappings().first()
     if row is None:
-        raise ActionRejectedError(f"there is no run {run_id}")
+        raise ActionRejectedError(f"there is no run {replay_id}")
     return row
 
 
@@ -218,7 +218,7 @@ def all_runs(conn: Connection, *, limit: int = 100) -> list[RowMapping]:
     )
 
 
-def take_tokens(db: AppConnection, run_id: UUID, *, wanted: int) -> int:
+def take_tokens(db: AppConnection, replay_id: UUID, *, wanted: int) -> int:
     """Take leave for so many items from the run's bucket; returns how many were given.
 
     The bucket lives in the database and is shared by all workers; a restart does not refill it. It
@@ -230,7 +230,7 @@ def take_tokens(db: AppConnection, run_id: UUID, *, wanted: int) -> int:
         runs.c.bucket_millitokens,
         runs.c.bucket_at,
         db.now.label("at"),
-    ).where(runs.c.run_id == run_id)
+    ).where(runs.c.replay_id == replay_id)
     if is_postgres(db.conn.dialect):
         statement = statement.with_for_update()
     row = db.conn.execute(statement).one()
@@ -244,7 +244,7 @@ def take_tokens(db: AppConnection, run_id: UUID, *, wanted: int) -> int:
     given = min(wanted, held // _MILLI)
     db.conn.execute(
         update(runs)
-        .where(runs.c.run_id == run_id)
+        .where(runs.c.replay_id == replay_id)
         .values(bucket_millitokens=held - given * _MILLI, bucket_at=row.at)
     )
     return int(given)
@@ -252,7 +252,7 @@ def take_tokens(db: AppConnection, run_id: UUID, *, wanted: int) -> int:
 
 def count_items(
     db: AppConnection,
-    run_id: UUID,
+    replay_id: UUID,
     *,
     cursor_from: int,
     cursor_to: int,
@@ -263,7 +263,7 @@ def count_items(
 
     Args:
         db: the transaction of ``receipts.keep``.
-        run_id: whose items they are.
+        replay_id: whose items they are.
         cursor_from: where the caller read from: another worker's progress refuses it.
         cursor_to: the first item that is still to be taken.
         taken: what ``receipts.keep`` returned.
@@ -276,7 +276,9 @@ def count_items(
     tally = tally_of(taken)
     counted = db.conn.execute(
         update(runs)
-        .where(runs.c.run_id == run_id, runs.c.state == "running", runs.c.cursor == cursor_from)
+        .where(
+            runs.c.replay_id == replay_id, runs.c.state == "running", runs.c.cursor == cursor_from
+        )
         .values(
             cursor=cursor_to,
             accepted=runs.c.accepted + tally["accepted"],
@@ -297,7 +299,9 @@ def count_items(
         )
     ).first()
     if counted is None:
-        raise ActionRejectedError(f"run {run_id} does not run, or its cursor is not {cursor_from}")
+        raise ActionRejectedError(
+            f"run {replay_id} does not run, or its cursor is not {cursor_from}"
+        )
     receipts_made = counted.accepted + counted.ignored + counted.quarantined
     for name, done, most in (
         ("events", cursor_to, counted.events_max),
@@ -305,7 +309,9 @@ def count_items(
         ("quarantines", counted.quarantined, counted.quarantines_max),
     ):
         if most is not None and done > most:
-            raise CeilingReachedError(f"run {run_id} may have {most} {name}; this would be {done}")
+            raise CeilingReachedError(
+                f"run {replay_id} may have {most} {name}; this would be {done}"
+            )
 
 
 def tally_of(taken: Sequence[ReceiptResult]) -> dict[str, int]:
@@ -339,7 +345,7 @@ def _planned(plan: RunPlan) -> dict[str, object]:
 
 def _change(
     db: AppConnection,
-    run_id: UUID,
+    replay_id: UUID,
     *,
     frm: tuple[str, ...],
     to: str,
@@ -348,15 +354,17 @@ def _change(
 ) -> None:
     changed = db.conn.execute(
         update(runs)
-        .where(runs.c.run_id == run_id, runs.c.state.in_(frm))
+        .where(runs.c.replay_id == replay_id, runs.c.state.in_(frm))
         .values(state=to, changed_at=db.now, **values)
     )
     if changed.rowcount != 1:
-        raise _refused(db.conn, run_id, verb)
+        raise _refused(db.conn, replay_id, verb)
 
 
-def _refused(conn: Connection, run_id: UUID, verb: str) -> ActionRejectedError:
-    return ActionRejectedError(f"run {run_id} is {load(conn, run_id)['state']}: it cannot {verb}")
+def _refused(conn: Connection, replay_id: UUID, verb: str) -> ActionRejectedError:
+    return ActionRejectedError(
+        f"run {replay_id} is {load(conn, replay_id)['state']}: it cannot {verb}"
+    )
 
 
 def _stated(why: str) -> str:

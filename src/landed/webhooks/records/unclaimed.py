@@ -48,7 +48,7 @@ def report_unclaimed(db: AppConnection, known: Collection[str], *, limit: int) -
             f"No running worker has {name}. Deploy a release that has it. If it was deleted on purpose, "
             f'run `landed admin remove-handler "{name}"` and discard this work.'
         )
-        outbox.note_failure(db.conn, outbox_id, error, tries=0)
+        outbox.note_failure(db.conn, outbox_id, error, attempts=0)
         report_unrunnable(db, outbox_id, found, error)
     return len(overdue)
 

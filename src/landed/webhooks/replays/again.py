@@ -104,7 +104,7 @@ def queue_again(
     namespace, type = run["namespace"], row["type"]
     handlers = chosen_handlers(registry, namespace, type, row["schema_version"], name)
     if not handlers:
-        return SeenBefore(receipt_id, "unheard")
+        return SeenBefore(receipt_id, "no_handler")
     accept_ignored(db.conn, receipt_id)  # otherwise a resend would handle it a second time
     producer, position = registry.producers[namespace], None
     if producer.order_by is not None and isinstance(row["body"], bytes):
@@ -112,10 +112,10 @@ def queue_again(
             row, stored_event(row, row["body"]), producer, registry.routes(namespace)
         )
         position = take_positions(db, [(receipt_id, arrival)]).get(receipt_id)
-    origin = origin_of(run["kind"], run["run_id"])
+    origin = origin_of(run["kind"], run["replay_id"])
     messages = [
         handling(receipt_id, handler.name, event_type=type, origin=origin, position=position)
         for handler in handlers
     ]
-    outbox.add(db, [replace(m, message_id=f"{m.message_id}:{run['run_id']}") for m in messages])
+    outbox.add(db, [replace(m, message_id=f"{m.message_id}:{run['replay_id']}") for m in messages])
     return KeptReceipt(receipt_id, "accepted")

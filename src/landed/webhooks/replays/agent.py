@@ -41,7 +41,7 @@ class ReplayAgent:
         context = self._run_context
         look = partial(runs.for_workers, namespaces=list(context.registry.producers))
         rows = await asyncio.to_thread(read, context.engine, look)
-        ids = {row["run_id"] for row in rows}
+        ids = {row["replay_id"] for row in rows}
         self._begun = {id: begun for id, begun in self._begun.items() if id in ids}
         done = 0
         for row in rows:
@@ -50,7 +50,7 @@ class ReplayAgent:
         return done
 
     def _goes_on(self, run: RowMapping) -> bool:
-        context, id = self._run_context, run["run_id"]
+        context, id = self._run_context, run["replay_id"]
         if id not in self._begun:
             context.transact(lambda db: runs.begin(db, id))
             self._begun[id] = context.verifier(), stored_events(context.engine, run)
@@ -62,5 +62,5 @@ def stored_events(engine: Engine, run: RowMapping) -> ReceiptList | HandledEvent
     """The events of a run that reads no file."""
     if run["kind"] == runs.AGAIN:
         selection = runs.selection_of(run)
-        return HandledEvents(engine, run["namespace"], selection, not_after=run["run_id"])
-    return ReceiptList(engine, run["namespace"], not_after=run["run_id"])
+        return HandledEvents(engine, run["namespace"], selection, not_after=run["replay_id"])
+    return ReceiptList(engine, run["namespace"], not_after=run["replay_id"])

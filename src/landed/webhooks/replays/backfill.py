@@ -95,7 +95,7 @@ Shown = Callable[[RunProgress], None]
 
 async def go(
     run_context: RunContext,
-    run_id: UUID,
+    replay_id: UUID,
     source: RunSource,
     *,
     shown: Shown = lambda _progress: None,
@@ -110,7 +110,7 @@ async def go(
     """
     verifier = await asyncio.to_thread(run_context.verifier)
     if isinstance(source, DeliveryFile):
-        run = await asyncio.to_thread(_load, run_context, run_id)
+        run = await asyncio.to_thread(_load, run_context, replay_id)
         producer = run_context.registry.producers.get(run["namespace"])
         if producer is not None and isinstance(producer.authentication, Provider):
             producer.authentication.load(
@@ -119,14 +119,14 @@ async def go(
 
     def start(db: AppConnection) -> None:
         try:
-            runs.start(db, run_id)
+            runs.start(db, replay_id)
         except ActionRejectedError:
-            if runs.load(db.conn, run_id)["state"] != "completed":
+            if runs.load(db.conn, replay_id)["state"] != "completed":
                 raise  # else a worker completed it since the approval
 
     await asyncio.to_thread(run_context.transact, start)
     while True:
-        progress = await asyncio.to_thread(step, run_context, verifier, run_id, source)
+        progress = await asyncio.to_thread(step, run_context, verifier, replay_id, source)
         shown(progress)
         if progress.state != "running":
             return progress
@@ -135,37 +135,37 @@ async def go(
 
 
 def step(
-    run_context: RunContext, verifier: DeliveryVerifier, run_id: UUID, source: RunSource
+    run_context: RunContext, verifier: DeliveryVerifier, replay_id: UUID, source: RunSource
 ) -> RunProgress:
     """Take one batch, as many items as the run's bucket has leave for."""
-    run = _load(run_context, run_id)
+    run = _load(run_context, replay_id)
     cursor = int(run["cursor"])
     left = source.total - cursor
     if run["state"] != "running":
-        return RunProgress(cursor, source.total, run["state"], run["paused_because"])
+        return RunProgress(cursor, source.total, run["state"], run["pause_reason"])
     if left <= 0:
-        run_context.transact(lambda db: runs.complete(db, run_id))
+        run_context.transact(lambda db: runs.complete(db, replay_id))
         return RunProgress(source.total, source.total, "completed")
     if run_context.transact(lambda db: _pause_on_doubt(db, run)):
-        run = _load(run_context, run_id)
-        return RunProgress(cursor, source.total, run["state"], run["paused_because"])
+        run = _load(run_context, replay_id)
+        return RunProgress(cursor, source.total, run["state"], run["pause_reason"])
     if run_context.transact(_is_live_late, is_durable=False):
         return RunProgress(cursor, source.total, "running", "live traffic")
     wanted = min(run_context.batch, left)
     given = run_context.transact(
-        lambda db: runs.take_tokens(db, run_id, wanted=wanted), is_durable=False
+        lambda db: runs.take_tokens(db, replay_id, wanted=wanted), is_durable=False
     )
     if given == 0:
         return RunProgress(cursor, source.total, "running", "its rate")
     todo = _todo(run_context, verifier, run, source, cursor, given)
     try:
-        _take(run_context, run_id, todo, cursor)
+        _take(run_context, replay_id, todo, cursor)
     except CeilingReachedError:
-        _take_singly(run_context, run_id, todo, cursor)
+        _take_singly(run_context, replay_id, todo, cursor)
     except ActionRejectedError:
-        run_context.note("run.overtaken", {"run": str(run_id)})
-    run = _load(run_context, run_id)
-    return RunProgress(int(run["cursor"]), source.total, run["state"], run["paused_because"])
+        run_context.note("replay.superseded", {"run": str(replay_id)})
+    run = _load(run_context, replay_id)
+    return RunProgress(int(run["cursor"]), source.total, run["state"], run["pause_reason"])
 
 
 Todo = Callable[[AppConnection], tuple[list[ReceiptResult], list[RejectedDelivery]]]
@@ -202,7 +202,7 @@ def judge(
     return item.admit(
         verifier,
         namespace=run["namespace"],
-        origin=origin_of(run["kind"], run["run_id"]),
+        origin=origin_of(run["kind"], run["replay_id"]),
         is_stale_approved=bool(json.loads(run["plan"])["is_stale_approved"]),
     )
 
@@ -231,13 +231,13 @@ def _release(
             db,
             receipt_id,
             by=run["approved_by"],
-            why=f"run {run['run_id']}: {run['reason']}",
+            why=f"run {run['replay_id']}: {run['reason']}",
             producer=producer,
             routes=run_context.registry.routes(producer.namespace),
-            run_id=run["run_id"],
+            replay_id=run["replay_id"],
         )
     except TooOldError as e:
-        return [], [RejectedDelivery(status=400, reason="beyond-retention", detail=str(e))]
+        return [], [RejectedDelivery(status=400, reason="beyond_retention", detail=str(e))]
     except ActionRejectedError:
         found = quarantine.find(db.conn, receipt_id)
         if found is not None and found["decision"] == "open":
@@ -246,7 +246,7 @@ def _release(
     return [KeptReceipt(receipt_id, "accepted" if released.handlings else "ignored")], []
 
 
-def _take(run_context: RunContext, run_id: UUID, todo: Sequence[Todo], cursor: int) -> None:
+def _take(run_context: RunContext, replay_id: UUID, todo: Sequence[Todo], cursor: int) -> None:
     """Take items and count them in one transaction; pause the run in it where a rule says so."""
 
     def _work(db: AppConnection) -> None:
@@ -259,29 +259,31 @@ def _take(run_context: RunContext, run_id: UUID, todo: Sequence[Todo], cursor: i
         run_context.note("crash_point", {"point": "crash-27"})
         runs.count_items(
             db,
-            run_id,
+            replay_id,
             cursor_from=cursor,
             cursor_to=cursor + len(todo),
             taken=taken,
             rejected=rejected,
         )
-        because = _alarm(taken, runs.load(db.conn, run_id))
+        because = _alarm(taken, runs.load(db.conn, replay_id))
         if because is not None:
-            runs.pause(db, run_id, because=because)
+            runs.pause(db, replay_id, because=because)
 
     run_context.transact(_work)
 
 
-def _take_singly(run_context: RunContext, run_id: UUID, todo: Sequence[Todo], cursor: int) -> None:
+def _take_singly(
+    run_context: RunContext, replay_id: UUID, todo: Sequence[Todo], cursor: int
+) -> None:
     """One by one, so that the run stops before the item that would be one too many (rule H31)."""
     for number, take in enumerate(todo):
         try:
-            _take(run_context, run_id, [take], cursor + number)
+            _take(run_context, replay_id, [take], cursor + number)
         except CeilingReachedError as e:
             because = str(e)
             run_context.transact(
                 lambda db, because=because: runs.pause(  # type: ignore[misc]
-                    db, run_id, because=because
+                    db, replay_id, because=because
                 )
             )
             return
@@ -312,13 +314,13 @@ def _pause_on_doubt(db: AppConnection, run: RowMapping) -> bool:
         select(func.count()).where(
             IS_IN_DOUBT,
             effects.c.state == EffectState.UNKNOWN.value,
-            effects.c.origin == origin_of(run["kind"], run["run_id"]),
+            effects.c.origin == origin_of(run["kind"], run["replay_id"]),
         )
     ).scalar_one()
     if doubts <= DOUBT_RATIO_MAX * run["new_effects"]:
         return False
     because = f"{doubts} of its {run['new_effects']} effects are in doubt"
-    return runs.pause(db, run["run_id"], because=because)
+    return runs.pause(db, run["replay_id"], because=because)
 
 
 def _is_live_late(db: AppConnection) -> bool:
@@ -330,12 +332,12 @@ def _is_live_late(db: AppConnection) -> bool:
             schedule.c.queue == HANDLE_QUEUE,
             schedule.c.ready_at < db.now - LIVE_LAG_MAX_US,
             outbox.c.origin == LIVE,
-            outbox.c.tries == 0,
+            outbox.c.attempts == 0,
         )
         .limit(1)
     )
     return waiting.first() is not None
 
 
-def _load(run_context: RunContext, run_id: UUID) -> RowMapping:
-    return run_context.transact(lambda db: runs.load(db.conn, run_id), is_durable=False)
+def _load(run_context: RunContext, replay_id: UUID) -> RowMapping:
+    return run_context.transact(lambda db: runs.load(db.conn, replay_id), is_durable=False)

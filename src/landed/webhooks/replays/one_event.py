@@ -38,15 +38,15 @@ async def again(run_context: RunContext, action: Action, receipt_id: UUID) -> No
     def work(db: AppConnection) -> UUID:
         def create() -> tuple[Facts, Facts]:
             by, why = action.actor, action.reason
-            run_id = runs.create(db, plan, by=by, why=why)
-            runs.approve(db, run_id, by=by, plan_digest=plan.digest())
-            return {}, {"run": str(run_id)}
+            replay_id = runs.create(db, plan, by=by, why=why)
+            runs.approve(db, replay_id, by=by, plan_digest=plan.digest())
+            return {}, {"run": str(replay_id)}
 
-        done = perform(db, action, "event.again", f"receipt/{receipt_id}", create)
+        done = perform(db, action, "event.reprocess", f"receipt/{receipt_id}", create)
         return UUID(str(done.after["run"]))
 
-    run_id = await asyncio.to_thread(run_context.transact, work)
-    await go(run_context, run_id, source)  # a repeat of a press that was cut short goes on
+    replay_id = await asyncio.to_thread(run_context.transact, work)
+    await go(run_context, replay_id, source)  # a repeat of a press that was cut short goes on
 
 
 def _planned(run_context: RunContext, receipt_id: UUID) -> tuple[runs.RunPlan, HandledEvents]:

@@ -180,7 +180,7 @@ def _locked(conn: Connection, id: str) -> Sequence[RowMapping]:
     query = (
         select(reviews)
         .where(IS_OPEN, reviews.c.cause == id)
-        .order_by(reviews.c.opened_at, reviews.c.review_id)
+        .order_by(reviews.c.opened_at, reviews.c.incident_id)
     )
     return (
         conn.execute(query.with_for_update() if is_postgres(conn.dialect) else query)
@@ -290,7 +290,7 @@ class _Acting:
         if do == "happened":
             return
         part = self._part(f"{effect.effect_id}/{do}")
-        if effect.state is EffectState.REFUSED:
+        if effect.state is EffectState.REJECTED:
             if do == "drop":  # there is nothing to cancel
                 self._close([effect.effect_id])
             else:
@@ -349,15 +349,15 @@ class _Acting:
             )
         return producer, self._registry.routes(namespace)
 
-    def _replay(self, run_id: UUID, do: str) -> None:
-        run = runs.load(self._db.conn, run_id)
+    def _replay(self, replay_id: UUID, do: str) -> None:
+        run = runs.load(self._db.conn, replay_id)
         who, why = self._action.actor, self._action.reason
         if do == "approve":
-            runs.approve(self._db, run_id, by=who, plan_digest=run["plan_digest"])
+            runs.approve(self._db, replay_id, by=who, plan_digest=run["plan_digest"])
         elif do == "cancel":
-            runs.abort(self._db, run_id, because=f"{who}: {why}")
+            runs.abort(self._db, replay_id, because=f"{who}: {why}")
         else:
-            runs.start(self._db, run_id)
+            runs.start(self._db, replay_id)
 
     def _part(self, what: str) -> Action:
         """The same act on one subject, known again by an id of its own."""

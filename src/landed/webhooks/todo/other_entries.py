@@ -28,7 +28,7 @@ IDLE_US: Final = 60_000_000
 _DAY_US: Final = 86_400_000_000
 _OVERSIZED_SHOWN_US: Final = 7 * _DAY_US
 _COUNTED_MAX: Final = 10_000
-_FORGED: Final = ("unauthenticated", "not_fresh")
+_FORGED: Final = ("unauthenticated", "timestamp_out_of_range")
 _STALLED_US: Final = 600_000_000
 _RUNS: Final = {"draft": "draft", "approved": "approved", "paused": "paused", "running": "stalled"}
 """The kind of sentences, by the state of a run that does not end by itself."""
@@ -70,12 +70,12 @@ def _runs(conn: Connection, now_us: int) -> Iterator[OtherEntry]:
         is_going = row.state == "running" or (row.state == "approved" and row.kind != BACKFILL)
         if is_going and row.changed_at > now_us - _STALLED_US:
             continue
-        because = row.paused_because or f"{row.kind} of {row.namespace}: {row.reason}"
+        because = row.pause_reason or f"{row.kind} of {row.namespace}: {row.reason}"
         words = {"detail": because}
         if row.state in ("approved", "running"):
-            words["command"] = f"landed replay start {row.run_id} --app MODULE:APP"
+            words["command"] = f"landed replay start {row.replay_id} --app MODULE:APP"
         told = Told(_RUNS[row.state], f"replay/{row.label}", words)
-        yield OtherEntry(f"replay.{row.run_id}", row.changed_at, 1, told)
+        yield OtherEntry(f"replay.{row.replay_id}", row.changed_at, 1, told)
 
 
 def _queues(conn: Connection) -> Iterator[OtherEntry]:
@@ -99,7 +99,7 @@ def _forged(conn: Connection, now_us: int) -> Iterator[OtherEntry]:
     ).all()
     for row in rows:
         id = f"refused.{row.namespace}"
-        seen = select(func.max(actions.c.at)).where(actions.c.subject == f"todo.{id}")
+        seen = select(func.max(actions.c.at)).where(actions.c.subject == f"incident.{id}")
         newest = max(_newest(conn, row.namespace), conn.execute(seen).scalar() or 0)
         if newest < row.last_at:
             since = (moment(row.first_at) or "")[:16].replace("T", " ")
@@ -108,7 +108,7 @@ def _forged(conn: Connection, now_us: int) -> Iterator[OtherEntry]:
                 "many": "deliveries",
                 "detail": since,
             }
-            told = Told("forged", "1 delivery", words)
+            told = Told("invalid_signature", "1 delivery", words)
             yield OtherEntry(id, row.first_at, int(row.size), told)
 
 
@@ -118,7 +118,7 @@ def _oversized(conn: Connection, now_us: int) -> Iterator[OtherEntry]:
         select(rejections.c.namespace).where(rejections.c.reason == "too_large").distinct()
     ).scalars():
         id = f"oversized.{namespace}"
-        seen = select(func.max(actions.c.at)).where(actions.c.subject == f"todo.{id}")
+        seen = select(func.max(actions.c.at)).where(actions.c.subject == f"incident.{id}")
         since_us = max(conn.execute(seen).scalar() or 0, now_us - _OVERSIZED_SHOWN_US)
         count, first_us = conn.execute(
             select(func.sum(rejections.c.count), func.min(rejections.c.first_at)).where(

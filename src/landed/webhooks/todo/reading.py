@@ -32,7 +32,7 @@ _FIRST_SHOWN: Final = 3
 _DAY_US: Final = 86_400_000_000
 _COUNTED_MAX: Final = 10_000
 _LOOKED_AT: Final = 200
-VERB: Final = "todo."
+VERB: Final = "incident."
 """Before the word of a decision, in what is kept of people's acts."""
 
 
@@ -109,8 +109,8 @@ def entry_of(id: str, since: int, count: int, subject: Told, *, now_us: int) -> 
 def metrics(total: int) -> str:
     """The one number for a monitor, in Prometheus' text form."""
     return (
-        "# HELP landed_todo Open incidents: landed incidents list.\n"
-        f"# TYPE landed_todo gauge\nlanded_todo {total}\n"
+        "# HELP landed_open_incidents Open incidents: landed incidents list.\n"
+        f"# TYPE landed_open_incidents gauge\nlanded_open_incidents {total}\n"
     )
 
 
@@ -298,7 +298,7 @@ class Todo:
                 reviews.c.cause,
                 since.label("since"),
                 func.count().label("size"),
-                func.sum(case((reviews.c.state == "again", 1), else_=0)).label("running"),
+                func.sum(case((reviews.c.state == "retrying", 1), else_=0)).label("running"),
                 func.count(reviews.c.decision_id).label("decided"),
             )
             .where(IS_OPEN, *conditions)
@@ -401,7 +401,7 @@ def _since_then(last: Decision | None, *, running: int, decided: int) -> Json:
 
 
 def _members(cause: str) -> Select[Any]:
-    order = (reviews.c.opened_at, reviews.c.review_id)
+    order = (reviews.c.opened_at, reviews.c.incident_id)
     return select(reviews).where(IS_OPEN, reviews.c.cause == cause).order_by(*order)
 
 

@@ -29,7 +29,7 @@ def retrying(conn: Connection) -> list[dict[str, Any]]:
     ids = list(found)[:SHOWN]
     if not ids:
         return []
-    kinds = {OUTBOX: "handler_poison", EFFECT: "doubt"}
+    kinds = {OUTBOX: "handler_poison", EFFECT: "unknown_outcome"}
     rows = [
         {"subject_kind": found[id], "subject_id": str(id), "kind": kinds[found[id]], "note": ""}
         for id in ids

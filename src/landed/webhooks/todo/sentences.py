@@ -102,7 +102,7 @@ ONE_FIRST: Final = Way("one", "Try one first", "Try one first", is_main=True)
 
 KINDS: Final[Mapping[str, Kind]] = {
     # Effects
-    "doubt": Kind(
+    "unknown_outcome": Kind(
         "{act} got no answer",
         "{recipient} may have done it, or not. It is not sent again until you decide.",
         _RESOLVE,
@@ -155,7 +155,7 @@ KINDS: Final[Mapping[str, Kind]] = {
         "{recipient} rejected the retry, possibly because the first request was executed. Check there.",
         _RESOLVE,
     ),
-    "unknown_too_often": Kind(
+    "unknown_after_retries": Kind(
         "{act} is still unknown after its last retry",
         "Any of the attempts may have been executed. Check at {recipient}.",
         _RESOLVE,
@@ -166,14 +166,14 @@ KINDS: Final[Mapping[str, Kind]] = {
         (Way("again", "{act} {sum}now", ask=_WHY), _DROP),
         what_many="were not executed: {act}",
     ),
-    "not_done": Kind(
+    "not_executed": Kind(
         "{act} was not done",
         "No attempt has acted. Mend the cause, then do it again.",
         _DO_AGAIN,
         what_many="were not done: {act}",
         says_many="No attempt has acted. Mend the cause, then do them again.",
     ),
-    "refused": Kind(
+    "rejected": Kind(
         "{act} was refused",
         "{recipient} said no: nothing was done. It is asked anew if you do it again.",
         _DO_AGAIN,
@@ -192,7 +192,7 @@ KINDS: Final[Mapping[str, Kind]] = {
         "{detail}. Nothing is sent while it is.",
         (Way("resume", "Let it go on", is_main=True), _DROP),
     ),
-    "acted": Kind(
+    "late_success": Kind(
         "{act} happened after all",
         "A person said that it did not, but {recipient} shows that it acted. It is not sent again.",
         (_HAPPENED,),
@@ -245,7 +245,7 @@ KINDS: Final[Mapping[str, Kind]] = {
         what_many="were not taken by {function}, and were skipped",
     ),
     # Events
-    "set_aside": Kind(
+    "quarantined": Kind(
         "was set aside",
         "{detail}",
         (
@@ -264,7 +264,7 @@ KINDS: Final[Mapping[str, Kind]] = {
         what_many="arrived in two schema versions",
         says_many="The version that arrived first is used. The other one is stored and has changed nothing.",
     ),
-    "forged": Kind(
+    "invalid_signature": Kind(
         "was refused: not signed by {source}",
         "Nothing of them was taken. None has fitted since {detail}: was the secret changed? "
         "{source} will send them again.",

@@ -39,13 +39,13 @@ _PLAIN_NAMES: Final = ("amount", "price", "sum", "total", "currency")
 _DIFFERENCES_MAX: Final = 3
 
 KIND_OF: Final[Mapping[str, str]] = {
-    "doubt": "doubt",
-    EffectReason.KEY_FORGOTTEN.value: "doubt",
-    EffectReason.KEY_CONFLICT.value: "doubt",
-    EffectReason.BUDGET_SPENT.value: "not_done",
-    EffectReason.ABSENT_BY_HAND.value: "absent",
+    "unknown_outcome": "unknown_outcome",
+    EffectReason.KEY_EXPIRED.value: "unknown_outcome",
+    EffectReason.KEY_CONFLICT.value: "unknown_outcome",
+    EffectReason.RETRIES_EXHAUSTED.value: "not_executed",
+    EffectReason.MARKED_FAILED.value: "absent",
     EffectReason.CONTRADICTION.value: "contradiction",
-    "refused": "refused",
+    "rejected": "rejected",
     "held": "held",
     QuarantineReason.HANDLER_POISON.value: "failing",
     QuarantineReason.EFFECT_PAYLOAD_CONFLICT.value: "failing",
@@ -57,7 +57,7 @@ KIND_OF: Final[Mapping[str, str]] = {
     "publisher_skipped": "skipped",
     "receipt_conflict": "conflict",
     "destination_gone": "stopped",
-    **dict.fromkeys(SET_ASIDE, "set_aside"),
+    **dict.fromkeys(SET_ASIDE, "quarantined"),
 }
 """The kind of sentences, by the kind of a review."""
 
@@ -124,20 +124,22 @@ class Subjects:
             "detail": review["note"],
         }
         if effect.is_contradicted:
-            kind = "contradiction" if effect.state in TERMINAL else "acted"
+            kind = "contradiction" if effect.state in TERMINAL else "late_success"
         if kind == "no_key":
             return Told(kind, self.about(effect), _for_key(review))
         error = _error(self._errors.get(effect.effect_id))
         # What a person can search the recipient's own list for.
-        sought = [("Idempotency key", str(effect.idempotency_key))] if kind == "doubt" else []
-        if kind == "doubt" and effect.doubt.is_halted:
+        sought = (
+            [("Idempotency key", str(effect.idempotency_key))] if kind == "unknown_outcome" else []
+        )
+        if kind == "unknown_outcome" and effect.doubt.is_halted:
             kind = str(effect.reason)
         return Told(kind, self.about(effect), words, error, [*values, *sought])
 
     def _handling(self, kind: str, review: Review, row: Row[Any]) -> Told:
         if kind == "no_key":
             return Told(kind, row.subject or row.message_id, _for_key(review))
-        error = _error(row.last_error, row.failed_in)
+        error = _error(row.last_error, row.error_location)
         function = names.function_name(row.destination)
         words = {
             "function": function,

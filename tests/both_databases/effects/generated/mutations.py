@@ -97,7 +97,7 @@ MUTATIONS = {
         lambda c: c.is_plain and not c.is_recorded and c.deduplicates and "lost" in c.faults,
     ),
     "row 6: on_unknown is ignored": Mutation(
-        "attempt.number < contract.non_acts_max",
+        "attempt.number < contract.failed_attempts_max",
         "False",
         lambda c: c.is_plain and c.retry_unknown and c.faults,
     ),

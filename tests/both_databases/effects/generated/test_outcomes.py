@@ -44,7 +44,7 @@ def find_violations(provider: Provider, state: str, *, has_kills: bool) -> Itera
         yield "succeeded, but was not executed"
     if state == "confirmed" and case.after == "second write" and not provider.second_executed:
         yield "succeeded without its second write"
-    if state in ("refused", "cancelled", "parked") and executed:
+    if state in ("rejected", "cancelled", "parked") and executed:
         yield "reported as not executed, but was executed"
     if case.is_recorded and provider.second_executed:
         yield "a second write was sent"
@@ -73,7 +73,7 @@ def expect_state(provider: Provider, *, has_kills: bool) -> str | None:
             return None
         if "400" in history or "error in 200" in history:
             return None  # after a lost response, these prove nothing
-        return "confirmed" if provider.executed else "refused"
+        return "confirmed" if provider.executed else "rejected"
     # A kill or a short timeout can interrupt any attempt, and leaves it unknown.
     is_interruptible = has_kills or "hang" in case.faults
     if is_interruptible or not (case.is_recorded or case.single_write):
@@ -88,7 +88,7 @@ def expect_state(provider: Provider, *, has_kills: bool) -> str | None:
     if not decisive or decisive[0] == "ok":
         return "confirmed"
     if decisive[0] in REJECTIONS:
-        return None if case.errors == "try again" else "refused"
+        return None if case.errors == "try again" else "rejected"
     if case.retry_unknown and not set(history) & {*REJECTIONS, *REDIRECTS}:
         return "confirmed"
     return None

@@ -30,7 +30,7 @@ from landed.effects.sending.context import WorkerSettings
 from landed.providers import Smtp, Stripe
 from tests.both_databases.effects.generated.mutations import apply_mutation
 
-ENDED = ("confirmed", "refused", "cancelled")
+ENDED = ("confirmed", "rejected", "cancelled")
 STALLED_ROUNDS = 150
 called: set[str] = set()
 
@@ -80,7 +80,7 @@ async def count_incidents(console: httpx.AsyncClient) -> int:
     count, after = 0, ""
     while after is not None:
         page = (await console.get("/api/todo", params={"after": after})).json()
-        count += sum(one["count"] for one in page["matters"] if one["kind"] != "refused")
+        count += sum(one["count"] for one in page["matters"] if one["kind"] != "rejected")
         after = page["next"]
     return count
 

@@ -17,7 +17,7 @@ _TOO_FINE: Final = frozenset({"net.landed", "loop.ended"})
 _ASIDE: Final = frozenset(
     {
         "loop.ended",
-        "loop.asked_owner",
+        "loop.owner_checked",
         "pool.dialled",
         "pool.discarded",
         "engine.took",

@@ -186,7 +186,7 @@ async def test_a_sweep_deletes_only_expired_results_in_bounded_batches(
     await projection.advance(step(version=2, recorded_results=((7, 50.0), (99, 50.0))))
     assert await projection.sweep() >= 34
     ((left,),) = await projection._execute(
-        "SELECT count(*) FROM landed.landed_answers WHERE fold = %(fold)s",
+        "SELECT count(*) FROM landed.landed_request_responses WHERE fold = %(fold)s",
         {"fold": projection._fold},
     )
     assert left == 2, "the renewed one stays"

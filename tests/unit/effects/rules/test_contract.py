@@ -14,7 +14,6 @@ from landed import Api, Landed
 from landed.effects.rules import answers
 from landed.effects.rules.contract import (
     Ambiguity,
-    Answers,
     Contract,
     EvidenceEvent,
     Expiry,
@@ -23,8 +22,9 @@ from landed.effects.rules.contract import (
     Lookup,
     PayloadEquality,
     SameKey,
-    Seal,
+    StatusMap,
     StoredErrors,
+    Tombstone,
     check_contract,
     contract_of,
 )
@@ -38,7 +38,7 @@ FINE = Contract(
         payload_equality=PayloadEquality.REJECTED,
         retention_s=7 * 86_400.0,
     ),
-    answers=Answers(success=("200",), is_success_durable=True),
+    statuses=StatusMap(success=("200",), is_success_durable=True),
     stores_errors=StoredErrors.NONE,
 )
 
@@ -56,14 +56,14 @@ def test_a_contract_without_weakness_has_no_warning():
     [
         (Contract(), "the same key is not safe"),
         (replace(FINE, ambiguity=Ambiguity.DUPLICATES_TOLERATED), "without a reason"),
-        (replace(FINE, answers=Answers(success=("200",))), "success is not durable"),
-        (replace(FINE, series_max_s=8 * 86_400.0), "forgets the key"),
+        (replace(FINE, statuses=StatusMap(success=("200",))), "success is not durable"),
+        (replace(FINE, retry_window_s=8 * 86_400.0), "forgets the key"),
         (
             replace(FINE, lookup=Lookup(lag_s=None, absence=Finality.EXPIRY)),
             "without a lag bound",
         ),
         (replace(FINE, lookup=Lookup(absence=Finality.QUIESCENCE)), "quiescence_s"),
-        (replace(FINE, lookup=Lookup(absence=Finality.SEAL)), "rely on a tombstone"),
+        (replace(FINE, lookup=Lookup(absence=Finality.TOMBSTONE)), "rely on a tombstone"),
     ],
 )
 def test_what_cannot_be_kept_is_refused_with_a_sentence(contract, sentence):
@@ -78,7 +78,7 @@ def test_what_cannot_be_kept_is_refused_with_a_sentence(contract, sentence):
         Contract(lookup=Lookup()),
         Contract(evidence_events=(EvidenceEvent("paid", proves="charge"),)),
         Contract(ambiguity_reason="a person looks"),
-        replace(FINE, series_max_s=8 * 86_400.0, lookup=Lookup()),
+        replace(FINE, retry_window_s=8 * 86_400.0, lookup=Lookup()),
     ],
 )
 def test_what_can_be_kept_passes(contract):
@@ -121,12 +121,12 @@ def test_a_resend_limit_is_rejected_if_nothing_is_resent():
 
 @given(st.text(max_size=5))
 def test_what_a_contract_does_not_list_is_ambiguous_whatever_its_number(code):
-    assert isinstance(Contract().meaning_of(code), answers.Ambiguous)
+    assert isinstance(Contract().classify_status(code), answers.Ambiguous)
 
 
 @pytest.mark.parametrize("code", ["200", "404", "429", "500", "503", "504"])
 def test_no_status_is_safe_by_default(code):
-    assert isinstance(Contract().meaning_of(code), answers.Ambiguous)
+    assert isinstance(Contract().classify_status(code), answers.Ambiguous)
 
 
 @pytest.mark.parametrize(
@@ -134,7 +134,7 @@ def test_no_status_is_safe_by_default(code):
     [
         ("200", answers.Success),
         ("202", answers.Accepted),
-        ("402", answers.RefusedByRecipient),
+        ("402", answers.RejectedByRecipient),
         ("410", answers.Fenced),
         ("412", answers.Fenced),
         ("429", answers.NotExecuted),
@@ -145,11 +145,11 @@ def test_no_status_is_safe_by_default(code):
 )
 def test_what_a_contract_lists_means_what_it_says(code, kind):
     contract = Contract(
-        answers=Answers(
+        statuses=StatusMap(
             success=("200",),
             is_success_durable=True,
             accepted=("202",),
-            refusals=("402",),
+            rejections=("402",),
             not_executed=("429",),
             in_flight=("409",),
             key_conflict=("422",),
@@ -157,10 +157,10 @@ def test_what_a_contract_lists_means_what_it_says(code, kind):
         ),
         fence=Fence(),
     )
-    assert type(contract.meaning_of(code)) is kind
-    weak = replace(contract, answers=replace(contract.answers, is_success_durable=False))
+    assert type(contract.classify_status(code)) is kind
+    weak = replace(contract, statuses=replace(contract.statuses, is_success_durable=False))
     if kind is answers.Success:
-        assert type(weak.meaning_of(code)) is answers.Accepted
+        assert type(weak.classify_status(code)) is answers.Accepted
 
 
 CODES = st.lists(st.sampled_from(["200", "409", "x"]), max_size=2).map(tuple)
@@ -169,12 +169,14 @@ CONTRACTS = st.builds(
     Contract,
     key=st.none()
     | st.builds(Key, same_key=st.sampled_from(SameKey), retention_s=st.none() | SECONDS),
-    answers=st.builds(Answers, success=CODES, refusals=CODES, is_success_durable=st.booleans()),
+    statuses=st.builds(
+        StatusMap, success=CODES, rejections=CODES, is_success_durable=st.booleans()
+    ),
     stores_errors=st.none() | st.sampled_from(StoredErrors),
     lookup=st.none()
     | st.builds(Lookup, lag_s=st.none() | SECONDS, absence=st.sampled_from(Finality)),
     fence=st.none() | st.builds(Fence, rejected_by=st.just((412, 409))),
-    seal=st.none() | st.builds(Seal, retention_s=st.none() | SECONDS),
+    tombstone=st.none() | st.builds(Tombstone, retention_s=st.none() | SECONDS),
     expiry=st.none() | st.builds(Expiry),
     evidence_events=st.lists(st.builds(EvidenceEvent, st.text(), st.text()), max_size=2).map(tuple),
     ambiguity=st.sampled_from(Ambiguity),

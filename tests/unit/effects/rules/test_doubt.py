@@ -17,7 +17,7 @@ from landed.effects.rules.answers import (
     KeyConflict,
     NotExecuted,
     NotSent,
-    RefusedByRecipient,
+    RejectedByRecipient,
     Success,
 )
 from landed.effects.rules.contract import (
@@ -47,12 +47,12 @@ from landed.effects.rules.transitions import VerdictKind, decide
 S = 1_000_000
 WORST = Contract()
 REPLAYS = Contract(key=Key(same_key=SameKey.REPLAYS, retention_s=86_400.0), timeout_s=30.0)
-ONCE = Contract(key=Key(same_key=SameKey.ACTS_ONCE, retention_s=86_400.0))
+ONCE = Contract(key=Key(same_key=SameKey.DEDUPLICATES, retention_s=86_400.0))
 KEY_FIRST = replace(WORST, fence=Fence(is_key_consulted_first=True))
 ANSWERS = [
     Success(b""),
     Accepted(),
-    RefusedByRecipient(),
+    RejectedByRecipient(),
     Fenced(),
     NotExecuted(),
     NotSent(),
@@ -64,18 +64,18 @@ ANSWERS = [
 DOUBTFUL = (InFlight, KeyConflict, Ambiguous, Abandoned)
 
 
-def sending(attempt_no=2, doubt_from=1):
+def sending(attempt_no=2, first_unknown_attempt=1):
     return Doubt(
         state=EffectState.SENDING,
         attempt_no=attempt_no,
-        doubt_from=doubt_from,
+        first_unknown_attempt=first_unknown_attempt,
         key_known_since_us=0,
     )
 
 
 @pytest.mark.parametrize("answer", ANSWERS)
 def test_only_what_is_not_definite_raises_doubt(answer):
-    first = sending(attempt_no=1, doubt_from=None)
+    first = sending(attempt_no=1, first_unknown_attempt=None)
     expected = 1 if isinstance(answer, DOUBTFUL) else None
     assert raises_doubt(answer) is isinstance(answer, DOUBTFUL)
     assert doubt_after(first, WORST, answer, 1) == expected
@@ -86,9 +86,9 @@ def test_only_what_is_not_definite_raises_doubt(answer):
     [
         (Success(b""), WORST, None, EffectState.CONFIRMED),
         (Accepted(), WORST, None, EffectState.ACCEPTED),
-        (RefusedByRecipient(), WORST, 1, EffectState.UNKNOWN),
-        (RefusedByRecipient(), ONCE, 1, EffectState.UNKNOWN),
-        (RefusedByRecipient(), REPLAYS, None, EffectState.REFUSED),
+        (RejectedByRecipient(), WORST, 1, EffectState.UNKNOWN),
+        (RejectedByRecipient(), ONCE, 1, EffectState.UNKNOWN),
+        (RejectedByRecipient(), REPLAYS, None, EffectState.REJECTED),
         (Fenced(), WORST, 1, EffectState.UNKNOWN),
         (Fenced(), KEY_FIRST, None, EffectState.FENCED),
         (NotSent(), REPLAYS, 1, EffectState.UNKNOWN),
@@ -110,8 +110,8 @@ def test_a_later_answer_clears_doubt_only_if_it_speaks_for_the_earlier_attempt(
     st.integers(1, 4),
     st.none() | st.integers(1, 4),
 )
-def test_doubt_and_terminal_states_never_meet(answer, contract, attempt_no, doubt_from):
-    doubt = sending(attempt_no, doubt_from)
+def test_doubt_and_terminal_states_never_meet(answer, contract, attempt_no, first_unknown_attempt):
+    doubt = sending(attempt_no, first_unknown_attempt)
     after = doubt_after(doubt, contract, answer, attempt_no)
     verdict = decide(happening_of(answer), situation_of(doubt, contract, attempt_no=attempt_no))
     assert verdict.kind is VerdictKind.MOVE
@@ -124,7 +124,7 @@ def unknown(key_known_since_us=0, is_final=False):
     return Doubt(
         state=EffectState.UNKNOWN,
         attempt_no=1,
-        doubt_from=1,
+        first_unknown_attempt=1,
         key_known_since_us=key_known_since_us,
         is_absence_final=is_final,
     )
@@ -144,7 +144,7 @@ def test_a_resend_in_doubt_needs_a_safe_key_in_time_or_a_final_absence():
 
 
 def test_a_memory_of_unknown_length_is_believed_for_one_series():
-    contract = Contract(key=Key(same_key=SameKey.REPLAYS), series_max_s=3600.0)
+    contract = Contract(key=Key(same_key=SameKey.REPLAYS), retry_window_s=3600.0)
     assert resend_limit_us(unknown(key_known_since_us=5), contract) == 5 + 3600 * S
     assert resend_limit_us(unknown(key_known_since_us=None), contract) is None
 

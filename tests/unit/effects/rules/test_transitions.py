@@ -32,10 +32,10 @@ HAPPENINGS = st.sampled_from(Happening)
 EVIDENCE = {
     Happening.SUCCESS,
     Happening.PRESENT,
-    Happening.ALREADY_ACTED,
+    Happening.ALREADY_COMPLETED,
     Happening.ABSENT_FENCED,
-    Happening.SEALED,
-    Happening.DECIDED_ACTED,
+    Happening.TOMBSTONED,
+    Happening.DECIDED_SUCCEEDED,
     Happening.GIVEN_UP,
 }
 
@@ -57,7 +57,7 @@ def test_an_unknown_effect_becomes_terminal_only_by_evidence(
     happening: Happening, situation: EffectSituation
 ) -> None:
     if situation.state is EffectState.UNKNOWN and decide(happening, situation).to in TERMINAL:
-        speaks = happening in (Happening.REFUSED, Happening.FENCED) and (
+        speaks = happening in (Happening.REJECTED, Happening.FENCED) and (
             not situation.is_in_doubt
             or situation.answer_speaks_for_all
             or situation.is_key_consulted_first
@@ -117,7 +117,7 @@ def test_a_late_success_confirms_what_was_unknown_and_contradicts_what_was_refus
     assert LateMove.CONFIRM is late(
         Happening.SUCCESS, EffectState.UNKNOWN, is_newest=True, is_same_result=True
     )
-    for state in (EffectState.REFUSED, EffectState.FENCED, EffectState.CANCELLED):
+    for state in (EffectState.REJECTED, EffectState.FENCED, EffectState.CANCELLED):
         assert LateMove.CONTRADICT is late(
             Happening.SUCCESS, state, is_newest=True, is_same_result=True
         )

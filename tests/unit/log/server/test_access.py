@@ -103,7 +103,7 @@ async def test_a_caller_of_one_organisation_watches_and_is_refused_the_feed_once
                 await log.write(write(1, seq))
                 assert (await anext(batches)).version == seq
             await batches.aclose()
-        assert [name for name, _ in scene.facts].count("audit.refused") == 1
+        assert [name for name, _ in scene.facts].count("audit.rejected") == 1
 
 
 def test_the_proof_of_a_key_that_nobody_has_is_not_checked(tmp_path, monkeypatch):

@@ -141,11 +141,11 @@ async def test_a_refusal_a_delete_and_a_trim_are_on_record_with_who_and_what(tmp
         await till.ask(FeedRead(0))
         told = [(name, fields["who"]) for name, fields in scene.facts if name.startswith("audit.")]
         assert [name for name, _ in told] == [
-            *("audit.refused", "audit.trimmed", "audit.deleted", "audit.refused")
+            *("audit.rejected", "audit.trimmed", "audit.deleted", "audit.rejected")
         ]
         assert [who for _, who in told[1:]] == ["till"] * 3
         assert str(key(1)) in dict(scene.facts)["audit.deleted"]["aggregates"]
-    assert {"audit.refused", "audit.trimmed"} <= PROVOKED
+    assert {"audit.rejected", "audit.trimmed"} <= PROVOKED
     assert "audit.deleted" not in PROVOKED, "one delete would hide another"
 
 

@@ -16,7 +16,7 @@ RIGHTS: Final = {
     "landed.landed_projections": "SELECT, INSERT, UPDATE",
     "landed.landed_folds": "SELECT, INSERT, UPDATE, DELETE",
     "landed.landed_views": "SELECT, INSERT, UPDATE, DELETE",
-    "landed.landed_answers": "SELECT, INSERT, UPDATE, DELETE",
+    "landed.landed_request_responses": "SELECT, INSERT, UPDATE, DELETE",
 }
 """The privileges needed by a role that does not own the tables."""
 
@@ -54,7 +54,7 @@ CREATE TABLE landed.landed_views (
     PRIMARY KEY (fold, org, type, id)
 );
 
-CREATE TABLE landed.landed_answers (
+CREATE TABLE landed.landed_request_responses (
     fold integer NOT NULL,
     event_id uuid NOT NULL,
     org uuid NOT NULL,
@@ -69,7 +69,7 @@ CREATE TABLE landed.landed_answers (
     PRIMARY KEY (fold, event_id, org, type, id)
 );
 
-CREATE INDEX landed_answers_expiry ON landed.landed_answers (expires_at);
+CREATE INDEX landed_request_responses_expiry ON landed.landed_request_responses (expires_at);
 """,
     ),
 )
@@ -114,7 +114,7 @@ FROM unnest(%(orgs)s::uuid[], %(types)s::uuid[], %(ids)s::uuid[])
      WITH ORDINALITY AS k (org, type, id, place)
 LEFT JOIN landed.landed_views AS v
     ON v.fold = %(fold)s AND v.org = k.org AND v.type = k.type AND v.id = k.id
-LEFT JOIN landed.landed_answers AS a
+LEFT JOIN landed.landed_request_responses AS a
     ON a.fold = %(fold)s AND a.event_id = %(event_id)s::uuid
     AND a.org = k.org AND a.type = k.type AND a.id = k.id AND a.expires_at > now()
 ORDER BY k.place
@@ -133,7 +133,7 @@ WITH step AS (
 
 _KEEP: Final = """
 ), kept AS (
-    INSERT INTO landed.landed_answers AS a
+    INSERT INTO landed.landed_request_responses AS a
         (fold, event_id, org, type, id, version, is_exact, fingerprint, other_writer, state,
          expires_at)
     SELECT %(fold)s, e.event_id, e.org, e.type, e.id, e.version, e.is_exact, e.fingerprint,
@@ -216,8 +216,8 @@ ON CONFLICT (fold, org, type, id) DO UPDATE SET
 """
 
 SWEEP: Final = """
-DELETE FROM landed.landed_answers AS a USING (
-    SELECT ctid FROM landed.landed_answers WHERE expires_at <= now()
+DELETE FROM landed.landed_request_responses AS a USING (
+    SELECT ctid FROM landed.landed_request_responses WHERE expires_at <= now()
     ORDER BY expires_at LIMIT %(limit)s FOR UPDATE SKIP LOCKED
 ) AS expired
 WHERE a.ctid = expired.ctid

@@ -81,7 +81,7 @@ Index(
     **only("settled_at IS NOT NULL AND erased_level = 0"),
 )
 Index(
-    PREFIX + "receipts_to_forget",
+    PREFIX + "receipts_to_purge",
     receipts.c.namespace,
     receipts.c.settled_at,
     **only("settled_at IS NOT NULL AND erased_level = 1"),
@@ -116,7 +116,7 @@ receipt_conflicts: Final = Table(
 )
 
 forms: Final = Table(
-    PREFIX + "forms",
+    PREFIX + "fingerprint_schemes",
     metadata,
     Column("name", Text, primary_key=True),
     string("declaration"),
@@ -151,7 +151,7 @@ quarantine: Final = Table(
     string("decided_by", nullable=True),
     time("decided_at", nullable=True),
     string("decision_reason", nullable=True),
-    uuid("run_id", nullable=True),
+    uuid("replay_id", nullable=True),
     CheckConstraint(
         "decision IN ('open','released','rejected')", name=PREFIX + "quarantine_decision"
     ),
@@ -170,9 +170,9 @@ keep_columns(
 )
 
 runs: Final = Table(
-    PREFIX + "runs",
+    PREFIX + "replays",
     metadata,
-    uuid("run_id", primary_key=True),
+    uuid("replay_id", primary_key=True),
     string("kind"),
     string("label"),
     string("namespace"),
@@ -183,7 +183,7 @@ runs: Final = Table(
     string("plan"),
     blob("plan_digest"),
     string("state"),
-    string("paused_because", nullable=True),
+    string("pause_reason", nullable=True),
     number("events_max", nullable=True),
     number("receipts_max", nullable=True),
     number("effects_max", nullable=True),
@@ -203,7 +203,7 @@ runs: Final = Table(
     time("changed_at"),
     CheckConstraint(
         "state IN ('draft','approved','running','paused','completed','aborted')",
-        name=PREFIX + "runs_state",
+        name=PREFIX + "replays_state",
     ),
 )
 
@@ -211,9 +211,9 @@ gap_reports: Final = Table(
     PREFIX + "gap_reports",
     metadata,
     uuid("report_id", primary_key=True),
-    uuid("run_id", nullable=True),
+    uuid("replay_id", nullable=True),
     string("namespace"),
-    time("made_at"),
+    time("created_at"),
     string("phase"),
     string("report"),
 )
@@ -222,8 +222,8 @@ ingest_clock: Final = Table(
     PREFIX + "ingest_clock",
     metadata,
     Column("id", Integer, primary_key=True, autoincrement=False),
-    number("ticked_us", default=0),
-    time("beat_at"),
+    number("elapsed_us", default=0),
+    time("heartbeat_at"),
 )
 """One row: how long events could be received, all told."""
 

@@ -77,9 +77,9 @@ outbox: Final = Table(
     string("origin", default="live"),
     time("not_before", nullable=True),
     string("state", default="queued"),
-    number("tries", default=0),
+    number("attempts", default=0),
     quoting("last_error", nullable=True),
-    string("failed_in", nullable=True),
+    string("error_location", nullable=True),
     time("done_at", nullable=True),
     string("proof", nullable=True),
     UniqueConstraint("destination", "message_id", name=PREFIX + "outbox_message"),
@@ -133,9 +133,9 @@ effects: Final = Table(
     string("reason", nullable=True),
     string("certainty", nullable=True),
     number("attempt_no", default=0),
-    number("doubt_from", nullable=True),
-    time("first_begun_at", nullable=True),
-    time("last_begun_at", nullable=True),
+    number("first_unknown_attempt", nullable=True),
+    time("first_started_at", nullable=True),
+    time("last_started_at", nullable=True),
     time("key_known_since", nullable=True),
     time("send_deadline", nullable=True),
     time("not_before", nullable=True),
@@ -150,8 +150,8 @@ effects: Final = Table(
     blob("result_digest", nullable=True),
     string("recipient_ref", nullable=True),
     string("correlation", default="{}"),
-    number("questions", default=0),
-    number("budget_from", default=0),
+    number("lookup_count", default=0),
+    number("retry_budget_start", default=0),
     uuid("supersedes", nullable=True),
     uuid("superseded_by", nullable=True),
     string("origin", default="live"),
@@ -162,11 +162,11 @@ effects: Final = Table(
     UniqueConstraint("idempotency_key", name=PREFIX + "effects_key"),
     CheckConstraint(
         "state IN ('pending','sending','retry','accepted','unknown','parked',"
-        "'confirmed','refused','fenced','cancelled')",
+        "'confirmed','rejected','fenced','cancelled')",
         name=PREFIX + "effects_state",
     ),
 )
-_OPEN_EFFECTS: Final = text("state NOT IN ('confirmed','refused','fenced','cancelled')")
+_OPEN_EFFECTS: Final = text("state NOT IN ('confirmed','rejected','fenced','cancelled')")
 Index(
     PREFIX + "effects_open_order",
     effects.c.order_domain,
@@ -218,7 +218,7 @@ Index(
     **only("settled_at IS NOT NULL AND erased_level = 0"),
 )
 Index(
-    PREFIX + "effects_to_forget",
+    PREFIX + "effects_to_purge",
     effects.c.recipient,
     effects.c.settled_at,
     **only("settled_at IS NOT NULL AND erased_level = 1"),
@@ -257,12 +257,12 @@ attempts: Final = Table(
     metadata,
     uuid("effect_id"),
     number("attempt_no"),
-    time("begun_at"),
+    time("started_at"),
     time("ended_at", nullable=True),
     string("worker"),
     string("outcome", nullable=True),
-    string("answer_code", nullable=True),
-    blob("answer_digest", nullable=True),
+    string("response_code", nullable=True),
+    blob("response_digest", nullable=True),
     quoting("error", nullable=True),
     string("late_outcome", nullable=True),
     time("late_at", nullable=True),
@@ -274,16 +274,16 @@ reconciliations: Final = Table(
     metadata,
     uuid("reconciliation_id", primary_key=True),
     uuid("effect_id"),
-    time("asked_at"),
+    time("checked_at"),
     string("method"),
-    string("answer"),
+    string("result"),
     string("finality", default="none"),
     blob("evidence_digest", nullable=True),
     quoting("evidence", nullable=True),
     string("decision"),
     number("repeats", default=1),
 )
-Index(PREFIX + "reconciliations_effect", reconciliations.c.effect_id, reconciliations.c.asked_at)
+Index(PREFIX + "reconciliations_effect", reconciliations.c.effect_id, reconciliations.c.checked_at)
 
 contracts: Final = Table(
     PREFIX + "contracts",
@@ -315,7 +315,7 @@ order_versions: Final = Table(
 )
 
 schedule: Final = Table(
-    PREFIX + "schedule",
+    PREFIX + "queue",
     metadata,
     uuid("work_id", primary_key=True),
     string("queue"),
@@ -325,14 +325,14 @@ schedule: Final = Table(
     number("group_seq", nullable=True),
     time("ready_at", nullable=True),
     number("claims", default=0),
-    number("lost", default=0),
+    number("expired_leases", default=0),
     string("lease_owner", nullable=True),
     uuid("lease_token", nullable=True),
     time("lease_until", nullable=True),
-    UniqueConstraint("kind", "subject_id", name=PREFIX + "schedule_subject"),
+    UniqueConstraint("kind", "subject_id", name=PREFIX + "queue_subject"),
 )
-Index(PREFIX + "schedule_due", schedule.c.queue, schedule.c.ready_at)
-Index(PREFIX + "schedule_group", schedule.c.queue, schedule.c.group_key, schedule.c.group_seq)
+Index(PREFIX + "queue_due", schedule.c.queue, schedule.c.ready_at)
+Index(PREFIX + "queue_group", schedule.c.queue, schedule.c.group_key, schedule.c.group_seq)
 # Each row is claimed, changed and deleted within moments: dead rows are cleared at once.
 store(
     schedule,
@@ -353,9 +353,9 @@ subscriptions: Final = Table(
 """The handlers and ``done`` functions of every release that has started on this database."""
 
 reviews: Final = Table(
-    PREFIX + "reviews",
+    PREFIX + "incidents",
     metadata,
-    uuid("review_id", primary_key=True),
+    uuid("incident_id", primary_key=True),
     string("kind"),
     string("subject_kind"),
     string("subject_id"),
@@ -368,23 +368,23 @@ reviews: Final = Table(
     uuid("decision_id", nullable=True),
     string("closed_by", nullable=True),
     time("closed_at", nullable=True),
-    quoting("closing_note", nullable=True),
-    CheckConstraint("state IN ('open','again','closed')", name=PREFIX + "reviews_state"),
+    quoting("resolution_note", nullable=True),
+    CheckConstraint("state IN ('open','retrying','closed')", name=PREFIX + "incidents_state"),
 )
-"""What needs a person, one row a subject; those of one ``cause`` are shown as one. ``again``: a person had
+"""What needs a person, one row a subject; those of one ``cause`` are shown as one. ``retrying``: a person had
 the work done again, and it is not over yet."""
 _NOT_CLOSED: Final = only("state <> 'closed'")
-Index(PREFIX + "reviews_open", reviews.c.subject_id, reviews.c.kind, unique=True, **_NOT_CLOSED)
+Index(PREFIX + "incidents_open", reviews.c.subject_id, reviews.c.kind, unique=True, **_NOT_CLOSED)
 Index(
-    PREFIX + "reviews_causes",
+    PREFIX + "incidents_causes",
     reviews.c.cause,
     reviews.c.opened_at,
     reviews.c.state,
     reviews.c.decision_id,
     **_NOT_CLOSED,
 )
-Index(PREFIX + "reviews_oldest", reviews.c.opened_at, **_NOT_CLOSED)
-Index(PREFIX + "reviews_subject", reviews.c.subject_id)
+Index(PREFIX + "incidents_oldest", reviews.c.opened_at, **_NOT_CLOSED)
+Index(PREFIX + "incidents_subject", reviews.c.subject_id)
 
 alerts: Final = Table(
     PREFIX + "alerts",
@@ -397,7 +397,7 @@ alerts: Final = Table(
 )
 
 actions: Final = Table(
-    PREFIX + "actions",
+    PREFIX + "audit_log",
     metadata,
     uuid("action_id", primary_key=True),
     string("actor"),
@@ -409,14 +409,14 @@ actions: Final = Table(
     time("at"),
 )
 keep_whole_rows(actions)
-Index(PREFIX + "actions_subject", actions.c.subject, actions.c.at)
-Index(PREFIX + "actions_newest", actions.c.at)
+Index(PREFIX + "audit_log_subject", actions.c.subject, actions.c.at)
+Index(PREFIX + "audit_log_newest", actions.c.at)
 
 erasure_reports: Final = Table(
     PREFIX + "erasure_reports",
     metadata,
     uuid("report_id", primary_key=True),
-    time("made_at"),
+    time("created_at"),
     blob("policy_digest"),
     string("policy"),
     string("counts"),
