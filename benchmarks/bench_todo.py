@@ -66,7 +66,7 @@ def run(plan: Plan, report: Report) -> None:
 def _list(engine: Engine) -> float:
     started = time.perf_counter()
     found = read(engine, lambda conn: Todo(CONTEXT.on(conn)).document("bench", "ann"))
-    assert len(found["matters"]) == 50
+    assert len(found["incidents"]) == 50
     return time.perf_counter() - started
 
 

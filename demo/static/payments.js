@@ -22,9 +22,9 @@ async function pay(bank) {
   current = order;
   await post(`orders/${order}/paid`, {});
   await tell($("trip"), [{ ends: "shop", text: `Order ${order} is paid`, detail: "a webhook" }]);
-  const matter = await follow(order);
+  const incident = await follow(order);
   const books = await get(`bank/books?order=${order}`);
-  if (matter) return ask(order, matter);
+  if (incident) return ask(order, incident);
   judge(counted(charges(books)), "So say the bank's own books. Your program asked again with the same key, and the bank knew it.", charges(books) === 1);
   $("next").hidden = false;
 }
@@ -36,18 +36,18 @@ async function follow(order) {
     for (const asked of books.slice(drawn)) await tell($("trip"), steps(asked, drawn++), 900);
     if (drawn && !books.at(-1).isLost) return null;
     const { found } = await get(`landed/api/find?q=order/${order}`);
-    const matter = found.find((one) => one.matter)?.matter;
-    if (matter) return matter;
+    const incident = found.find((one) => one.incident)?.incident;
+    if (incident) return incident;
     await pause(300);
   }
 }
 
 /** A person decides, with the bank's books beside it; what that came to is said by the books as well. */
-async function ask(order, matter) {
+async function ask(order, incident) {
   judge("Was the card charged? Your program cannot know.", "A second request may be a second charge, so nothing is sent again by itself.");
   $("asked").hidden = false;
   $("matters").replaceChildren();
-  show($("matters"), [matter]);
+  show($("matters"), [incident]);
   for (let before = null; current === order; await pause(1_000)) {
     const count = charges(await get(`bank/books?order=${order}`));
     $("books").textContent = `The bank's books say: ${many(count, "charge")} for order/${order}.`;

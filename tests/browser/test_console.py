@@ -67,7 +67,7 @@ def test_a_press_whose_answer_is_lost_counts_once(shop: Shop, visit: Visit) -> N
         else:
             route.fulfill(response=answer)
 
-    page.route("**/api/todo/*", lose)
+    page.route("**/api/incidents/*", lose)
     matter = card(page, "order/78")
     press(matter, "It happened")
     page.keyboard.type("seen in the portal")
@@ -143,7 +143,7 @@ def test_after_the_corrected_release_one_press_has_every_event_done(
         matter = card(ann, "fail in paid")
         expect(matter).to_contain_text("20 events")
         press(matter, "More about 20 events")
-        again = matter.locator("[data-do=again]")
+        again = matter.locator("[data-do=retry]")
         again.hover()
         ann.mouse.down()
         buggy.deliver("evt_late", {})

@@ -162,9 +162,11 @@ def doors(folder: Path) -> Iterator[list[Door]]:
         )
         queued = {"client": str(UUID(int=9)), "events": [{"id": str(UUID(int=8)), "value": {}}]}
         pages = [
-            http("GET /landed/api/todo"),
+            http("GET /landed/api/incidents"),
             http("GET /landed/api/find?q=a"),
-            http("POST /landed/api/todo/1", {"do": "retry", "version": "1", "why": "x"}),
+            http(
+                "POST /landed/api/incidents/1", {"action": "retry", "version": "1", "reason": "x"}
+            ),
             http("POST /landed/shop", {"type": "order.paid"}, *signed),
             http("POST /lists/offline/send", queued, "X-Phone: a"),
             http("GET /lists/offline/list", None, "X-Phone: a"),

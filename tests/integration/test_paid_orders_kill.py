@@ -67,10 +67,10 @@ async def test_each_order_has_one_key_at_the_bank_and_one_mail_at_most_through_k
 async def in_doubt(http: httpx.AsyncClient) -> set[str]:
     """The orders whose mail was under way at a kill: it is not sent again by itself, and the page has it."""
     try:
-        todo = (await http.get("/landed/api/todo")).json()
+        todo = (await http.get("/landed/api/incidents")).json()
     except httpx.HTTPError:
         return set()
-    return {matter["about"].removeprefix("order/") for matter in todo["matters"]}
+    return {matter["subject"].removeprefix("order/") for matter in todo["incidents"]}
 
 
 async def deliver(http: httpx.AsyncClient, order: int, after_s: float) -> None:

@@ -134,8 +134,8 @@ class Buyers:
 
     async def shown(self) -> str:
         """What needs a person; what is tried again by itself has to come to its end."""
-        page = await self.http.get("/landed/api/todo", headers={"x-staff": "ann"})
-        return json.dumps(page.json()["matters"])
+        page = await self.http.get("/landed/api/incidents", headers={"x-staff": "ann"})
+        return json.dumps(page.json()["incidents"])
 
 
 def end_reservations(file: Path) -> None:

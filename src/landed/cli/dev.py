@@ -55,7 +55,7 @@ def _send(port: int, what: str, data: str) -> None:
 
     vendor, _, type = what.partition(":")
     try:
-        body: Any = {"vendor": vendor, "type": type, "data": json.loads(data)}
+        body: Any = {"provider": vendor, "type": type, "data": json.loads(data)}
     except ValueError as e:
         raise ConfigurationError(f"--data is no JSON: {e}") from None
     url = f"http://127.0.0.1:{port}/landed/api/events"
@@ -71,7 +71,7 @@ def _send(port: int, what: str, data: str) -> None:
         )
     event = answer.json()
     typer.echo(f"sent {what}")
-    for line in event["story"]:
+    for line in event["timeline"]:
         typer.echo(f"  {line['text']}" + (f": {line['detail']}" if line["detail"] else ""))
     if event["state"] in ("waiting", "ignored"):
-        typer.echo(f"  {event['says']}")
+        typer.echo(f"  {event['description']}")

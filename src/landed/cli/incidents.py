@@ -79,18 +79,20 @@ def list_(
         raise ConfigurationError(f"--after takes the cursor of the previous page, not {after!r}.")
     if db is None:
         found = _find(db, devices, None)
-        document: Json = {"total": len(found), "matters": found, "next": None, "retrying": []}
+        document: Json = {"total": len(found), "incidents": found, "next": None, "retrying": []}
     else:
         name = db.app_context.name
         document = db.read(lambda conn: _todo(db, conn, devices).document(name, "", after))
     total = document["total"]
     lines = [f"{total or 'No'} open incident{'s' * (total != 1)}"]
-    lines += [line for incident in document["matters"] for line in _format(incident)]
+    lines += [line for incident in document["incidents"] for line in _format(incident)]
     if document["next"]:
         lines.append(f"Next page: landed incidents list --after {document['next']}")
     if document["retrying"]:
         lines += ["", "Retried automatically, and not counted:"]
-        lines += [f"  {one['about']} {one['what']}: {one['error']}" for one in document["retrying"]]
+        lines += [
+            f"  {one['subject']} {one['summary']}: {one['error']}" for one in document["retrying"]
+        ]
     return Answer(document, lines, is_good=total == 0)
 
 
@@ -122,7 +124,7 @@ def show(
     for incident in found:
         lines += _format(incident)
         lines += [
-            f"  {at['at'][:19]}  {at['text']}  {at['detail']}" for at in incident["story"] or ()
+            f"  {at['at'][:19]}  {at['text']}  {at['detail']}" for at in incident["timeline"] or ()
         ]
         if db is None:
             continue
@@ -135,7 +137,7 @@ def show(
             }
 
         incident["items"], kinds = db.read(read)
-        lines += [f"  {item['about']}  {item['id']}" for item in incident["items"]]
+        lines += [f"  {item['subject']}  {item['id']}" for item in incident["items"]]
         db.act(looking.note_stories, action, kinds)
         if reveal:
             incident["payloads"] = [
@@ -206,10 +208,10 @@ def resolve(
             raise ConfigurationError("This --action-id was used for another resolution.")
         return _resolved(earlier[1], is_repeat=True)
     incident = _only(_find(db, devices, subject), subject)
-    available = {_words(way["do"]): way["do"] for way in incident["ways"]}
+    available = {_words(way["action"]): way["action"] for way in incident["actions"]}
     if words not in available:
         raise ConfigurationError(
-            f"{incident['about']} {incident['what']}. Available: {', '.join(available) or 'none'}."
+            f"{incident['subject']} {incident['summary']}. Available: {', '.join(available) or 'none'}."
         )
     if db is None:
         devices.decide(incident["id"], available[words], action.reason)
@@ -262,22 +264,26 @@ def _find(db: OpenedDatabase | None, devices: DeviceQueues, subject: str | None)
         return db.read(lambda conn: _todo(db, conn, devices).named(subject or ""))
     now_us = int(SystemClock().wall_ms()) * 1000
     listed = [entry_of(e.id, e.since, e.size, e.told, now_us=now_us) for e in devices.entries()]
-    return [one for one in listed if subject in (None, one["id"], one["about"])]
+    return [one for one in listed if subject in (None, one["id"], one["subject"])]
 
 
 def _only(found: list[Json], subject: str) -> Json:
     if not found:
         raise ConfigurationError(f"{subject} has no open incident. See `landed incidents list`.")
     if len(found) > 1:
-        ids = ", ".join(f"{one['id']} ({one['what']})" for one in found)
+        ids = ", ".join(f"{one['id']} ({one['summary']})" for one in found)
         raise ConfigurationError(f"{subject} has {len(found)} incidents. Name one of them: {ids}.")
     return found[0]
 
 
 def _resolved(incident: Json, *, is_repeat: bool = False) -> Answer:
     ended = incident.get("ended")
-    status = f"{ended['by']} {ended['did']}" if ended else "recorded; it is listed until it is done"
-    line = f"{incident['about']} {incident['what']}: {status}"
+    status = (
+        f"{ended['by']} {ended['resolution']}"
+        if ended
+        else "recorded; it is listed until it is done"
+    )
+    line = f"{incident['subject']} {incident['summary']}: {status}"
     return Answer({**incident, "is_repeat": is_repeat}, [line])
 
 
@@ -350,18 +356,19 @@ def _format(incident: Json) -> list[str]:
     from landed.webhooks.todo.reading import resolve_command
 
     since = incident["since"][:16].replace("T", " ")
-    lines = ["", f"{incident['about']} {incident['what']}  (since {since}Z, {incident['id']})"]
-    lines.append(f"  {incident['says']}")
+    lines = ["", f"{incident['subject']} {incident['summary']}  (since {since}Z, {incident['id']})"]
+    lines.append(f"  {incident['description']}")
     if incident["error"]:
         where = incident["error"].get("where")
         lines.append(f"  {incident['error']['text']}" + (f"  ({where})" if where else ""))
-    lines += [f"  {name}: {value}" for name, value in incident["facts"]]
+    lines += [f"  {name}: {value}" for name, value in incident["details"]]
     lines += [f"  {incident['note']['text']}"] if incident["note"] else []
     if progress := incident.get("progress"):
         lines.append(f"  Retrying: {progress['done']} of {progress['of']} are done")
     queue = "".join(incident["command"].partition(" --queue ")[1:])
     commands = [
-        (resolve_command(incident["name"], way) + queue, way["label"]) for way in incident["ways"]
+        (resolve_command(incident["name"], way) + queue, way["label"])
+        for way in incident["actions"]
     ]
     width = max((len(text) for text, _ in commands), default=0)
     return lines + [f"    {text:{width}}  {label}" for text, label in commands]

@@ -102,10 +102,10 @@ class Console:
             case ["metrics"]:
                 total = await self._read(lambda t: t.total())
                 return PlainTextResponse(metrics(total), media_type="text/plain; version=0.0.4")
-            case ["api", "todo"]:
+            case ["api", "incidents"]:
                 after = asked.get("after", "")
                 return JSONResponse(await self._read(lambda t: t.document(self._name, who, after)))
-            case ["api", "todo", id, "items"]:
+            case ["api", "incidents", id, "items"]:
                 await self._looked(who, lambda conn: subjects_of(conn, id))
                 return JSONResponse(await self._read(lambda t: t.items(id, asked.get("after", ""))))
             case ["api", "find"]:
@@ -113,7 +113,7 @@ class Console:
                 await self._looked(who, lambda conn: subjects_named(conn, text))
                 return JSONResponse({"found": await self._read(lambda t: t.find(text))})
             case ["api", "events"] if self._runtime.is_dev:
-                told = {"program": self._name, "total": await self._read(lambda t: t.total())}
+                told = {"app": self._name, "total": await self._read(lambda t: t.total())}
                 return JSONResponse({**await Events(self._intake).all(), **told})
             case ["api", "live"]:
                 live = Live(self._read, Events(self._intake) if self._runtime.is_dev else None)
@@ -133,10 +133,10 @@ class Console:
         try:
             wish = await request.json()
             match path:
-                case ["api", "todo", id]:
+                case ["api", "incidents", id]:
                     press = Press(
-                        do=wish["do"],
-                        why=wish.get("why", "").strip(),
+                        do=wish["action"],
+                        why=wish.get("reason", "").strip(),
                         who=who,
                         key=key,
                         seen_us=int(wish["version"]),
@@ -145,7 +145,7 @@ class Console:
                     )
                     status, told = await self._decided(id, press)
                 case ["api", "handled", id]:
-                    why = wish.get("why", "").strip()
+                    why = wish.get("reason", "").strip()
                     status, told = await self._handled(UUID(id), who, why, key)
                 case ["api", "events"] if self._runtime.is_dev:
                     status, told = await Events(self._intake).send(wish, key)
@@ -170,9 +170,9 @@ class Console:
         except ReasonMissingError as e:
             return 422, {"title": str(e)}
         except ActionRejectedError as e:
-            return 409, {"title": str(e), "matter": await self._read(lambda t: t.after_all(id))}
+            return 409, {"title": str(e), "incident": await self._read(lambda t: t.after_all(id))}
         runtime.notify()
-        return 200, {"matter": entry}
+        return 200, {"incident": entry}
 
     async def _handled(self, id: UUID, who: str, why: str, key: str) -> tuple[int, Json]:
         """An event that was handled, to be handled again; without a reason only what that would do."""
@@ -189,7 +189,7 @@ class Console:
         except ActionRejectedError as e:
             return 409, {"title": str(e)}
         runtime.notify()
-        return 200, {"by": who, "why": why}
+        return 200, {"by": who, "reason": why}
 
     async def _looked(self, who: str, at: Callable[[Connection], Collection[UUID]]) -> None:
         """Write down who reads which stories, where contents are encrypted: errors may quote them."""

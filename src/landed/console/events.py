@@ -66,8 +66,8 @@ class _Told:
 class Events:
     """What ``api/events`` answers.
 
-    An event has ``id`` (of its receipt), ``event_id`` (its vendor's), ``vendor``, ``type``, ``about``, ``at``,
-    ``state`` (``done``, ``failed``, ``waiting``, ``ignored``), ``says``, ``payload``, ``story`` and ``error``.
+    An event has ``id`` (of its receipt), ``event_id`` (its vendor's), ``provider``, ``type``, ``subject``, ``at``,
+    ``state`` (``done``, ``failed``, ``waiting``, ``ignored``), ``description``, ``payload``, ``timeline`` and ``error``.
     """
 
     def __init__(self, intake: Intake) -> None:
@@ -79,10 +79,10 @@ class Events:
         sources = self._intake.sources
         return {
             "events": await self.read(),
-            "vendors": list(sources),
+            "providers": list(sources),
             "types": [type for source in sources.values() for type in source.types],
             "examples": [
-                {"vendor": name, "type": type, "payload": _example(source, type)}
+                {"provider": name, "type": type, "payload": _example(source, type)}
                 for name, source in sources.items()
                 for type in source.types
             ],
@@ -108,14 +108,14 @@ class Events:
 
         Args:
             wish: ``payload``, and whether it is ``fresh``: a new event. ``id`` says which event it was made
-                of; else ``vendor`` and ``type`` say what it is, as far as the payload does not. ``data``
+                of; else ``provider`` and ``type`` say what it is, as far as the payload does not. ``data``
                 in place of ``payload`` is what the event is about.
             key: of the press: a repeat of it is no other event.
         """
         first = await self._first(wish.get("id"))
         payload = wish.get("payload") or {}
         type = first.type if first else wish.get("type") or str(payload.get("type", ""))
-        vendor = first.namespace if first else wish.get("vendor") or self._vendor_of(type)
+        vendor = first.namespace if first else wish.get("provider") or self._vendor_of(type)
         source = self._intake.sources.get(vendor)
         if source is None:
             there_are = ", ".join(self._intake.sources) or "none"
@@ -143,8 +143,8 @@ class Events:
         event = await self._handled(item.receipt_id)
         if (word := word_of(item)) in _AGAIN:
             text, detail = _AGAIN[word]
-            event["story"].append({**event["story"][-1], "text": text, "detail": detail})
-            event["says"] = f"{text}: {detail}"
+            event["timeline"].append({**event["timeline"][-1], "text": text, "detail": detail})
+            event["description"] = f"{text}: {detail}"
         return 200, event
 
     async def again(self, id: str) -> tuple[int, Json]:
@@ -212,14 +212,14 @@ class Events:
         return {
             "id": str(row.receipt_id),
             "event_id": row.event_id,
-            "vendor": row.namespace,
+            "provider": row.namespace,
             "type": row.type,
-            "about": told.about or row.event_id,
+            "subject": told.about or row.event_id,
             "at": moment(row.received_at),
             "state": state,
-            "says": says,
+            "description": says,
             "payload": None if source is None else _document(source, row.body),
-            "story": format_timeline(told.lines, self._runtime.app_context.now_us()),
+            "timeline": format_timeline(told.lines, self._runtime.app_context.now_us()),
             "error": told.failure,
         }
 

@@ -12,7 +12,7 @@ from landed.console.events import Events
 from landed.webhooks.todo import Todo
 
 Json = dict[str, Any]
-_BY_ITSELF: Final = {"at": None, "by": "It", "did": "has ended by itself", "why": ""}
+_BY_ITSELF: Final = {"at": None, "by": "It", "resolution": "has ended by itself", "reason": ""}
 Read = Callable[[Callable[[Todo], Any]], Awaitable[Any]]
 """Reads from the records, in a transaction of its own."""
 
@@ -46,7 +46,7 @@ class Live:
         for round_ in range(int(_LENGTH_S / pause_s)):
             entries = await self._read(self._entries)
             events = await self._events.read() if self._events else []
-            told = [("matter", one) for one in _news(self._open, entries)]
+            told = [("incident", one) for one in _news(self._open, entries)]
             told += [("event", one) for one in _news(self._arrived, events)]
             for kind, document in told if round_ else ():
                 yield f"event: {kind}\ndata: {json.dumps(document)}\n\n"

@@ -146,7 +146,7 @@ class Harness:
     async def receive(self, source: Source, type: str, data: Any, *, id: str | None = None) -> None:
         """Store an event as if its provider had delivered it. :meth:`settle` runs the handlers."""
         vendor = source.vendor
-        vendor.load(vendor.made_up())
+        vendor.load(vendor.with_test_secret())
         event_id = id or f"evt_{secrets.token_hex(8)}"
         headers, body = vendor.sign(type, data, event_id, now_s=self._clock.us // 1_000_000)
         lines = {name.lower(): [value] for name, value in headers.items()}

@@ -274,7 +274,7 @@ class Source:
             types={type: EventType(name=type, validate=self._validate) for type in types},
             ignore=self._ignore | (set(vendor.ignored) - set(types)),
             owner=self._owner,
-            excluded_paths=vendor.changing,
+            excluded_paths=vendor.volatile_paths,
             order_by=None if self._order_by is None else self._order_key,
             stored_headers=frozenset(vendor.stored_headers),
             parse=partial(read_vendor_events, vendor),
@@ -467,7 +467,7 @@ class Intake:
                 f'landed.webhooks(…, name="{source.name}_2").'
             )
         vendor = source.vendor
-        fake = cache(vendor.made_up)  # the same at each start
+        fake = cache(vendor.with_test_secret)  # the same at each start
         self.runtime.declarations.append(source.declare)
         self.runtime.secrets[source] = Secrets(
             vendor.load, lambda: vendor.load(fake()), is_outbound=False

@@ -100,7 +100,7 @@ async def test_a_write_to_another_host_is_blocked_if_the_provider_deduplicates(
 
     async with program, open_console(program) as console:
         assert await run(program, pay, 1) == ["unknown"]
-        (incident,) = (await console.get("/api/todo")).json()["matters"]
+        (incident,) = (await console.get("/api/incidents")).json()["incidents"]
     assert (incident["kind"], sent) == ("blocked_write", [])
 
 
@@ -115,17 +115,23 @@ async def test_a_bug_before_the_first_request_is_one_incident_with_a_bulk_retry(
 
     async with program, open_console(program) as console:
         assert await run(program, charge, 1, 2, 3) == ["unknown"] * 3
-        (incident,) = (await console.get("/api/todo")).json()["matters"]
-        assert (incident["about"], incident["kind"]) == ("3 effects", "function_error")
+        (incident,) = (await console.get("/api/incidents")).json()["incidents"]
+        assert (incident["subject"], incident["kind"]) == ("3 effects", "function_error")
         assert "test_outcome_rules.py" in incident["error"]["text"]
         tariffs.update({1: 5, 2: 5, 3: 5})
-        decision = {"do": "redo", "why": "the tariffs were missing", "version": incident["version"]}
+        decision = {
+            "action": "mark-failed",
+            "reason": "the tariffs were missing",
+            "version": incident["version"],
+        }
         decision["approver"] = "bob"
         headers = {"idempotency-key": "release-1"}
-        response = await console.post(f"/api/todo/{incident['id']}", json=decision, headers=headers)
+        response = await console.post(
+            f"/api/incidents/{incident['id']}", json=decision, headers=headers
+        )
         assert response.status_code == 200, response.text
         assert await run(program, charge, 1, 2, 3) == ["confirmed"] * 3
-        assert (await console.get("/api/todo")).json()["matters"] == []
+        assert (await console.get("/api/incidents")).json()["incidents"] == []
     assert len(program.asked) == 3
 
 
@@ -141,11 +147,11 @@ async def test_an_unrecorded_error_needs_single_write_and_lost_responses_are_not
     stated = program.landed.effect(name="stated", single_write=True)(call)
     async with program, open_console(program) as console:
         assert await run(program, unstated, 1, 2, 3) == ["unknown"] * 3
-        incidents = (await console.get("/api/todo")).json()["matters"]
+        incidents = (await console.get("/api/incidents")).json()["incidents"]
         assert await run(program, stated, 1, 2) == ["retry", "unknown"]
     kinds = sorted(one["kind"] for one in incidents)
     assert kinds == ["no_single_write", "unrecorded_error", "unrecorded_error"]
-    assert all("single_write=True" in one["says"] for one in incidents)
+    assert all("single_write=True" in one["description"] for one in incidents)
 
 
 @on_sqlite

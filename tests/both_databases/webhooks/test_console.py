@@ -39,8 +39,10 @@ def page_of(program: Program, who: str = "ann") -> httpx.AsyncClient:
 async def press(
     page: httpx.AsyncClient, matter: Any, do: str, why: str = "", key: str = "k", **approval: Any
 ) -> Any:
-    wish = {"do": do, "why": why, "version": matter["version"], **approval}
-    return await page.post(f"/api/todo/{matter['id']}", json=wish, headers={"idempotency-key": key})
+    wish = {"action": do, "reason": why, "version": matter["version"], **approval}
+    return await page.post(
+        f"/api/incidents/{matter['id']}", json=wish, headers={"idempotency-key": key}
+    )
 
 
 async def test_a_doubt_is_decided_once_by_the_first_person(ledger_db: LedgerDb) -> None:
@@ -60,32 +62,32 @@ async def test_a_doubt_is_decided_once_by_the_first_person(ledger_db: LedgerDb) 
         with program.sessions.begin() as db:
             charge.later(db, 77)
         await program.work()
-        (matter,) = (await ann.get("/api/todo")).json()["matters"]
-        assert (matter["about"], matter["what"]) == ("order/77", "charge got no answer")
-        assert (await press(ann, matter, "happened", approver="bob")).status_code == 422, (
+        (matter,) = (await ann.get("/api/incidents")).json()["incidents"]
+        assert (matter["subject"], matter["summary"]) == ("order/77", "charge got no answer")
+        assert (await press(ann, matter, "mark-succeeded", approver="bob")).status_code == 422, (
             "no reason"
         )
         for approval in ({}, {"approver": "ann"}, {"no_approver": "false"}):
-            rejected = await press(ann, matter, "happened", "in its list", **approval)
+            rejected = await press(ann, matter, "mark-succeeded", "in its list", **approval)
             assert (rejected.status_code, "approver" in rejected.text) == (422, True)
         for _ in range(2):
             assert (
-                await press(ann, matter, "happened", "in its list", approver="cy")
+                await press(ann, matter, "mark-succeeded", "in its list", approver="cy")
             ).status_code == 200
-        late = await press(bob, matter, "redo", "not in its list", key="b")
+        late = await press(bob, matter, "mark-failed", "not in its list", key="b")
         assert late.status_code == 409
         assert late.json()["title"] == "ann was faster. Yours was not taken."
-        assert late.json()["matter"]["ended"]["by"] == "ann"
+        assert late.json()["incident"]["ended"]["by"] == "ann"
         await program.work()
         assert program.notes() == ["77 True"]
         assert len(program.asked) == 1
-        todo = (await bob.get("/api/todo")).json()
-        assert (todo["total"], todo["ended"][0]["by"], todo["ended"][0]["why"]) == (
+        todo = (await bob.get("/api/incidents")).json()
+        assert (todo["total"], todo["ended"][0]["by"], todo["ended"][0]["reason"]) == (
             0,
             "ann",
             "in its list",
         )
-        assert (await bob.get("/api/find?q=order/77")).json()["found"][0]["story"]
+        assert (await bob.get("/api/find?q=order/77")).json()["found"][0]["timeline"]
 
 
 async def test_what_was_refused_is_done_again_under_a_new_key(ledger_db: LedgerDb) -> None:
@@ -107,15 +109,15 @@ async def test_what_was_refused_is_done_again_under_a_new_key(ledger_db: LedgerD
             charge.later(db, 77)
         for number in range(2):
             await program.work()
-            (matter,) = (await page.get("/api/todo")).json()["matters"]
-            assert (matter["about"], matter["what"]) == ("order/77", "charge was refused")
+            (matter,) = (await page.get("/api/incidents")).json()["incidents"]
+            assert (matter["subject"], matter["summary"]) == ("order/77", "charge was refused")
             assert (matter["note"] or {}).get("text") == (None, "It failed again.")[number]
             answer = httpx.Response(200) if number else answer
             for _ in range(2):  # the second time as if the first answer was lost
-                again = await press(page, matter, "again", key=str(number))
-                assert again.json()["matter"]["progress"], "listed until it is done"
+                again = await press(page, matter, "retry", key=str(number))
+                assert again.json()["incident"]["progress"], "listed until it is done"
         await program.work()
-        assert (await page.get("/api/todo")).json()["total"] == 0
+        assert (await page.get("/api/incidents")).json()["total"] == 0
         assert len(program.asked) == len(kept) == 3
         with program.sessions.begin() as db:
             asked = charge.later(db, 77)
@@ -140,11 +142,11 @@ async def test_an_event_is_shown_and_found_under_what_people_call_it(ledger_db: 
         data = {"client_reference_id": "77"}
         assert await program.deliver("checkout.session.completed", data) == 200
         await program.work()
-        assert (await page.get("/api/todo")).json()["retrying"][0]["about"] == "77"
+        assert (await page.get("/api/incidents")).json()["retrying"][0]["subject"] == "77"
         for text in ("77", "order/77", "evt_1"):
             (found,) = (await page.get("/api/find", params={"q": text})).json()["found"]
-            assert found["about"] == "77"
-            assert "Stripe sent" in found["story"][0]["text"]
+            assert found["subject"] == "77"
+            assert "Stripe sent" in found["timeline"][0]["text"]
 
 
 async def test_events_that_fail_for_one_cause_are_one_matter(ledger_db: LedgerDb) -> None:
@@ -162,27 +164,27 @@ async def test_events_that_fail_for_one_cause_are_one_matter(ledger_db: LedgerDb
         for number in range(3):
             await program.deliver("charge.refunded", {}, f"evt_{number}")
         await program.work()
-        todo = (await page.get("/api/todo")).json()
+        todo = (await page.get("/api/incidents")).json()
         assert (todo["total"], len(todo["retrying"])) == (0, 3), "seen from the first failure"
         ledger_db.transact(lambda conn: conn.execute(update(outbox).values(attempts=9)))
         ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
         await program.work()
-        (matter,) = (await page.get("/api/todo")).json()["matters"]
-        assert (matter["about"], matter["what"]) == ("3 events", "fail in refunded")
+        (matter,) = (await page.get("/api/incidents")).json()["incidents"]
+        assert (matter["subject"], matter["summary"]) == ("3 events", "fail in refunded")
         is_mended = True
-        tried = (await press(page, matter, "one", key="1")).json()["matter"]
+        tried = (await press(page, matter, "retry-first", key="1")).json()["incident"]
         assert tried["note"]["text"] == "The first one is tried now."
         await program.work()
         assert len(program.notes()) == 1
-        (left,) = (await page.get("/api/todo")).json()["matters"]
+        (left,) = (await page.get("/api/incidents")).json()["incidents"]
         assert (left["count"], left["note"]["text"]) == (2, "The first one went through.")
-        going = (await press(page, left, "again", key="2")).json()["matter"]
+        going = (await press(page, left, "retry", key="2")).json()["incident"]
         assert going["progress"] == {"done": 0, "of": 2, "failed": 0}, "not over when it is pressed"
         await program.work()
         ended = ledger_db.transact(lambda conn: Todo(ledger_db.on(conn)).after_all(left["id"]))
         assert ended["version"] > going["version"], "else an open page would not take it"
         assert sorted(program.notes()) == ["evt_0", "evt_1", "evt_2"]
-        assert (await page.get("/api/todo")).json()["total"] == 0
+        assert (await page.get("/api/incidents")).json()["total"] == 0
 
 
 async def test_a_function_hears_of_what_needs_a_person_and_a_monitor_reads_one_number(
@@ -195,7 +197,7 @@ async def test_a_function_hears_of_what_needs_a_person_and_a_monitor_reads_one_n
 
     @program.landed.on_incident
     def page_someone(entry: Any) -> None:
-        heard.append(entry["about"])
+        heard.append(entry["subject"])
         if is_pager_down:
             raise ConnectionError("the pager is down")
 
@@ -261,7 +263,7 @@ async def test_a_handled_event_is_handled_again_after_a_look_at_what_that_would_
         await program.work()
         assert (program.notes(), len(program.asked)) == (["old"], 1), "it was taken back"
         for _ in range(2):
-            press = await page.post(path, json={"why": "typo"}, headers={"idempotency-key": "k"})
+            press = await page.post(path, json={"reason": "typo"}, headers={"idempotency-key": "k"})
             assert press.status_code == 200
         await program.work()
         assert (program.notes(), len(program.asked)) == (["old", "new"], 2)
@@ -273,13 +275,15 @@ async def test_the_page_is_closed_to_strangers_and_other_sites(ledger_db: Ledger
     """Guards against a page of business data that anybody finds, and buttons that other sites press."""
     program = Program(ledger_db)
     async with program, page_of(program, "") as stranger, page_of(program) as ann:
-        for path in ("/", "/api/todo", "/static/operator.js"):
+        for path in ("/", "/api/incidents", "/static/operator.js"):
             assert (await stranger.get(path)).status_code == 403
         assert "Nothing needs you" in (await ann.get("/")).text
         assert (await ann.get("/static/operator.js")).status_code == 200
         assert (await ann.get("/static/..%2fconsole.py")).status_code == 404
         for headers in ({"content-type": "text/plain"}, JSON | {"sec-fetch-site": "cross-site"}):
-            assert (await ann.post("/api/todo/x", content="{}", headers=headers)).status_code == 403
+            assert (
+                await ann.post("/api/incidents/x", content="{}", headers=headers)
+            ).status_code == 403
         sides = [program.landed.asgi(auth=staff, only=only) for only in ("webhooks", "page")]
         for side, path, status in (
             (sides[0], "/", 404),

@@ -30,7 +30,9 @@ async def over(page: httpx.AsyncClient, answer: httpx.Response, *, by: str = "")
     ``by`` is the function that comes last. Between two of them nothing may be waiting either.
     """
     event = answer.json()
-    while event["state"] == "waiting" or (event["state"] == "done" and by not in event["says"]):
+    while event["state"] == "waiting" or (
+        event["state"] == "done" and by not in event["description"]
+    ):
         listed = (await page.get("/api/events")).json()["events"]
         (event,) = (one for one in listed if one["id"] == event["id"])
     return event
@@ -66,9 +68,9 @@ async def test_a_developer_sees_what_became_of_an_event_mends_it_and_runs_it_aga
         done = await over(
             page, await page.post(f"/api/events/{sent['id']}/again", json={}), by="captured"
         )
-        assert (done["state"], done["says"]) == ("done", "Handled by paid, captured")
-        assert done["about"] == "order/1"
-        texts = [line["text"] for line in done["story"]]
+        assert (done["state"], done["description"]) == ("done", "Handled by paid, captured")
+        assert done["subject"] == "order/1"
+        texts = [line["text"] for line in done["timeline"]]
         assert (texts[0], texts[-1]) == (f"Stripe sent {done['type']}", "Captured handled it")
         assert {"Paid handled it", "Stripe.paid asked for capture", "Confirmed"} < {*texts[1:-1]}
         assert program.notes() == ["1"]
@@ -116,15 +118,15 @@ async def test_an_event_is_sent_again_as_it_was_or_as_a_new_one(ledger_db: Ledge
             return answer.json()
 
         for vendor in ("stripe", "paystack"):
-            first = await send(vendor=vendor, type="charge.success", data={"amount": 5})
+            first = await send(provider=vendor, type="charge.success", data={"amount": 5})
             known = {"id": first["id"], "payload": first["payload"]}
             again = await send(**known, fresh=False)
             assert again["id"] == first["id"]
-            assert "nothing ran a second time" in again["says"]
+            assert "nothing ran a second time" in again["description"]
             new = [await send(f"{vendor}-k", **known, fresh=True) for _ in range(2)]
             assert new[0]["id"] == new[1]["id"] != first["id"], "a press that is repeated is one"
         assert sorted(program.notes()) == ["paystack"] * 2 + ["stripe"] * 2
-        nobody = await page.post("/api/events", json={"vendor": "acme", "type": "x", "data": {}})
+        nobody = await page.post("/api/events", json={"provider": "acme", "type": "x", "data": {}})
         assert (nobody.status_code, "stripe, paystack" in nobody.text) == (404, True)
 
 
@@ -137,5 +139,5 @@ async def test_outside_of_development_nobody_makes_events(
     transport = httpx.ASGITransport(program.landed.asgi(auth=lambda _request: "ann"))  # type: ignore[arg-type]
     async with program, httpx.AsyncClient(transport=transport, base_url="http://127.0.0.1") as page:
         assert (await page.get("/api/events")).status_code == 404
-        made = await page.post("/api/events", json={"vendor": "stripe", "type": "x", "data": {}})
+        made = await page.post("/api/events", json={"provider": "stripe", "type": "x", "data": {}})
         assert made.status_code == 404

@@ -493,8 +493,8 @@ def test_what_a_release_has_no_function_for_is_one_matter_and_names_that_release
         asyncio.run(made.landed.worker().run_until_idle())
     monkeypatch.setenv("LANDED_RELEASE", "the next one")
     found = read(ledger_db.engine, lambda c: Todo(ledger_db.on(c)).page()[0])
-    (entry,) = [entry for entry in found if entry["about"] == "i1"]
-    assert entry["what"] == "cannot be read by release 4f2c"
+    (entry,) = [entry for entry in found if entry["subject"] == "i1"]
+    assert entry["summary"] == "cannot be read by release 4f2c"
 
 
 def test_a_handler_that_was_renamed_handles_what_waits_under_its_old_name(ledger_db: LedgerDb):

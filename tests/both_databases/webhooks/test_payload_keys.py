@@ -149,7 +149,9 @@ async def test_nothing_that_a_payload_says_stands_readable_in_any_table(
         await program.work()
         (failing,) = (entry for entry in entries(ledger_db) if entry["kind"] == "failing")
         assert PERSON in failing["error"]["text"]
-        press = Press(do="drop", why="not wanted", who="ann", key="1", seen_us=failing["version"])
+        press = Press(
+            do="discard", why="not wanted", who="ann", key="1", seen_us=failing["version"]
+        )
         ledger_db.transact(lambda conn: decide(ledger_db.on(conn), None, failing["id"], press))
     tables = stored(ledger_db)
     assert [name for name, kept in tables.items() if b"ann.smith" in b" ".join(kept)] == []

@@ -277,7 +277,7 @@ def test_a_paused_run_is_resumed_with_a_reason_and_goes_on(cli: Cli, tmp_path: P
     resume = ["replay", "resume", paused["replay_id"], "--app", cli.target, "--actor", "ann"]
     assert cli(*resume)[0] == 2, "a reason is part of it"
     assert cli.json(*resume, "--reason", "the conflict is looked into")["state"] == "completed"
-    code, _, err = cli(*resume, "--reason", "again")
+    code, _, err = cli(*resume, "--reason", "retry")
     assert (code, "only a paused run is resumed" in err) == (1, True)
     with ledger_db.engine.connect() as conn:
         (kept,) = conn.execute(select(actions).where(actions.c.verb == "replay.resume")).all()
@@ -296,7 +296,7 @@ def test_a_set_that_changed_since_it_was_looked_at_is_not_released(
 
     aside("i1", "i2")
     write_module(tmp_path, ledger_db, "shop_later", more='"later.v1", ')
-    (seen,) = cli.json("incidents", "list", "--database", cli.url)["matters"]
+    (seen,) = cli.json("incidents", "list", "--database", cli.url)["incidents"]
     assert seen["count"] == 2
     aside("i3", "i4")
     resolve = ["incidents", "resolve", "--app", "shop_later:landed", "--actor", "ann"]
@@ -322,8 +322,8 @@ def test_a_stopped_queue_is_listed_and_resumed_once_with_a_reason(cli: Cli, ledg
     )
     database = ("--database", cli.url)
     code, listed, _ = cli("incidents", "list", *database, "--json")
-    (found,) = json.loads(listed)["matters"]
-    assert (code, found["about"], "410 Gone" in found["says"]) == (1, "effect:acme", True)
+    (found,) = json.loads(listed)["incidents"]
+    assert (code, found["subject"], "410 Gone" in found["description"]) == (1, "effect:acme", True)
     resume = (
         "incidents",
         "resolve",

@@ -107,14 +107,14 @@ class Shop(Program):
         await self.work()
 
     async def incidents(self) -> list[dict[str, Any]]:
-        found: list[dict[str, Any]] = (await self.http("GET", "/api/todo")).json()["matters"]
+        found: list[dict[str, Any]] = (await self.http("GET", "/api/incidents")).json()["incidents"]
         return found
 
     async def resolve(self, incident: dict[str, Any], action: str) -> int:
-        decision = {"do": action, "why": "checked", "version": incident["version"]}
+        decision = {"action": action, "reason": "checked", "version": incident["version"]}
         response = await self.http(
             "POST",
-            f"/api/todo/{incident['id']}",
+            f"/api/incidents/{incident['id']}",
             json=decision,
             headers={"sec-fetch-site": "same-origin"},
         )
@@ -203,7 +203,7 @@ async def test_an_event_without_a_handler_is_handled_later_and_once(ledger_db, h
         for id, type in [(0, "refunded"), (1, "refunded"), (3, "invoice.sent")] * 2:
             await new.send(str(id), type, {"cents": id})
         assert sorted(new.notes()) == ["0", "1", "3"]
-        assert [incident["about"] for incident in await new.incidents()] == ["2"]
+        assert [incident["subject"] for incident in await new.incidents()] == ["2"]
 
 
 async def test_the_old_release_enqueues_work_for_handlers_of_the_new_one(ledger_db):
@@ -227,7 +227,7 @@ async def test_work_of_a_deleted_handler_is_an_incident_until_the_handler_is_ret
         assert (
             run(["admin", "remove-handler", "in.handle/refunded", "--database", ledger_db.url]) == 0
         )
-        assert await new.resolve(incident, "drop") == 200
+        assert await new.resolve(incident, "discard") == 200
         await new.send("2", "refunded", {})
         await new.an_hour_passes()
         assert await new.incidents() == []
@@ -261,7 +261,7 @@ async def test_a_handler_gets_its_model_in_its_versions_when_its_condition_holds
         (event,) = shop.seen
         assert (event.data, event.object, event.body["id"]) == (Charge(cents=5), {"cents": 5}, "ok")
         assert (event.schema_version, event.occurred_us) == ("v2", 1_577_836_800_000_000)
-        assert [incident["about"] for incident in await shop.incidents()] == ["invalid", "future"]
+        assert [incident["subject"] for incident in await shop.incidents()] == ["invalid", "future"]
 
 
 @on_sqlite
@@ -281,7 +281,7 @@ async def test_events_in_two_api_versions_are_handled_once_and_open_one_incident
         ]
         assert shop.seen[0].occurred_us == 1_700_000_000_000_000
         (incident,) = await shop.incidents()
-        assert await shop.resolve(incident, "keep") == 200
+        assert await shop.resolve(incident, "keep-first") == 200
         assert await shop.incidents() == []
 
 
@@ -506,7 +506,7 @@ async def test_an_incident_names_its_first_subjects_and_its_detail_names_all(led
         for order in range(12):
             await shop.send(f"evt_{order}", "paid", {"client_reference_id": f"o{order}"})
         (incident,) = await shop.incidents()
-    assert incident["facts"] == [["Affected", "o0, o1, o2 and 9 more"]]
+    assert incident["details"] == [["Affected", "o0, o1, o2 and 9 more"]]
     assert run(["incidents", "show", incident["id"], "--database", ledger_db.url]) == 1
     assert ", ".join(f"o{order}" for order in range(12)) in capsys.readouterr().out
 

@@ -48,7 +48,7 @@ def listed(db: LedgerDb) -> list[dict[str, Any]]:
 
 def pressed(db: LedgerDb, entry: dict[str, Any], do: str, **more: Any) -> dict[str, Any]:
     given = {"why": "it is in their list", "who": "ann", "key": f"{entry['id']} {do}"} | more
-    given["no_approver"] = any(way.get("needs_approver") for way in entry["ways"])
+    given["no_approver"] = any(way.get("needs_approver") for way in entry["actions"])
     press = Press(do=do, seen_us=entry["version"], **given)
     registry = declared(db).runtime.registry
     return db.transact(lambda conn: decide(db.on(conn), registry, entry["id"], press))
@@ -81,19 +81,19 @@ def test_of_two_people_at_once_the_first_decides_and_the_other_is_told(ledger_db
     ledger_db.transact(lambda conn: doubt(conn, ledger_db))
     (entry,) = listed(ledger_db)
     with pytest.raises(ReasonMissingError):
-        pressed(ledger_db, entry, "happened", why="")
+        pressed(ledger_db, entry, "mark-succeeded", why="")
     told = worker_lives.together(
-        lambda: pressed(ledger_db, entry, "happened", who="ann"),
-        lambda: pressed(ledger_db, entry, "redo", who="bob"),
+        lambda: pressed(ledger_db, entry, "mark-succeeded", who="ann"),
+        lambda: pressed(ledger_db, entry, "mark-failed", who="bob"),
     )
     (refused,) = [str(one) for one in told if isinstance(one, ActionRejectedError)]
     (done,) = [one for one in told if isinstance(one, dict)]
-    first, do = (("ann", "happened"), ("bob", "redo"))[isinstance(told[0], Exception)]
+    first, do = (("ann", "mark-succeeded"), ("bob", "mark-failed"))[isinstance(told[0], Exception)]
     assert refused == f"{first} was faster. Yours was not taken."
     again = pressed(ledger_db, entry, do, who=first)
     assert again == done, "a repeated press gets the first answer"
     with pytest.raises(ActionRejectedError, match="give this one an id of its own"):
-        pressed(ledger_db, entry, "drop", who=first, key=f"{entry['id']} {do}")
+        pressed(ledger_db, entry, "discard", who=first, key=f"{entry['id']} {do}")
 
 
 def test_what_runs_again_is_listed_until_it_is_done_and_comes_back_if_it_fails(
@@ -103,15 +103,15 @@ def test_what_runs_again_is_listed_until_it_is_done_and_comes_back_if_it_fails(
     ledger_db.transact(lambda conn: parked_row(conn, ledger_db))
     (entry,) = listed(ledger_db)
     assert entry["error"] == {"text": "KeyError: 'x'", "where": "paid, in shop.py line 3"}
-    assert pressed(ledger_db, entry, "again")["progress"] == {"done": 0, "of": 1, "failed": 0}
+    assert pressed(ledger_db, entry, "retry")["progress"] == {"done": 0, "of": 1, "failed": 0}
     (going,) = listed(ledger_db)
     assert going["progress"] == {"done": 0, "of": 1, "failed": 0}
     with pytest.raises(ActionRejectedError, match="You did the same a moment before"):
-        pressed(ledger_db, entry, "again", key="another press")
+        pressed(ledger_db, entry, "retry", key="another press")
     ledger_db.transact(lambda conn: parked_again(conn, ledger_db))
     (back,) = listed(ledger_db)
     assert (back["note"]["text"], back.get("progress")) == ("It failed again.", None)
-    assert pressed(ledger_db, back, "again", key="third")["progress"]
+    assert pressed(ledger_db, back, "retry", key="third")["progress"]
 
 
 def parked_again(conn: Connection, db: LedgerDb) -> None:
@@ -133,7 +133,10 @@ def test_forged_deliveries_need_a_person_only_while_none_fits(ledger_db: LedgerD
 
     ledger_db.transact(refuse)
     (entry,) = listed(ledger_db)
-    assert (entry["about"], entry["what"]) == ("6 deliveries", "were refused: not signed by shop")
+    assert (entry["subject"], entry["summary"]) == (
+        "6 deliveries",
+        "were refused: not signed by shop",
+    )
     ledger_db.transact(lambda conn: receipts.keep(context.on(conn), [worker_lives.arrival("e1")]))
     assert listed(ledger_db) == []
 
@@ -145,7 +148,7 @@ def test_work_that_no_worker_takes_is_listed(ledger_db: LedgerDb) -> None:
     assert listed(ledger_db) == []
     ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
     (entry,) = listed(ledger_db)
-    assert entry["what"] == "waits, and no worker runs"
+    assert entry["summary"] == "waits, and no worker runs"
 
 
 def test_doctor_and_todo_leave_with_1_until_nothing_needs_a_person(

@@ -45,7 +45,7 @@ async def test_slack_hears_its_challenge_and_a_stranger_does_not(ledger_db: Ledg
 async def test_a_malformed_member_of_a_batch_costs_no_other(ledger_db: LedgerDb) -> None:
     """Guards against events that are lost, or handled twice, because they came with a bad or a known one."""
     program = Program(ledger_db)
-    sendgrid = SendGrid(SendGrid().made_up()["SENDGRID_WEBHOOK_SECRET"])
+    sendgrid = SendGrid(SendGrid().with_test_secret()["SENDGRID_WEBHOOK_SECRET"])
     source = program.landed.webhooks(sendgrid)
 
     @source.on("open", "click")

@@ -274,13 +274,13 @@ def test_a_state_that_does_not_end_by_itself_is_listed_with_ways_that_end_it(
     command = shlex.split(entry["command"].replace("…", "in their list"))
     assert command[0] == "landed"
     if kind == "no_worker":  # a worker ends it
-        assert (entry["ways"], command[1]) == ([], "worker")
+        assert (entry["actions"], command[1]) == ([], "worker")
         return
-    assert entry["ways"]
-    for way in entry["ways"]:
+    assert entry["actions"]
+    for way in entry["actions"]:
         with pytest.raises(TakenBackError):
             ledger_db.transact(
-                lambda conn, do=way["do"]: press(conn, ledger_db, program, entry, do)
+                lambda conn, do=way["action"]: press(conn, ledger_db, program, entry, do)
             )
     if command[1] != "incidents":
         assert door_of_cli.run([*command[1:3], "--help"]) == 0
@@ -299,7 +299,7 @@ class TakenBackError(Exception):
 
 def press(conn: Connection, db: LedgerDb, program: Any, entry: dict[str, Any], do: str) -> None:
     """Press one button. What it was about is over then, or a worker has something to do."""
-    approver = "bob" if entry["ways"][0].get("needs_approver") else None
+    approver = "bob" if entry["actions"][0].get("needs_approver") else None
     wish = Press(
         approver=approver, do=do, why="in their list", who="ann", key=do, seen_us=entry["version"]
     )

@@ -100,7 +100,7 @@ def test_a_run_and_what_it_sets_aside_are_decided_with_commands(landed, tmp_path
     assert landed("replay", "approve", draft["run_id"], "--plan", draft["plan_digest"])[0] == 0
     assert landed("replay", "start", draft["run_id"], *declared)[1]["accepted"] == 1
 
-    (incident,) = landed("incidents", "list")[1]["matters"]
+    (incident,) = landed("incidents", "list")[1]["incidents"]
     assert (incident["kind"], incident["count"]) == ("set_aside", 2)
     (shown,) = landed("incidents", "show", "e2", "--reveal", "--reason", "ticket 7")[1]
     assert [json.loads(payload)["id"] for payload in shown["payloads"]] == ["e2"]
@@ -117,7 +117,7 @@ def test_a_run_and_what_it_sets_aside_are_decided_with_commands(landed, tmp_path
     assert [landed(*discard)[1]["is_repeat"] for _ in range(2)] == [False, True]
     code, said = landed("incidents", "resolve", "e3", "retry", *declared, "--reason", "now")
     assert (code, said.count("\n"), "Traceback" in said) == (1, 1, False)
-    assert [one["count"] for one in landed("incidents", "list")[1]["matters"]] == [1]
+    assert [one["count"] for one in landed("incidents", "list")[1]["incidents"]] == [1]
 
     assert landed("explain", "e2")[1][0]["kind"] == "receipt"
     assert landed("incidents", "list", "--unknown") == (0, [])

@@ -21,7 +21,7 @@ async def test_who_leaves_while_a_button_is_pressed_is_no_error():
     scope = {
         "type": "http",
         "method": "POST",
-        "path": "/api/todo/1",
+        "path": "/api/incidents/1",
         "query_string": b"",
         "headers": [(b"host", b"127.0.0.1"), (b"content-type", b"application/json")],
     }

@@ -153,7 +153,7 @@ def test_a_vendors_published_example_verifies_and_no_other_body(
 def test_while_a_secret_is_replaced_both_are_good_and_no_other(kind):
     """Guards against deliveries that are lost, or forged, while a secret is rotated."""
     variable, url = f"{kind.name.upper()}_WEBHOOK_SECRET", "https://shop.example/landed"
-    old, new = (kind().made_up()[variable] for _ in range(2))
+    old, new = (kind().with_test_secret()[variable] for _ in range(2))
     address = {f"{kind.name.upper()}_WEBHOOK_URL": url}
     both = loaded(kind(), **{variable: new, f"{variable}_OLD": old}, **address)
     options = {"url": url} if kind.signs_url else {}
@@ -318,7 +318,7 @@ def test_a_delivery_that_is_no_event_is_returned_with_its_bytes_and_an_error(kin
                 "x-github-hook-id": "292430182",
             },
             b'{"action": "opened", "issue": {"number": 7}, "repository": {"full_name": "acme/shop"}}',
-            ProviderEvent("72d3162e-cc78-11e3-81ab-4c9367dc0958", "issues", about="acme/shop#7"),
+            ProviderEvent("72d3162e-cc78-11e3-81ab-4c9367dc0958", "issues", subject="acme/shop#7"),
         ),
         (
             Shopify(OLD),
@@ -332,14 +332,14 @@ def test_a_delivery_that_is_no_event_is_returned_with_its_bytes_and_an_error(kin
                 "98880550-7158-44d4-b7cd-2c97c8a091b5",
                 "orders/create",
                 "shopify/orders/create",
-                about="#1001",
+                subject="#1001",
             ),
         ),
         (
             Square(OLD),
             {"square-version": "2026-01-22"},
             b'{"merchant_id": "M1", "type": "payment.updated", "event_id": "6a8f5f28-54a1", "data": {"type": "payment", "id": "P1", "object": {"payment": {"id": "P1", "order_id": "O1"}}}}',
-            ProviderEvent("6a8f5f28-54a1", "payment.updated", about="O1", version="2026-01-22"),
+            ProviderEvent("6a8f5f28-54a1", "payment.updated", subject="O1", version="2026-01-22"),
         ),
         (
             Paystack(OLD),
@@ -348,7 +348,7 @@ def test_a_delivery_that_is_no_event_is_returned_with_its_bytes_and_an_error(kin
             ProviderEvent(
                 "b74a4df8ad709d2ca74926614e9744318d924904bd17123db3e2b15c497735fe",
                 "charge.success",
-                about="qTPrJoy9Bx",
+                subject="qTPrJoy9Bx",
             ),
         ),
         (
@@ -386,16 +386,16 @@ def test_a_vendor_with_its_secret_signs_a_tests_delivery_before_the_program_star
 def test_a_program_says_what_its_people_call_the_thing_that_an_event_is_about():
     """Guards against events that nobody finds by the number of an order, and against one refused for it."""
     said = ["order/{metadata.order}", "invoice/{number}"]
-    stripe = Stripe(OLD, about=said)
+    stripe = Stripe(OLD, subject=said)
 
     def about(found: object) -> str | None:
         _, body = stripe.sign("paid", found, "evt_1")
         (event,) = stripe.read({}, body)
-        return event.about
+        return event.subject
 
     assert about({"metadata": {"order": 7}, "number": "2026a"}) == "order/7"
     assert about({"metadata": {}, "number": "2026a"}) == "invoice/2026a"
     for unusable in ({"metadata": {"order": True}}, {"number": "\0"}, {"number": "9" * 999}, {}):
         assert about(unusable) is None
     with pytest.raises(ConfigurationError, match="write it in braces"):
-        Stripe(OLD, about="metadata.order")
+        Stripe(OLD, subject="metadata.order")

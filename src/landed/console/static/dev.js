@@ -13,9 +13,9 @@ function list() {
   $("events").replaceChildren(...order.map((id) => {
     const event = events.get(id);
     return h("li", {}, h("button", { type: "button", "data-id": id, "aria-current": String(id === chosen), click: () => choose(id) },
-      h("span", { class: `dot ${event.state}` }), h("b", {}, event.about), when(event.at),
+      h("span", { class: `dot ${event.state}` }), h("b", {}, event.subject), when(event.at),
       h("small", {}, event.state === "ignored" ? `${event.type}, ignored` : event.type),
-      event.state === "failed" ? h("small", { class: "bad" }, event.says) : null));
+      event.state === "failed" ? h("small", { class: "bad" }, event.description) : null));
   }));
   if (focused) $("events").querySelector(`[data-id="${focused}"]`)?.focus();
 }
@@ -28,16 +28,16 @@ function choose(id) {
     card.again = h("div", { class: "ways" }, button("Run it again", async () => { show(await post(`api/events/${id}/again`, {})); }, { kind: "main" }));
     card.head = h("div", { class: "head" });
     card.past = h("div", {});
-    card.says = h("p", { class: "outcome" });
+    card.description = h("p", { class: "outcome" });
     $("one").hidden = false;
-    $("one").replaceChildren(card.head, card.again, card.past, ...(event.payload === null ? [] : payload(event)), card.says);
+    $("one").replaceChildren(card.head, card.again, card.past, ...(event.payload === null ? [] : payload(event)), card.description);
   }
   card.head.replaceChildren(
-    h("header", {}, h("h2", {}, h("b", {}, event.about), ` ${event.type}`), event.about === event.event_id ? null : h("span", { class: "soft small mono" }, event.event_id)),
-    ...(event.error ? [failure(event.error)] : event.state === "ignored" ? [h("p", {}, event.says)] : []),
+    h("header", {}, h("h2", {}, h("b", {}, event.subject), ` ${event.type}`), event.subject === event.event_id ? null : h("span", { class: "soft small mono" }, event.event_id)),
+    ...(event.error ? [failure(event.error)] : event.state === "ignored" ? [h("p", {}, event.description)] : []),
   );
   card.again.hidden = !event.error;
-  card.past.replaceChildren(story(event.story));
+  card.past.replaceChildren(story(event.timeline));
   list();
 }
 
@@ -65,14 +65,14 @@ function show(answer) {
   if (answer.status !== 200) throw new Error(answer.title);
   take(answer);
   choose(answer.id);
-  card.says.replaceChildren(answer.says);
-  say(`${answer.about}: ${answer.says}`);
+  card.description.replaceChildren(answer.description);
+  say(`${answer.subject}: ${answer.description}`);
 }
 
 async function read() {
   const facts = await get("api/events");
-  document.title = `Events, ${facts.program}`;
-  $("program").textContent = facts.program;
+  document.title = `Events, ${facts.app}`;
+  $("program").textContent = facts.app;
   $("needs").textContent = facts.total ? `Needs you (${facts.total})` : "Needs you";
   order = facts.events.map((event) => event.id);
   for (const event of facts.events) events.set(event.id, event);
@@ -81,12 +81,12 @@ async function read() {
   return facts;
 }
 
-const { vendors, examples } = await begin(read);
-$("where").replaceChildren(...(vendors.length
-  ? [`${vendors.length === 1 ? "It is" : "They are"} delivered to `, ...vendors.flatMap((name, number) => [number ? ", " : "", h("code", {}, new URL(name, location).href)]), ". Calls to an API without a key are printed in the terminal, and succeed."]
+const { providers, examples } = await begin(read);
+$("where").replaceChildren(...(providers.length
+  ? [`${providers.length === 1 ? "It is" : "They are"} delivered to `, ...providers.flatMap((name, number) => [number ? ", " : "", h("code", {}, new URL(name, location).href)]), ". Calls to an API without a key are printed in the terminal, and succeed."]
   : ["Your program takes no webhooks yet: ", h("code", {}, "stripe = landed.webhooks(Stripe())")]));
-$("act").append(...examples.map(({ vendor, type, payload: example }) => button(`Send ${type}`, async () => {
-  show(await post("api/events", { vendor, type, payload: example, fresh: true }));
+$("act").append(...examples.map(({ provider, type, payload: example }) => button(`Send ${type}`, async () => {
+  show(await post("api/events", { provider, type, payload: example, fresh: true }));
 })));
 follow("api/live", { event: (event) => {
   take(event);

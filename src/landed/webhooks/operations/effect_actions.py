@@ -166,10 +166,10 @@ def reconcile(db: AppConnection, action: Action, target: EffectToChange) -> Acti
     """``effect.reconcile``: ask the recipient now rather than later."""
 
     def work(effect: EffectView) -> tuple[Facts, Facts]:
-        may_ask = effect.state in (EffectState.UNKNOWN, EffectState.ACCEPTED) or (
+        may_be_challenge = effect.state in (EffectState.UNKNOWN, EffectState.ACCEPTED) or (
             effect.state is EffectState.PARKED and effect.is_contradicted
         )
-        if not may_ask:
+        if not may_be_challenge:
             raise _refused(effect, "reconcile", "only an effect in doubt is asked about")
         _due(db, effect, reconcile_queue(effect.recipient))
         return _states(effect, effect.state)

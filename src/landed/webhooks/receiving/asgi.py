@@ -245,7 +245,7 @@ def answer_challenge(
 ) -> HttpResponse | None:
     """Respond to a URL verification challenge. Return ``None`` for any other delivery."""
     vendor = _vendor_at(intake, endpoint)
-    if vendor is None or not vendor.may_ask(body):
+    if vendor is None or not vendor.may_be_challenge(body):
         return None
     proof = vendor.verify(headers, body, intake.now_us())
     if isinstance(proof, RejectedDelivery):

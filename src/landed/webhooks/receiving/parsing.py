@@ -44,7 +44,7 @@ def read_vendor_events(
             identity_rule=IdentityRule.FIELD if event.error is None else IdentityRule.DERIVED,
             type=event.type[:200],
             schema_version=event.version,
-            subject=event.about,
+            subject=event.subject,
             occurred_us=event.occurred_us,
             sequence=event.sequence,
             content_type=content_type,

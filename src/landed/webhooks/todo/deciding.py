@@ -100,10 +100,10 @@ def decide(
     rows = _locked(db.conn, id)
     todo = Todo(db, elsewhere)
     entry = todo.one(id)
-    if entry is None or press.do not in {way["do"] for way in entry["ways"]}:
+    if entry is None or press.do not in {way["action"] for way in entry["actions"]}:
         raise ActionRejectedError(_overtaken(todo, id, press))
-    way = next(way for way in entry["ways"] if way["do"] == press.do)
-    if way.get("ask") and len(press.why) < WHY_CHARS_MIN:
+    way = next(way for way in entry["actions"] if way["action"] == press.do)
+    if way.get("prompt") and len(press.why) < WHY_CHARS_MIN:
         raise ReasonMissingError("Say why, in a few words: it is kept with your name")
     _check_approval(press, is_needed=bool(way.get("needs_approver")))
     if press.expected_count not in (None, entry["count"]):
@@ -123,8 +123,8 @@ def decide(
             _Acting(db, registry, action, press.approver).act(id, chosen, press.do)
         now = _afterwards(Todo(db, elsewhere), id, entry, press)
         # Errors and amounts say what a payload says, and what is written down of an act can never be erased.
-        after["entry"] = {**now, "error": None, "facts": []}
-        told = {name: entry[name] for name in ("about", "what", "count")}
+        after["entry"] = {**now, "error": None, "details": []}
+        told = {name: entry[name] for name in ("subject", "summary", "count")}
         if way.get("needs_approver"):
             after["approved_by"] = press.approver
         return {**told, "of": max(1, len(chosen))}, after
@@ -192,9 +192,9 @@ def _locked(conn: Connection, id: str) -> Sequence[RowMapping]:
 def _chosen(rows: Sequence[RowMapping], press: Press) -> Sequence[RowMapping]:
     """The subjects that a decision is about: nobody gives up what he has not seen."""
     still = [row for row in rows if row["state"] == "open"]
-    if press.do == "one":
+    if press.do == "retry-first":
         return still[:1]
-    if press.do in ("drop", "reject", "redo", "happened"):
+    if press.do in ("discard", "reject", "mark-failed", "mark-succeeded"):
         return [row for row in still if row["opened_at"] <= press.seen_us]
     return still
 
@@ -211,16 +211,16 @@ def _overtaken(todo: Todo, id: str, press: Press) -> str:
 
 def _afterwards(todo: Todo, id: str, before: Json, press: Press) -> Json:
     """The entry after a decision that is not written down yet."""
-    now = None if press.do == "seen" else todo.one(id)
+    now = None if press.do == "acknowledge" else todo.one(id)
     if now is None:
-        told = {"at": moment(todo.now_us), "by": press.who, "about": before["about"]}
-        end = {**told, "did": DID[press.do], "why": press.why}
-        return {**before, "version": todo.now_us, "story": None, "ended": end}
-    if press.do == "one":
+        told = {"at": moment(todo.now_us), "by": press.who, "subject": before["subject"]}
+        end = {**told, "resolution": DID[press.do], "reason": press.why}
+        return {**before, "version": todo.now_us, "timeline": None, "ended": end}
+    if press.do == "retry-first":
         now["note"] = {"text": "The first one is tried now.", "tone": "good"}
-    elif press.do in ("again", "redo"):
+    elif press.do in ("retry", "mark-failed"):
         now["progress"] = {"done": 0, "of": now["count"], "failed": 0}
-    return {**now, "story": None}
+    return {**now, "timeline": None}
 
 
 class _Acting:
@@ -236,7 +236,7 @@ class _Acting:
 
     def act(self, id: str, rows: Sequence[RowMapping], do: str) -> None:
         """Do it to all of them."""
-        if do == "seen":
+        if do == "acknowledge":
             self._close([row["subject_id"] for row in rows])
         elif id.startswith("replay."):
             self._replay(UUID(id.removeprefix("replay.")), do)
@@ -247,14 +247,14 @@ class _Acting:
             {"outbox": self._handlings, "effect": self._effects, "receipt": self._events}[
                 rows[0]["subject_kind"]
             ](ids, do)
-            if do == "redo":  # the released effects stay one incident until they have run
+            if do == "mark-failed":  # the released effects stay one incident until they have run
                 regroup(self._db.conn, ids, id)
 
     def _close(self, subject_ids: Sequence[str | UUID]) -> None:
         close_subjects(self._db, subject_ids, by=self._action.actor, note=self._action.reason)
 
     def _handlings(self, ids: Sequence[UUID], do: str) -> None:
-        if do == "drop":
+        if do == "discard":
             why = f"left undone by {self._action.actor}: {self._action.reason}"
             outbox.give_up(self._db.conn, ids, why=why)
             self._close(ids)
@@ -275,27 +275,27 @@ class _Acting:
             effect_actions.release(self._db, part, target)
             return
         is_unknown = effect.state in (EffectState.UNKNOWN, EffectState.ACCEPTED)
-        if is_unknown and do == "drop":
+        if is_unknown and do == "discard":
             effect_actions.give_up(self._db, self._part(f"{effect.effect_id}/{do}"), target)
             return
-        if is_unknown or do == "happened":
+        if is_unknown or do == "mark-succeeded":
             effect_actions.decide_by_hand(
                 self._db,
                 self._part(f"{effect.effect_id}/decide"),
                 target,
-                has_acted=do == "happened",
+                has_acted=do == "mark-succeeded",
                 evidence=self._action.reason,
                 approved_by=self._approver,
             )
-        if do == "happened":
+        if do == "mark-succeeded":
             return
         part = self._part(f"{effect.effect_id}/{do}")
         if effect.state is EffectState.REJECTED:
-            if do == "drop":  # there is nothing to cancel
+            if do == "discard":  # there is nothing to cancel
                 self._close([effect.effect_id])
             else:
                 effect_actions.repeat(self._db, part, target)
-        elif do == "drop":
+        elif do == "discard":
             effect_actions.cancel(self._db, part, target)
         else:
             effect_actions.requeue(self._db, part, target)
@@ -319,7 +319,7 @@ class _Acting:
             if do == "reject":
                 reject_quarantine(self._db, self._part(str(id)), id)
             else:
-                if do == "both":
+                if do == "accept-both":
                     producer, routes = self._producer(id)
                     conflicts.accept(self._db, id, producer=producer, routes=routes)
                 self._close([id])

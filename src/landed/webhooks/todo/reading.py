@@ -65,26 +65,26 @@ class Decision(NamedTuple):
         """Read an action."""
         before = json.loads(row["before"])
         do = row["verb"].removeprefix(VERB)
-        return cls(row["at"], row["actor"], do, row["reason"], before["about"], before["of"])
+        return cls(row["at"], row["actor"], do, row["reason"], before["subject"], before["of"])
 
     def drawn(self) -> Json:
         """For the page."""
-        told_ = {"at": moment(self.at), "by": self.by, "about": self.about}
+        told_ = {"at": moment(self.at), "by": self.by, "subject": self.about}
         why = "" if self.why == DID[self.do] else self.why  # no reason was asked for
-        return {**told_, "did": DID[self.do], "why": why}
+        return {**told_, "resolution": DID[self.do], "reason": why}
 
 
 def resolve_command(name: str, way: Json) -> str:
     """Return the command line that applies one of an incident's resolutions."""
-    reason = ' --reason "…"' if way.get("ask") else ""
+    reason = ' --reason "…"' if way.get("prompt") else ""
     approver = " --approver NAME" if way.get("needs_approver") else ""
-    return f"landed incidents resolve {name} {RESOLUTIONS[way['do']]}{reason}{approver}"
+    return f"landed incidents resolve {name} {RESOLUTIONS[way['action']]}{reason}{approver}"
 
 
 def entry_of(id: str, since: int, count: int, subject: Told, *, now_us: int) -> Json:
     """One entry as pages and programs get it, without its story."""
     sentences = told(subject.kind, count, subject.words)
-    first = next(iter(sentences["ways"]), None)
+    first = next(iter(sentences["actions"]), None)
     is_named = count == 1 and " " not in subject.about and not subject.words.get("is_unnamed")
     name = shlex.quote(subject.about) if is_named else id
     options = f" {subject.words['options']}" if "options" in subject.words else ""
@@ -94,13 +94,13 @@ def entry_of(id: str, since: int, count: int, subject: Told, *, now_us: int) -> 
         "id": id,
         "name": name,
         "version": now_us,
-        "about": subject.about if count == 1 else f"{count:,} {many}",
+        "subject": subject.about if count == 1 else f"{count:,} {many}",
         "since": moment(since),
         "count": count,
         "error": subject.error,
-        "facts": [list(fact) for fact in subject.facts if count == 1],
+        "details": [list(fact) for fact in subject.facts if count == 1],
         "command": subject.words.get("command", command) + options,
-        "story": None,
+        "timeline": None,
         "note": None,
         **sentences,
     }
@@ -131,10 +131,10 @@ class Todo:
         """Everything that the page shows, and that ``landed incidents list --json`` prints."""
         entries, following = self.page(after)
         return {
-            "program": program,
-            "who": who,
+            "app": program,
+            "actor": who,
             "total": self.total(),
-            "matters": entries,
+            "incidents": entries,
             "next": following,
             "retrying": retrying(self.db.conn),
             "ended": self.ended(),
@@ -226,14 +226,19 @@ class Todo:
             one for one in self._others if text in (one.told.about, *dict(one.told.facts).values())
         ]
         return [
-            {"about": one.told.about, "event": None, "story": None, "matter": self._other(one)}
+            {
+                "subject": one.told.about,
+                "event": None,
+                "timeline": None,
+                "incident": self._other(one),
+            }
             for one in others
         ] + [
             {
-                "about": story.about,
+                "subject": story.about,
                 "event": str(id) if story.kind == RECEIPT else None,
-                "story": format_timeline(story.lines, self.now_us),
-                "matter": self.one(causes[id]) if id in causes else None,
+                "timeline": format_timeline(story.lines, self.now_us),
+                "incident": self.one(causes[id]) if id in causes else None,
             }
             for id, story in found.items()
         ]
@@ -254,20 +259,20 @@ class Todo:
                 for story in told_.values()
                 for line in format_timeline(story.lines, self.now_us)
             ]
-            return {"items": [], "next": None, "story": drawn}
+            return {"items": [], "next": None, "timeline": drawn}
         subjects = Subjects(self.db.conn, rows)
         last = rows[ITEMS_SHOWN - 1] if len(rows) > ITEMS_SHOWN else None
         return {
             "items": [
                 {
-                    "about": subjects.tell(row).about,
+                    "subject": subjects.tell(row).about,
                     "id": row["subject_id"],
                     "at": moment(row["opened_at"]),
                 }
                 for row in rows[:ITEMS_SHOWN]
             ],
             "next": None if last is None else f"{last['opened_at']}-{last['subject_id']}",
-            "story": None,
+            "timeline": None,
         }
 
     def ended(self, *, limit: int = 5) -> list[Json]:
@@ -334,7 +339,7 @@ class Todo:
             drawn = entry_of(row.cause, row.since, size, subject, now_us=self.now_us)
             if names := first.get(row.cause):
                 more = f" and {size - len(names):,} more" if size > len(names) else ""
-                drawn["facts"] = [["Affected", ", ".join(names) + more]]
+                drawn["details"] = [["Affected", ", ".join(names) + more]]
             entries[row.cause] = drawn | _since_then(
                 decisions.get(row.cause), running=int(row.running), decided=int(row.decided)
             )
@@ -364,8 +369,8 @@ class Todo:
     def _detailed(self, entry: Json) -> Json:
         """Add the timeline of a single subject, or the names of all subjects of a group."""
         if entry["count"] > 1 and (names := self._all_subjects(entry["id"])):
-            return {**entry, "facts": [["Affected", ", ".join(names)]]}
-        return {**entry, "story": self.items(entry["id"])["story"]}
+            return {**entry, "details": [["Affected", ", ".join(names)]]}
+        return {**entry, "timeline": self.items(entry["id"])["timeline"]}
 
     def _other(self, one: OtherEntry) -> Json:
         drawn = entry_of(one.id, one.since, one.size, one.told, now_us=self.now_us)
@@ -391,7 +396,7 @@ def _since_then(last: Decision | None, *, running: int, decided: int) -> Json:
     if last is None:
         return {}
     failed = decided - running
-    if last.do == "one":
+    if last.do == "retry-first":
         text = "The first one is tried now." if running else "The first one went through."
         return {"note": _FAILED_AGAIN if failed else {"text": text, "tone": "good"}}
     if running:

@@ -23,7 +23,7 @@ _AGAIN: Final = text("state = 'retry'")
 
 
 def retrying(conn: Connection) -> list[dict[str, Any]]:
-    """The oldest of it: ``about``, ``what``, ``error`` and ``next_at``, when it is tried next."""
+    """The oldest of it: ``subject``, ``summary``, ``error`` and ``next_at``, when it is tried next."""
     found = dict.fromkeys(_ids(conn, _failing(conn)), OUTBOX)
     found |= dict.fromkeys(_ids(conn, _doubts(conn)), EFFECT)
     ids = list(found)[:SHOWN]
@@ -46,8 +46,8 @@ def retrying(conn: Connection) -> list[dict[str, Any]]:
         error = None if subject.error is None else subject.error["text"]
         told.append(
             {
-                "about": subject.about,
-                "what": what.format(**subject.words),
+                "subject": subject.about,
+                "summary": what.format(**subject.words),
                 "error": error or "no answer",
                 "next_at": moment(next_us.get(id)),
             }

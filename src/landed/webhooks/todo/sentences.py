@@ -1,6 +1,6 @@
 """What needs a person, in sentences: one table for the page and for ``landed incidents list``.
 
-Each text may name what is in braces: ``about`` (``order/77``, or ``300 events``), ``count``, ``function``,
+Each text may name what is in braces: ``subject`` (``order/77``, or ``300 events``), ``count``, ``function``,
 ``act`` (the effect's function), ``recipient``, ``sum`` (``49.00 EUR``), ``source`` (a vendor), ``detail``.
 """
 
@@ -37,48 +37,54 @@ class Kind(NamedTuple):
 
 
 DID: Final[Mapping[str, str]] = {
-    "again": "ran it again",
+    "retry": "ran it again",
     "approve": "approved it",
-    "ask": "had the recipient asked again",
-    "both": "had the second handled too",
+    "accept-both": "had the second handled too",
     "cancel": "cancelled it",
-    "drop": "left it undone",
-    "happened": "said that it happened",
-    "keep": "kept the first",
-    "one": "tried one first",
-    "redo": "said that it did not happen, and had it done",
+    "discard": "left it undone",
+    "mark-succeeded": "said that it happened",
+    "keep-first": "kept the first",
+    "retry-first": "tried one first",
+    "mark-failed": "said that it did not happen, and had it done",
     "reject": "rejected it",
     "release": "had it handled after all",
     "resume": "let it go on",
-    "seen": "has seen it",
+    "acknowledge": "has seen it",
 }
 """What a person did, by the word of the decision."""
 
 RESOLUTIONS: Final[Mapping[str, str]] = {
-    "again": "retry",
+    "retry": "retry",
     "approve": "approve",
-    "both": "accept-both",
+    "accept-both": "accept-both",
     "cancel": "discard",
-    "drop": "discard",
-    "happened": "mark-succeeded",
-    "keep": "keep-first",
-    "one": "retry --first",
-    "redo": "mark-failed --retry",
+    "discard": "discard",
+    "mark-succeeded": "mark-succeeded",
+    "keep-first": "keep-first",
+    "retry-first": "retry --first",
+    "mark-failed": "mark-failed --retry",
     "reject": "discard",
     "release": "retry",
     "resume": "resume",
-    "seen": "acknowledge",
+    "acknowledge": "acknowledge",
 }
 """The words of ``landed incidents resolve`` for each decision."""
 
 _HOW: Final = "How do you know?"
 _WHY: Final = "Why?"
-_DROP: Final = Way("drop", "Leave it undone", "Leave all {count} undone", ask=_WHY, is_quiet=True)
-_AGAIN: Final = Way("again", "Run it again", "Run all {count} again", is_main=True)
-_HAPPENED: Final = Way("happened", "It happened", ask=_HOW)
-_RESOLVE: Final = (_HAPPENED, Way("redo", "It did not: {act} {sum}now", ask=_HOW), _DROP)
+_DROP: Final = Way(
+    "discard", "Leave it undone", "Leave all {count} undone", ask=_WHY, is_quiet=True
+)
+_AGAIN: Final = Way("retry", "Run it again", "Run all {count} again", is_main=True)
+_HAPPENED: Final = Way("mark-succeeded", "It happened", ask=_HOW)
+_RESOLVE: Final = (_HAPPENED, Way("mark-failed", "It did not: {act} {sum}now", ask=_HOW), _DROP)
 _RELEASE: Final = (
-    Way("redo", "Nothing was executed: retry", "Nothing was executed: retry all {count}", ask=_HOW),
+    Way(
+        "mark-failed",
+        "Nothing was executed: retry",
+        "Nothing was executed: retry all {count}",
+        ask=_HOW,
+    ),
     _HAPPENED._replace(many="All {count} were executed"),
     _DROP,
 )
@@ -94,10 +100,10 @@ _NO_SINGLE_WRITE: Final = (
 )
 _RUN_AGAIN: Final = (_AGAIN, _DROP)
 _DO_AGAIN: Final = (_AGAIN._replace(label="Do it again", many="Do all {count} again"), _DROP)
-_SEEN: Final = Way("seen", "Seen", is_main=True)
+_SEEN: Final = Way("acknowledge", "Seen", is_main=True)
 _HANDLED_BY_ITSELF: Final = "Nothing is lost: it waits here."
 
-ONE_FIRST: Final = Way("one", "Try one first", "Try one first", is_main=True)
+ONE_FIRST: Final = Way("retry-first", "Try one first", "Try one first", is_main=True)
 """Stands before *all again* of a group, and is the filled one there."""
 
 KINDS: Final[Mapping[str, Kind]] = {
@@ -163,7 +169,7 @@ KINDS: Final[Mapping[str, Kind]] = {
     "absent": Kind(
         "{act} did not happen",
         "{detail}. Nothing is sent again by itself.",
-        (Way("again", "{act} {sum}now", ask=_WHY), _DROP),
+        (Way("retry", "{act} {sum}now", ask=_WHY), _DROP),
         what_many="were not executed: {act}",
     ),
     "not_executed": Kind(
@@ -200,7 +206,7 @@ KINDS: Final[Mapping[str, Kind]] = {
     "contradiction": Kind(
         "{act} happened after all",
         "It is {state} on record, but {recipient} shows that it acted. Look at what followed from it.",
-        (Way("seen", "Seen", ask="What did you do about it?"),),
+        (Way("acknowledge", "Seen", ask="What did you do about it?"),),
     ),
     # Functions of the program
     "failing": Kind(
@@ -258,8 +264,10 @@ KINDS: Final[Mapping[str, Kind]] = {
         "came twice, with two contents",
         "The first stands. The second is set aside and has changed nothing.",
         (
-            Way("keep", "Keep the first", "Keep the first of all {count}", ask=_WHY),
-            Way("both", "Handle the second too", "Handle all {count} a second time", ask=_WHY),
+            Way("keep-first", "Keep the first", "Keep the first of all {count}", ask=_WHY),
+            Way(
+                "accept-both", "Handle the second too", "Handle all {count} a second time", ask=_WHY
+            ),
         ),
         what_many="arrived in two schema versions",
         says_many="The version that arrived first is used. The other one is stored and has changed nothing.",
@@ -316,7 +324,7 @@ KINDS: Final[Mapping[str, Kind]] = {
         "{detail}. Nothing is lost, and the rest goes on.",
         (
             Way("resume", "Let it try again", is_main=True),
-            Way("drop", "Skip it", ask=_WHY, is_quiet=True),
+            Way("discard", "Skip it", ask=_WHY, is_quiet=True),
         ),
     ),
 }
@@ -343,23 +351,25 @@ def told(kind: str, count: int, words: Mapping[str, Any]) -> dict[str, Any]:
     is_many = count > 1
     words = {"count": f"{count:,}", **words}
     ways = found.ways
-    if is_many and ways and ways[0].do == "again":
+    if is_many and ways and ways[0].do == "retry":
         ways = (ONE_FIRST, ways[0]._replace(is_main=False), *ways[1:])
     # Every way out of an unknown outcome declares that outcome without proof.
-    approval = {"needs_approver": True} if any(way.do == "redo" for way in ways) else {}
+    approval = {"needs_approver": True} if any(way.do == "mark-failed" for way in ways) else {}
     return {
         "kind": kind,
-        "what": (found.what_many if is_many and found.what_many else found.what).format(**words),
-        "says": (found.says_many if is_many and found.says_many else found.says).format(**words),
-        "ways": [_way(way, words, is_many=is_many) | approval for way in ways],
+        "summary": (found.what_many if is_many and found.what_many else found.what).format(**words),
+        "description": (found.says_many if is_many and found.says_many else found.says).format(
+            **words
+        ),
+        "actions": [_way(way, words, is_many=is_many) | approval for way in ways],
     }
 
 
 def _way(way: Way, words: Mapping[str, Any], *, is_many: bool) -> dict[str, Any]:
     label = (way.many if is_many and way.many else way.label).format(**words)
-    drawn: dict[str, Any] = {"do": way.do, "label": label[:1].upper() + label[1:]}
+    drawn: dict[str, Any] = {"action": way.do, "label": label[:1].upper() + label[1:]}
     if way.ask:
-        drawn["ask"] = way.ask
+        drawn["prompt"] = way.ask
     if way.is_main:
         drawn["main"] = True
     if way.is_quiet:

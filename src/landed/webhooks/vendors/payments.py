@@ -18,8 +18,8 @@ class Stripe(Provider):
     object_path = ("data", "object")
     version_member = "api_version"
     time_member = "created"
-    abouts = ("{client_reference_id}", "{metadata.order_id}")
-    changing = (("pending_webhooks",),)
+    subjects = ("{client_reference_id}", "{metadata.order_id}")
+    volatile_paths = (("pending_webhooks",),)
 
     @staticmethod
     def api(
@@ -48,7 +48,7 @@ class Square(Provider):
     version_header = "square-version"
     stored_headers = ("square-version", "square-environment", "square-subscription-id")
     object_path = ("data", "object")
-    abouts = ("{payment.reference_id}", "{payment.order_id}")
+    subjects = ("{payment.reference_id}", "{payment.order_id}")
     signs_url = True
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
@@ -73,7 +73,7 @@ class Paystack(Provider):
     id_member = ""
     type_member = "event"
     object_path = ("data",)
-    abouts = ("{reference}",)
+    subjects = ("{reference}",)
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(
@@ -101,7 +101,7 @@ class Shopify(Provider):
         "x-shopify-shop-domain",
         "x-shopify-test",
     )
-    abouts = ("{name}",)
+    subjects = ("{name}",)
 
     def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:
         # One action of a merchant triggers several topics with the same event id.

@@ -32,7 +32,7 @@ class GitHub(Provider):
     )
     ignored = ("ping",)
     max_body_bytes = 25 * 1024 * 1024
-    abouts = (
+    subjects = (
         "{repository.full_name}#{issue.number}",
         "{repository.full_name}#{pull_request.number}",
         "{repository.full_name}",
@@ -58,7 +58,7 @@ class Slack(Provider):
     name = "slack"
     object_path = ("event",)
     time_member = "event_time"
-    question = "url_verification"
+    challenge_type = "url_verification"
 
     def document(self, data: bytes) -> Any:
         """An event; of a click what Slack calls its payload, of a command its fields."""
@@ -168,14 +168,14 @@ class Twilio(Provider):
             raise ValueError("a form has fields")
         # What the signature covers, not the bytes: those can be put in another order by anybody.
         id = digest("".join(headers.get(QUERY, ())[:1]).encode() + self._signed(data))
-        for field, about in _TWILIO_STATUS.items():
+        for field, subject in _TWILIO_STATUS.items():
             if field in document:
-                return ProviderEvent(id, f"{about}.{document[field]}")
+                return ProviderEvent(id, f"{subject}.{document[field]}")
         return ProviderEvent(id, document.get("EventType") or "other")
 
     def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
-        about, _, status = type.partition(".")
-        field = next((field for field, of in _TWILIO_STATUS.items() if of == about), "EventType")
+        subject, _, status = type.partition(".")
+        field = next((field for field, of in _TWILIO_STATUS.items() if of == subject), "EventType")
         fields = {**document, field: status if field != "EventType" else type, "test_id": id}
         return {"content-type": "application/x-www-form-urlencoded"}, urlencode(fields).encode()
 
@@ -217,7 +217,7 @@ class SendGrid(Provider):
     """Many events in one delivery, each known by its ``sg_event_id``: each is handled on its own.
 
     The secret is the verification key of the signed event webhook. It is a public one, so a test that
-    signs deliveries takes the key of ``made_up``.
+    signs deliveries takes the key of ``with_test_secret``.
     """
 
     name = "sendgrid"
@@ -266,7 +266,7 @@ class _Ecdsa:
         private = _private_key(secret)
         if private is None:
             raise ConfigurationError(
-                "sendgrid: its verification key cannot sign: a test takes SendGrid().made_up()"
+                "sendgrid: its verification key cannot sign: a test takes SendGrid().with_test_secret()"
             )
         made: bytes = private.sign(message, ec.ECDSA(hashes.SHA256()))
         return made

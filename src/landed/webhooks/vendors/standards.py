@@ -32,7 +32,7 @@ class StandardWebhooks(Provider):
         secret: See ``Provider``. For asymmetric signatures, the public key in the form ``whpk_…``.
         type_field: The top-level field that holds the event type. By default, the first of ``type``,
             ``event_type`` and ``eventType`` that the body has.
-        about: See ``Provider``.
+        subject: See ``Provider``.
         name: See ``Provider``.
         headers: See ``Provider``.
     """
@@ -47,11 +47,11 @@ class StandardWebhooks(Provider):
         secret: str | Sequence[str] | None = None,
         *,
         type_field: str | None = None,
-        about: str | Sequence[str] = (),
+        subject: str | Sequence[str] = (),
         name: str | None = None,
         headers: Sequence[str] = (),
     ) -> None:
-        super().__init__(secret, about=about, name=name, headers=headers)
+        super().__init__(secret, subject=subject, name=name, headers=headers)
         self._type_fields = _TYPE_FIELDS if type_field is None else (type_field,)
 
     def verify(
@@ -97,7 +97,7 @@ class CloudEvents(StandardWebhooks):
         binary: Also accept binary mode. Its ``ce-`` headers are not signed, so a captured delivery can be sent
             again with another id or type for five minutes. Without this option such a delivery is quarantined.
         origins: The values of ``WebHook-Request-Origin`` for which the validation handshake succeeds.
-        about: See ``Provider``. By default, the event's ``subject``.
+        subject: See ``Provider``. By default, the event's ``subject``.
         name: See ``Provider``.
         headers: See ``Provider``.
     """
@@ -111,11 +111,11 @@ class CloudEvents(StandardWebhooks):
         *,
         binary: bool = False,
         origins: Sequence[str] = (),
-        about: str | Sequence[str] = (),
+        subject: str | Sequence[str] = (),
         name: str | None = None,
         headers: Sequence[str] = (),
     ) -> None:
-        super().__init__(secret, about=about, name=name, headers=headers)
+        super().__init__(secret, subject=subject, name=name, headers=headers)
         self._accepts_binary = binary
         self.origins = frozenset([origins] if isinstance(origins, str) else origins)
 
@@ -154,14 +154,14 @@ class CloudEvents(StandardWebhooks):
         if isinstance(found, RejectedDelivery):
             raise ValueError(found.detail)  # noqa: TRY004
         (event,) = found
-        about = self.about_of(self.document(data)) if self._abouts else None
+        subject = self.subject_of(self.document(data)) if self._subjects else None
         return [
             ProviderEvent(
                 event.id,
                 event.type,
                 source=event.source,
                 data=data,
-                about=about or event.subject,
+                subject=subject or event.subject,
                 version=event.schema_version,
                 occurred_us=event.occurred_us,
                 sequence=event.sequence,

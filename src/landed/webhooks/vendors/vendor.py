@@ -39,7 +39,7 @@ class ProviderEvent(NamedTuple):
     """Where ids are unique only within a source, as with CloudEvents."""
     data: bytes | None = None
     """Its own part of the body; None: all of it."""
-    about: str | None = None
+    subject: str | None = None
     """What the program's people call the thing that it is about, such as ``order/77``."""
     version: str | None = None
     """The schema version of the payload."""
@@ -59,7 +59,7 @@ class Provider:
             the environment, such as ``STRIPE_WEBHOOK_SECRET`` and ``STRIPE_WEBHOOK_SECRET_OLD``.
         url: the address that the vendor was given, where it signs that as well. None: it is in the
             environment, such as ``SQUARE_WEBHOOK_URL``.
-        about: how people call what an event is about, made of what the vendor sends of it:
+        subject: how people call what an event is about, made of what the vendor sends of it:
             ``order/{metadata.order_id}``. Several: the first one whose places are all there. An event is
             shown and found under it.
         name: The source's name, for a second endpoint of one provider. See ``Landed.webhooks``.
@@ -86,13 +86,13 @@ class Provider:
     origins: frozenset[str] = frozenset()
     object_path: ClassVar[tuple[str, ...]] = ()
     """Where the body has what the event is about."""
-    abouts: ClassVar[tuple[str, ...]] = ()
-    """``about``, where the program says nothing."""
+    subjects: ClassVar[tuple[str, ...]] = ()
+    """``subject``, where the program says nothing."""
     _check_ed25519: signatures.Ed25519Check | None = None
-    changing: ClassVar[Paths] = ()
+    volatile_paths: ClassVar[Paths] = ()
     """What differs between two deliveries of one event."""
     signs_url: ClassVar[bool] = False
-    question: ClassVar[str | None] = None
+    challenge_type: ClassVar[str | None] = None
     """The type of a delivery that is no event and is answered with its ``challenge``."""
     reply: ClassVar[tuple[str, bytes]] = ("text/plain", b"")
     """What it wants to hear when an event is kept: media type and body."""
@@ -102,7 +102,7 @@ class Provider:
         secret: str | Sequence[str] | None = None,
         *,
         url: str | None = None,
-        about: str | Sequence[str] = (),
+        subject: str | Sequence[str] = (),
         name: str | None = None,
         headers: Sequence[str] = (),
     ) -> None:
@@ -112,10 +112,12 @@ class Provider:
         self.stored_headers = (*self.stored_headers, *map(str.lower, extra))
         self._given = (secret,) if isinstance(secret, str) else secret
         self.url = url or ""
-        self._abouts = ((about,) if isinstance(about, str) else tuple(about)) or self.abouts
-        if plain := [text for text in self._abouts if not _PLACE.search(text)]:
+        self._subjects = (
+            (subject,) if isinstance(subject, str) else tuple(subject)
+        ) or self.subjects
+        if plain := [text for text in self._subjects if not _PLACE.search(text)]:
             raise ConfigurationError(
-                f"{self.name}: about={plain[0]!r} names no place in an event: write it in braces, as in "
+                f"{self.name}: subject={plain[0]!r} names no place in an event: write it in braces, as in "
                 '"order/{metadata.order_id}"'
             )
         self._authentication: Authentication | None = None
@@ -159,7 +161,7 @@ class Provider:
             )
         )
 
-    def made_up(self) -> dict[str, str]:
+    def with_test_secret(self) -> dict[str, str]:
         """An environment for ``load`` where there is no account: tests and development."""
         variable = self._variable
         url = f"http://127.0.0.1/landed/{self.name}"
@@ -201,9 +203,9 @@ class Provider:
                 events.append(unparseable(part, e))
         return tuple(events)
 
-    def may_ask(self, body: bytes) -> bool:
+    def may_be_challenge(self, body: bytes) -> bool:
         """Whether a delivery may be a question, by its bytes alone."""
-        return self.question is not None and self.question.encode() in body
+        return self.challenge_type is not None and self.challenge_type.encode() in body
 
     def challenge(self, body: bytes) -> str | None:
         """What an authentic delivery wants to hear at once, where it is a question and no event."""
@@ -211,7 +213,7 @@ class Provider:
             document = json.loads(body)
         except (ValueError, RecursionError):
             return None
-        if not isinstance(document, dict) or document.get("type") != self.question:
+        if not isinstance(document, dict) or document.get("type") != self.challenge_type:
             return None
         return str(document.get("challenge", ""))
 
@@ -232,15 +234,15 @@ class Provider:
             found = found[name]
         return found
 
-    def about_of(self, document: Any) -> str | None:
+    def subject_of(self, document: Any) -> str | None:
         """What people call the thing that an event is about; None where it does not say that."""
         found = self.object_of(document)
-        for form in self._abouts:
+        for form in self._subjects:
             texts = [_plain(found, path) for path in _PLACE.findall(form)]
             if all(texts):
                 left = iter(texts)
-                about = _PLACE.sub(lambda _: next(left), form)  # noqa: B023  # called at once
-                return about if len(about) <= ABOUT_CHARS_MAX and is_storable(about) else None
+                subject = _PLACE.sub(lambda _: next(left), form)  # noqa: B023  # called at once
+                return subject if len(subject) <= ABOUT_CHARS_MAX and is_storable(subject) else None
         return None
 
     def sign(
@@ -302,7 +304,7 @@ class Provider:
         return [
             event._replace(
                 data=data,
-                about=self.about_of(document),
+                subject=self.subject_of(document),
                 version=version or None,
                 occurred_us=int(time) * 1_000_000
                 if _SECONDS.fullmatch(time)

@@ -79,8 +79,8 @@ async def count_incidents(console: httpx.AsyncClient) -> int:
     """Return the number of effects that have not ended and wait for an operator."""
     count, after = 0, ""
     while after is not None:
-        page = (await console.get("/api/todo", params={"after": after})).json()
-        count += sum(one["count"] for one in page["matters"] if one["kind"] != "rejected")
+        page = (await console.get("/api/incidents", params={"after": after})).json()
+        count += sum(one["count"] for one in page["incidents"] if one["kind"] != "rejected")
         after = page["next"]
     return count
 
