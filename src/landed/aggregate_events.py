@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import typing
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from functools import partial
 from typing import Any, ClassVar, Final, NamedTuple, TypeVar
@@ -46,6 +46,7 @@ from landed.webhooks.deliveries.events import DeliveredEvent, IdentityRule, Veri
 from landed.webhooks.deliveries.producers import EventType, Invalid, Producer, SchemaCheck
 from landed.webhooks.records import cursors
 from landed.webhooks.records.receipts import NewReceipt, keep, new_receipt
+from landed.webhooks.source import check_strings
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -109,6 +110,7 @@ class _Handler(NamedTuple):
     event: str
     check: SchemaCheck | None
     from_start: bool
+    aliases: tuple[str, ...]
 
     @property
     def event_type(self) -> str:
@@ -117,6 +119,10 @@ class _Handler(NamedTuple):
     @property
     def name(self) -> str:
         return f"{SOURCE}.{self.function.name}/{self.event_type}"
+
+    @property
+    def former_names(self) -> tuple[str, ...]:
+        return tuple(f"{SOURCE}.{alias}/{self.event_type}" for alias in self.aliases)
 
     def convert(self, payload: bytes) -> dict[str, Any]:
         """Return the attributes of an ``AggregateEvent`` that depend on the payload."""
@@ -157,6 +163,7 @@ class AggregateHandlers:
         events: Sequence[object],
         *,
         name: str | None,
+        aliases: Iterable[str],
         from_start: bool,
         limits: Mapping[str, object],
     ) -> Callable[[F], F]:
@@ -167,6 +174,7 @@ class AggregateHandlers:
                 f"landed.on() takes methods decorated with @event, not {events!r}. Write "
                 "@landed.on(Card.redeemed)."
             )
+        former = check_strings("landed.on", "aliases", aliases)
 
         def register(function: F) -> F:
             spec = taken(function, name=name, limits=limits)
@@ -174,7 +182,9 @@ class AggregateHandlers:
             check = _find_model_check(spec)
             for one in found:
                 one.kind.check()
-                self._handlers.append(_Handler(spec, one.kind, one.method.name, check, from_start))
+                self._handlers.append(
+                    _Handler(spec, one.kind, one.method.name, check, from_start, former)
+                )
             return function
 
         return register
@@ -198,11 +208,17 @@ class AggregateHandlers:
                     namespace=SOURCE,
                     event_type=one.event_type,
                     decode=one.decode,
+                    aliases=one.former_names,
                 )
             )
         registry.agent_factories.append(partial(_FeedFollower, self._names, self._log, registry))
         registry.subscriptions += [
-            Subscription(event_topic(SOURCE, one.event_type), one.name, one.name.partition("/")[0])
+            Subscription(
+                event_topic(SOURCE, one.event_type),
+                one.name,
+                one.name.partition("/")[0],
+                tuple(f"{SOURCE}.{alias}" for alias in one.aliases),
+            )
             for one in self._handlers
         ]
 
@@ -210,19 +226,27 @@ class AggregateHandlers:
         """Schedule the backfills of new handlers, in the transaction that subscribes them."""
         cursor = _decode_cursor(cursors.lock(db, SOURCE))
         for one in self._handlers:
-            if one.from_start and cursor.handlers.get(one.name) is False:
+            names = (one.name, *one.former_names)
+            deployed = [cursor.handlers[name] for name in names if name in cursor.handlers]
+            if one.from_start and not all(deployed):
                 raise ConfigurationError(
                     f"{one.function.name} was deployed without from_start=True, so it cannot receive "
-                    "older events in order. Register the function under a new name=."
+                    "older events in order. Register the function under a new name=, without aliases=."
                 )
-            if one.from_start and one.name not in cursor.handlers:
+            if one.from_start and not deployed:
                 cursor.backfills[one.name] = 0
-            cursor.handlers.setdefault(one.name, one.from_start)
+            cursor.handlers.setdefault(one.name, all(deployed) if deployed else one.from_start)
         cursors.save(db, SOURCE, _encode(cursor))
 
     async def start(self) -> None:
         """Open the log, so that a log that cannot be followed is reported at startup."""
         await self._log.ask(lambda log: log.info())
+
+    async def is_behind(self) -> bool:
+        """Return whether the log has events that are not in the inbox yet."""
+        info = await self._log.ask(lambda log: log.info())
+        cursor = _decode_cursor(await self._runtime.query(lambda db: cursors.load(db.conn, SOURCE)))
+        return bool(cursor.backfills) or cursor.after < info.position
 
     async def _open_cursor(self, log: Log) -> None:
         """Fix the point from which events are handled, before this process can write one."""

@@ -662,6 +662,7 @@ class Landed:
         self,
         *events: Callable[..., None],
         name: str | None = None,
+        aliases: Iterable[str] = (),
         from_start: bool = False,
         **limits: Unpack[LimitOptions],
     ) -> Callable[[F], F]:
@@ -673,6 +674,7 @@ class Landed:
         Args:
             events: Event methods, such as ``Card.redeemed``.
             name: The name under which its work is stored. Defaults to the function's name.
+            aliases: Former names of the handler. Work that is stored under them is handled too.
             from_start: Also handle the events that were written before the handler was first deployed.
             limits: ``retries``, ``backoff``, ``timeout`` and ``concurrency``. See :class:`LimitOptions`.
 
@@ -681,7 +683,9 @@ class Landed:
         """
         if self._feed is None:
             self._feed = AggregateHandlers(self.runtime, self._aggregates())
-        return self._feed.on(events, name=name, from_start=from_start, limits=limits)
+        return self._feed.on(
+            events, name=name, aliases=aliases, from_start=from_start, limits=limits
+        )
 
     def on_incident(self, function: F) -> F:
         """Register a function to call with each incident, in the form that ``landed incidents list --json`` prints.

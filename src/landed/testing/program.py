@@ -15,6 +15,7 @@ from landed.effects.database.tables import effects, outbox, schedule
 
 _ROUNDS: Final = 6
 _DELAYS_MAX: Final = 20
+_FEED_WAIT_S: Final = 30.0
 
 is_time_passing: Final[ContextVar[bool]] = ContextVar("landed_time", default=False)
 """While it is set, commits simulate passing time and are not steps of the application."""
@@ -52,10 +53,24 @@ async def settle(landed: Landed) -> None:
     for _ in range(_DELAYS_MAX):
         for _ in range(_ROUNDS):
             await pass_time(_expire_leases)
-            if await landed.worker().run_until_idle() == 0:
+            if await _work(landed) == 0:
                 break
         if not await pass_time(_end_next_delay):
             break
+
+
+async def _work(landed: Landed) -> int:
+    """Run a worker until it is idle and has read all events of aggregates."""
+    worker = landed.worker()
+    done = await worker.run_until_idle()
+    deadline = asyncio.get_running_loop().time() + _FEED_WAIT_S
+    while landed._feed is not None and await landed._feed.is_behind():
+        # PostgreSQL's feed shows an event only after all older transactions on the server have ended.
+        if asyncio.get_running_loop().time() > deadline:
+            raise TimeoutError("The log's feed does not advance. Is another transaction open?")
+        await asyncio.sleep(0.01)
+        done += await worker.run_until_idle()
+    return done
 
 
 def _expire_leases(conn: Connection) -> None:

@@ -120,9 +120,9 @@ class Source:
         self.name = name = vendor.name
         self._intake = intake
         self._handlers: list[_Handler] = []
-        self._ignore = frozenset(_strings(name, "ignore", ignore))
+        self._ignore = frozenset(check_strings(name, "ignore", ignore))
         self._order_by = _order_function(name, order_by)
-        (self._owner,) = _strings(name, "owner", ["installation" if owner is None else owner])
+        (self._owner,) = check_strings(name, "owner", ["installation" if owner is None else owner])
         for option, value in (("max_body_bytes", max_body_bytes), ("rate_limit", rate_limit)):
             if value is not None and not (type(value) in (int, float) and 0 < value < math.inf):
                 raise ConfigurationError(f"{name}: {option}={value!r} must be a positive number.")
@@ -160,7 +160,7 @@ class Source:
         """
         if not types or callable(types[0]):
             raise ConfigurationError(f'name the event: @{self.name}.on("…")')
-        for type in _strings(self.name, "types", types):
+        for type in check_strings(self.name, "types", types):
             if type in self._ignore:
                 raise ConfigurationError(
                     f"{self.name}: {type} has a handler and is listed in ignore=. Remove one of them."
@@ -169,8 +169,8 @@ class Source:
                 raise ConfigurationError(f"{self.name}: on({type!r}) is a pattern. List each type.")
         if when is not None:
             _check_sync_function(self.name, "when", when)
-        former = _strings(self.name, "aliases", aliases)
-        accepted = (None,) if versions is None else _strings(self.name, "versions", versions)
+        former = check_strings(self.name, "aliases", aliases)
+        accepted = (None,) if versions is None else check_strings(self.name, "versions", versions)
         if not accepted:
             raise ConfigurationError(f"{self.name}: versions= is empty. Omit it to accept all.")
 
@@ -355,7 +355,8 @@ async def _skip() -> None:
     """Stand in for an async handler whose condition is false."""
 
 
-def _strings(source: str, option: str, given: Iterable[str]) -> tuple[str, ...]:
+def check_strings(source: str, option: str, given: Iterable[str]) -> tuple[str, ...]:
+    """Return an option's distinct values. Raise ``ConfigurationError`` unless all are non-empty strings."""
     values: tuple[object, ...] = (given,) if isinstance(given, str) else tuple(given)
     if not all(isinstance(value, str) and value for value in values):
         raise ConfigurationError(f"{source}: {option} must be non-empty strings, not {given!r}.")

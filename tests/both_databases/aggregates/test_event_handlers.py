@@ -4,19 +4,22 @@ from __future__ import annotations
 
 import asyncio
 import os
+import shutil
 import sys
 from contextlib import asynccontextmanager
 from datetime import timedelta
 from decimal import Decimal
 from pathlib import Path
+from types import SimpleNamespace
 from uuid import uuid4
 
 import httpx
 import pytest
 from pydantic import BaseModel, Field
-from sqlalchemy import delete, select, update
+from sqlalchemy import create_engine, delete, select, update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
+from sqlalchemy.pool import NullPool
 
 from landed import (
     Aggregate,
@@ -31,6 +34,7 @@ from landed.aggregates import is_key_record
 from landed.cli.app import run
 from landed.effects.database.tables import cursors, effects, receipts, schedule
 from landed.log.rules import Delete, DeletePart, FeedRead, Part, Write
+from landed.testing import crash_test
 from landed.webhooks.operations import invariants
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.programs import Program, note
@@ -174,6 +178,52 @@ async def test_one_effect_and_one_result_although_the_worker_dies(ledger_db, poi
         assert len({request.headers["idempotency-key"] for request in cards.asked}) == 1
         assert len(cards.rows(receipts)) == 1
         cards.assert_consistent()
+
+
+@pytest.mark.parametrize("from_start", [False, True])
+async def test_a_renamed_handler_continues_its_work_and_repeats_nothing(ledger_db, from_start):
+    async with recording(ledger_db, name="old", from_start=from_start) as old:
+        await old.do(redeem, "c", 1)
+        await old.work_until(1)
+        await old.do(redeem, "c", 2)
+        old.kill_at("crash-7")
+        with pytest.raises(Killed):
+            await old.work_until(2)
+    with ledger_db.engine.begin() as conn:
+        conn.execute(update(schedule).values(lease_until=1))
+    async with recording(ledger_db, name="new", aliases=["old"], from_start=from_start) as new:
+        await new.do(redeem, "c", 3)
+        assert await new.work_until(3) == ["old c 1", "new c 2", "new c 3"]
+        new.assert_consistent()
+
+
+@pytest.mark.real_loop
+@pytest.mark.parametrize("dialect", ["sqlite", pytest.param("postgres", marks=pytest.mark.long)])
+async def test_crash_test_crashes_the_feed_and_the_handler(request, tmp_path: Path, dialect: str):
+    urls: dict[int, str] = {}
+
+    def make_app(number: int) -> Cards:
+        if number not in urls and dialect == "sqlite":
+            template = request.getfixturevalue("sqlite_template")
+            urls[number] = f"sqlite:///{shutil.copy(template, tmp_path / f'{number}.db')}"
+        elif number not in urls:
+            cluster = request.getfixturevalue("postgres_cluster")
+            urls[number] = cluster.url(cluster.create(request.getfixturevalue("postgres_template")))
+        engine = create_engine(urls[number], poolclass=NullPool)
+        cards = Cards(SimpleNamespace(url=urls[number], engine=engine))
+        cards.record(Card.redeemed)
+        return cards
+
+    async def scenario(cards: Cards) -> None:
+        await cards.landed.run(redeem, key="k", card="c", cents=5)
+
+    def check(cards: Cards) -> None:
+        assert cards.notes() == ["record c 5"]
+
+    survived = [boundary.what for boundary in await crash_test(make_app, scenario, check)]
+    for moment in ("before", "after"):
+        for table in ("feed_cursors", "notes"):
+            assert any(what.startswith(moment) and table in what for what in survived), survived
 
 
 async def test_the_cursor_moves_with_the_receipts_and_may_be_lost(ledger_db, monkeypatch):

@@ -12,10 +12,11 @@ from pathlib import Path
 
 import httpx
 import pytest
-from sqlalchemy import create_engine
+from sqlalchemy import create_engine, select
 from sqlalchemy.orm import sessionmaker
 
 from landed import Landed
+from landed.effects.database.tables import receipts
 from landed.effects.rules.states import Certainty
 from landed.providers import GitHub, Stripe
 from landed.shared.clock import SystemClock
@@ -24,6 +25,7 @@ from landed.testing import FaultyRecipient
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.stories.billing import MAX_EVENT_AGE, Billing, billing, bills
 from tests.both_databases.stories.mortal import killed
+from tests.both_databases.webhooks.test_receiving_memory import age as age_receipts
 
 pytestmark = pytest.mark.real_loop
 
@@ -194,6 +196,31 @@ async def test_a_retained_event_replayed_is_a_repeat_and_beyond_the_boundary_is_
             published = (await client.get("http://billing/.well-known/landed?producer=shop")).json()
         assert published["replay_floor_us"] > datetime.fromisoformat(old).timestamp() * 1e6
         assert published["retention_s"] > MAX_EVENT_AGE.total_seconds()
+
+
+async def test_an_event_whose_identity_was_erased_is_rejected_and_not_charged_again(
+    ledger_db: LedgerDb, bank: FaultyRecipient, bus: Path, monkeypatch: pytest.MonkeyPatch
+):
+    day, wall_ms = timedelta(days=1), SystemClock.wall_ms
+    old = (
+        datetime.fromtimestamp(SystemClock().wall_ms() / 1000, UTC) - MAX_EVENT_AGE + day
+    ).isoformat()
+    async with billing(ledger_db, bank, bus) as service:
+        await service.invoice("e1", time=old)
+        await service.work()
+        await service.work()
+        for days, stored_ids in ((MAX_EVENT_AGE.days, ["e1"]), (400, [None])):
+            age_receipts(ledger_db, days)  # the database's clock cannot be set
+            await service.work()
+            with service.sessions() as db:
+                assert db.scalars(select(receipts.c.event_id)).all() == stored_ids
+        two_days_ms = 2 * day // timedelta(milliseconds=1)
+        monkeypatch.setattr(SystemClock, "wall_ms", lambda self: wall_ms(self) + two_days_ms)
+        rejected = await service.invoice("e1", time=old)
+        assert (rejected.status_code, rejected.json()["code"]) == (400, "beyond_retention")
+        await service.work()
+        assert (bank.effects, service.count(bills)) == (1, 1)
+        service.check()
 
 
 @pytest.mark.parametrize(
