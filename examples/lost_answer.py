@@ -66,7 +66,7 @@ async def main() -> None:
     loop = SafeLoop(log, identity=IDENTITY, domain=Theatre())
     outcome = await loop.execute(book("Ann", uuid4()))
     assert isinstance(outcome, Done), outcome
-    print(outcome.result, "-", outcome.how)  # booked for Ann at version 1 - original
+    print(outcome.result, "-", outcome.source)  # booked for Ann at version 1 - original
     print(await loop.execute(book("Bob", uuid4())))  # CommandRejected: Ann has it
     print(await log.details(SEAT))  # one version: nothing was written twice
     await log.close()

@@ -228,7 +228,7 @@ def _shared_states(settings: Settings, note: EventCallback) -> "PostgresProjecti
         state_type=int,
         config=settings.shared,
         overwrite_config=settings.overwrite_config,
-        note=note,
+        on_event=note,
     )
 
 

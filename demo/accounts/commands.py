@@ -101,7 +101,7 @@ class Commands:
             projection=self._projection,
             domain=Accounts(),
             policy=policy,
-            note=self._note,
+            on_event=self._note,
         )
         try:
             yield
@@ -157,8 +157,8 @@ class Commands:
             assert told is not None
             raise ProblemError(told)
         headers = {
-            "Idempotency-Result": outcome.how.value,
-            "Idempotency-Replayed": "false" if outcome.how is ResponseSource.FRESH else "true",
+            "Idempotency-Result": outcome.source.value,
+            "Idempotency-Replayed": "false" if outcome.source is ResponseSource.FRESH else "true",
         }
         data = msgspec.json.encode(outcome.result if body is None else body(outcome))
         return Response(data, media_type="application/json", headers=headers)

@@ -240,7 +240,7 @@ class AggregateHandlers:
 
     async def start(self) -> None:
         """Open the log, so that a log that cannot be followed is reported at startup."""
-        await self._log.ask(lambda log: log.info())
+        await self._log.run_on_log(lambda log: log.info())
 
     async def is_behind(self) -> bool:
         """Return whether the log has events that are not in the inbox yet."""
@@ -269,7 +269,7 @@ class AggregateHandlers:
 
     async def start_in_test(self, database: WorkerDatabase) -> None:
         """Skip the events of earlier tests, since the log is not rolled back with the test's transaction."""
-        info = await self._log.ask(lambda log: log.info())
+        info = await self._log.run_on_log(lambda log: log.info())
         await database.transact(self._schedule_backfills)
         await database.transact(partial(_start_cursor, info))
 
@@ -297,7 +297,7 @@ class _FeedFollower:
 
     async def run_once(self) -> int:
         """Process one page of the feed. Return 0 if there was nothing new."""
-        info = await self._log.ask(lambda log: log.info())
+        info = await self._log.run_on_log(lambda log: log.info())
         stored = await self._context.database.read(lambda conn: cursors.load(conn, SOURCE))
         cursor = _decode_cursor(stored)
         _check_same_log(cursor, info)
@@ -333,7 +333,7 @@ class _FeedFollower:
         return max(1, len(entries))
 
     async def _read_page(self, after: int) -> FeedPage:
-        return await self._log.ask(lambda log: log.feed(FeedRead(after, PAGE)))
+        return await self._log.run_on_log(lambda log: log.feed(FeedRead(after, PAGE)))
 
     async def _find_fork(self, cursor: _Cursor) -> int:
         """Return the last position of a restored log that the cursor passed before the restore."""

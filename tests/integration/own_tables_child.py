@@ -38,7 +38,7 @@ async def main(log_url: str, database: str, place: str, last: int) -> None:
     engine = create_engine(database)
     async with await landed.connect(log_url) as log:
         tables = TableProjection(
-            log, engine, take, name="child", page=7, note=lambda name, _: reached(name[7:])
+            log, engine, take, name="child", page=7, on_event=lambda name, _: reached(name[7:])
         )
         tables.prepare()
         await tables.catch_up()

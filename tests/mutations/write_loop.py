@@ -140,9 +140,9 @@ def ownership_of_anyone(swap: Swap) -> None:
 def answers_of_anyone(swap: Swap) -> None:
     fold_page = swap.sound(catching_up, "fold_page")
 
-    def undiscerning(view: Any, batches: Any, *, ours: Any, **rest: Any) -> Any:
-        taken = [batch._replace(client_id=ours.client_id) for batch in batches]
-        return fold_page(view, taken, ours=ours, **rest)
+    def undiscerning(view: Any, batches: Any, *, own_writes: Any, **rest: Any) -> Any:
+        taken = [batch._replace(client_id=own_writes.client_id) for batch in batches]
+        return fold_page(view, taken, own_writes=own_writes, **rest)
 
     swap(catching_up, "fold_page", undiscerning)
 

@@ -93,7 +93,7 @@ class Device:
                 limits=self._limits,
                 client_id=self.saying.client_id,
             )
-            self.queue = AsyncQueue(store, policy=self._policy, rng=rng, note=self._note)
+            self.queue = AsyncQueue(store, policy=self._policy, rng=rng, on_event=self._note)
             options = PoolOptions(addresses=(ADDRESS,), pipeline_depth=self._depth)
             self.pool = Pool(options, jitter=rng, on_event=ignore_event)
 

@@ -153,7 +153,7 @@ def test_a_state_that_is_believed_before_it_has_landed_is_noticed(monkeypatch):
             if get_pending_events(state) and not decision.is_rejection:
                 early = copy_of(state, is_for_decision=False)
                 at_version(early, state.version + 1)
-                self._cache(command.places[name], loaded[name]._replace(state=early))
+                self._cache(command.aggregate_keys[name], loaded[name]._replace(state=early))
         return await write(self, command, loaded, states, decision)
 
     monkeypatch.setattr(AggregateStore, "_write", hasty)

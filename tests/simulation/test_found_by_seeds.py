@@ -90,7 +90,7 @@ async def test_a_call_that_waited_to_learn_which_log_it_is_looks_for_its_request
     go_on.set()
     outcome = await retry
     assert isinstance(outcome, Done)
-    assert (ResponseSource.ORIGINAL, 50) == (outcome.how, outcome.result.balance_cents)
+    assert (ResponseSource.ORIGINAL, 50) == (outcome.source, outcome.result.balance_cents)
     assert await versions(engine) == 2
     await engine.close()
 
@@ -120,7 +120,7 @@ async def test_a_replica_that_only_ever_wrote_still_scans_for_a_request():
     await asyncio.sleep(60)  # its answer has expired
     outcome = await ours.execute(deposit(50, ID))
     assert isinstance(outcome, Done)
-    assert outcome.how is ResponseSource.REBUILT
+    assert outcome.source is ResponseSource.REBUILT
     assert await versions(engine) == 1
     await engine.close()
 
@@ -163,7 +163,7 @@ async def asked_again_after_a_restart(step_ms):
     await cold.read_state(KEY)
     outcome = await cold.execute(deposit(50, ID))
     await second.close()
-    return outcome.how
+    return outcome.source
 
 
 async def test_the_window_ends_early_if_a_server_starts_again_with_its_clock_put_forward():
@@ -183,7 +183,7 @@ async def asked_again_on_a_host_that_stands_still(span_s):
         again = asyncio.create_task(one.execute(deposit(50, ID)))
     await asyncio.sleep(span_s)
     testing.sim_loop().resume("replica")
-    return (await again).how
+    return (await again).source
 
 
 async def test_a_request_that_lies_in_a_stopped_process_until_its_key_is_forgotten_executes_again():
@@ -207,5 +207,5 @@ async def test_a_scan_finds_a_request_written_under_the_previous_client_id():
     await renamed.execute(deposit(1, OTHER))
     await asyncio.sleep(600)
     retry = await renamed.execute(deposit(50, ID))
-    assert (retry.how, retry.result.balance_cents) == (ResponseSource.REBUILT, 51)
+    assert (retry.source, retry.result.balance_cents) == (ResponseSource.REBUILT, 51)
     await log.close()

@@ -49,7 +49,7 @@ _ADVANCE: Final = MemoryProjection.advance
 BEGAN_MS: Final = 1_000
 """Server time of what would be version 0."""
 _NO_MATTER: Final = frozenset(
-    {"command", "reader", "identity", "policy", "known_log", "locks", "note", "event_id"}
+    {"command", "reader", "identity", "policy", "known_log", "locks", "on_event", "event_id"}
     | {"detail", "retry_after_s", "attempts", "taken", "rejection"}
 )
 """Attributes of a call that are made anew for each step, or change nothing here: words for people,
@@ -327,7 +327,7 @@ def _call(
         policy=_POLICY,
         known_log=known_log,
         locks=AggregateLocks(),
-        note=ignore_event,
+        on_event=ignore_event,
     )
 
 

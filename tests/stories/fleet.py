@@ -175,7 +175,7 @@ class Replica:
             domain=fleet.domain,
             policy=fleet.policy,
             rng=self._rng,
-            note=lambda name, fields: self.facts.append((name, dict(fields))),
+            on_event=lambda name, fields: self.facts.append((name, dict(fields))),
         )
 
     def key_of(self, account: UUID) -> AggregateKey:
@@ -282,9 +282,10 @@ class Fleet:
         if newcomers:
             for call, replica in zip(answered[-ASKED_AGAIN_MAX:], cycle(newcomers), strict=False):
                 again, told = done(await replica.do(call.order, call.key)), done(call.outcome)
-                assert again.how is not ResponseSource.FRESH, f"{replica.name} did it again"
+                assert again.source is not ResponseSource.FRESH, f"{replica.name} did it again"
                 assert (
-                    ResponseSource.REBUILT in {again.how, told.how} or again.results == told.results
+                    ResponseSource.REBUILT in {again.source, told.source}
+                    or again.results == told.results
                 )
         self.replicas += newcomers
 

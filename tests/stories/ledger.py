@@ -72,7 +72,7 @@ def check(
         if isinstance(call.outcome, Done):
             for account in set(accounts_of(call.order)) - unreadable:
                 assert account in where[call.key], f"{call} is not in the log"
-            if call.outcome.how is not ResponseSource.REBUILT and call.key not in expired:
+            if call.outcome.source is not ResponseSource.REBUILT and call.key not in expired:
                 first = results.setdefault(call.key, call.outcome.results)
                 assert first == call.outcome.results, f"{call.key} got two answers"
     for key, of_key in told.items():

@@ -17,7 +17,7 @@ async def test_a_write_whose_answer_is_lost_is_found_and_not_written_again() -> 
         a.log.on_write(LoseAnswer())
         outcome = done(await a.deposit(X, 50, key("K1")))
         assert outcome.result.balance_cents == 150
-        assert outcome.how is ResponseSource.ORIGINAL
+        assert outcome.source is ResponseSource.ORIGINAL
         assert a.sent_seqs() == [2], "it was found by catching up, before anything was sent again"
         assert done(await b.deposit(X, 50, key("K1"))).results == outcome.results
         assert await it.count(key("K1")) == 1
@@ -28,7 +28,7 @@ async def test_a_write_that_never_arrived_is_sent_again_under_the_same_sequence(
         (a,) = it.replicas
         a.log.on_write(LoseRequest())
         outcome = done(await a.deposit(X, 50, key("K1")))
-        assert outcome.how is ResponseSource.FRESH
+        assert outcome.source is ResponseSource.FRESH
         assert a.sent_seqs() == [2, 2]
         assert await it.count(key("K1")) == 1
 
@@ -53,7 +53,7 @@ async def test_another_replica_finds_a_write_whose_writer_died_before_it_heard_t
         dying.cancel()
         a.restart()
         outcome = done(await b.deposit(X, 50, key("K1")))
-        assert outcome.how is ResponseSource.ORIGINAL
+        assert outcome.source is ResponseSource.ORIGINAL
         assert await it.count(key("K1")) == 1
 
 
@@ -75,7 +75,7 @@ async def test_with_its_attempts_over_the_loop_looks_once_more_before_it_gives_u
         (a,) = it.replicas
         a.log.on_write(LoseAnswer())
         outcome = done(await a.deposit(X, 50, key("K1")))
-        assert outcome.how is ResponseSource.ORIGINAL
+        assert outcome.source is ResponseSource.ORIGINAL
 
 
 async def test_a_write_of_unknown_outcome_that_becomes_visible_later_is_found() -> None:
@@ -85,7 +85,7 @@ async def test_a_write_of_unknown_outcome_that_becomes_visible_later_is_found() 
         it.queue.gate.slow_s = 0.3
         a.log.on_write(DelayApply(0.0))
         outcome = done(await a.deposit(X, 50, key("K1")))
-        assert outcome.how is ResponseSource.ORIGINAL
+        assert outcome.source is ResponseSource.ORIGINAL
         assert set(a.sent_seqs()) == {2}
         assert await it.count(key("K1")) == 1
 
@@ -98,7 +98,7 @@ async def test_a_write_of_unknown_outcome_that_is_rolled_back_is_written_once() 
         it.queue.gate.fails_next = StorageError("rolled back")
         a.log.on_write(DelayApply(0.0))
         outcome = done(await a.deposit(X, 50, key("K1")))
-        assert outcome.how is ResponseSource.FRESH
+        assert outcome.source is ResponseSource.FRESH
         assert await it.count(key("K1")) == 1
 
 
@@ -120,7 +120,7 @@ async def test_a_busy_log_is_waited_for_as_long_as_it_asks() -> None:
         a.log.on_write(Answer(BusyError(retry_after_s=2.0)))
         started = it.clock.monotonic_ms()
         outcome = done(await a.deposit(X, 50, key("K1")))
-        assert outcome.how is ResponseSource.FRESH
+        assert outcome.source is ResponseSource.FRESH
         assert it.clock.monotonic_ms() - started >= 2000
 
 

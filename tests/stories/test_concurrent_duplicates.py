@@ -25,7 +25,7 @@ async def test_one_key_five_times_on_one_replica_at_once_is_one_event() -> None:
         five = await asyncio.gather(*[a.deposit(X, 50, key("K1")) for _ in range(5)])
         assert len({done(outcome).result.balance_cents for outcome in five}) == 1
         assert (
-            sorted(done(outcome).how for outcome in five)
+            sorted(done(outcome).source for outcome in five)
             == [ResponseSource.FRESH] + [ResponseSource.ORIGINAL] * 4
         )
         assert await it.count(key("K1")) == 1
@@ -58,7 +58,7 @@ async def test_a_replica_that_slept_after_looking_answers_with_the_original() ->
         first = done(await b.deposit(X, 50, key("K1")))
         pause.go_on()
         outcome = done(await request)
-        assert outcome.how is ResponseSource.ORIGINAL
+        assert outcome.source is ResponseSource.ORIGINAL
         assert outcome.results == first.results
         assert len(a.log.writes) == 1, "its write met a conflict"
 
@@ -74,7 +74,7 @@ async def test_a_request_folded_while_another_one_asks_which_log_it_is_is_not_re
         await b.deposit(X, 1, key("newer"))
         pause.go_on()
         outcome = done(await request)
-        assert (outcome.how, outcome.results) == (ResponseSource.ORIGINAL, first.results)
+        assert (outcome.source, outcome.results) == (ResponseSource.ORIGINAL, first.results)
         assert await it.count(key("K1")) == 1
 
 
@@ -85,7 +85,7 @@ async def test_a_replica_that_slept_after_sending_records_without_harm() -> None
         request = a.start_deposit(X, 50, key("K1"))
         await pause.reached.wait()
         retried = done(await b.deposit(X, 50, key("K1")))
-        assert retried.how is ResponseSource.ORIGINAL
+        assert retried.source is ResponseSource.ORIGINAL
         await b.deposit(X, 1, key("K2"))
         pause.go_on()
         assert done(await request).results == retried.results
@@ -122,7 +122,7 @@ async def test_a_cancelled_request_is_passed_on_and_its_retry_finds_what_landed(
         request.cancel()
         with pytest.raises(asyncio.CancelledError):
             await request
-        assert done(await a.deposit(X, 50, key("K1"))).how is ResponseSource.ORIGINAL
+        assert done(await a.deposit(X, 50, key("K1"))).source is ResponseSource.ORIGINAL
         assert await it.count(key("K1")) == 1
 
 

@@ -83,7 +83,7 @@ async def test_a_conflict_after_a_timeout_does_not_deposit_twice() -> None:
         await until(lambda: len(a.log.writes) >= 3)
         it.queue.gate.release()
         outcome = done(await request)
-        assert outcome.how is ResponseSource.ORIGINAL
+        assert outcome.source is ResponseSource.ORIGINAL
         assert len(a.log.writes) >= 3
         assert set(a.sent_seqs()) == {2}, "nothing was visible, so nothing else was free"
         assert await it.count(key("K1")) == 1
@@ -145,7 +145,7 @@ async def test_no_rule_rejects_while_an_earlier_attempt_may_still_land() -> None
         await a.log.settle()
         assert await it.count(key("K1")) == 1, "and it did land"
         again = done(await a.deposit(X, 50, EventId(key("K1"))))
-        assert again.how is ResponseSource.ORIGINAL
+        assert again.source is ResponseSource.ORIGINAL
 
 
 async def test_an_aggregate_that_is_shorter_than_it_was_stops_the_loop_at_once() -> None:

@@ -12,11 +12,11 @@ async def test_a_deposit_lands_once_and_both_replicas_give_its_answer_back() -> 
         first = await a.deposit(X, 50, key("K1"))
         assert isinstance(first, Done)
         assert (first.result.balance_cents, first.result.aggregate_version) == (50, 1)
-        assert first.how is ResponseSource.FRESH
+        assert first.source is ResponseSource.FRESH
         for replica in (a, b):
             again = await replica.deposit(X, 50, key("K1"))
             assert isinstance(again, Done)
-            assert (again.results, again.how) == (first.results, ResponseSource.ORIGINAL)
+            assert (again.results, again.source) == (first.results, ResponseSource.ORIGINAL)
         assert await it.count(key("K1")) == 1
 
 
@@ -86,4 +86,4 @@ async def test_a_retry_whose_answer_is_kept_does_not_touch_the_log() -> None:
         a.log.is_down = True
         again = await a.deposit(X, 1, key("K1"))
         assert isinstance(again, Done)
-        assert again.how is ResponseSource.ORIGINAL
+        assert again.source is ResponseSource.ORIGINAL

@@ -43,7 +43,7 @@ async def test_another_services_event_with_the_same_event_id_is_not_our_answer()
         a, b = it.replicas
         await it.write_foreign(X, 7, event_id=key("K1"))
         first = done(await a.deposit(X, 50, key("K1")))
-        assert (first.how, first.result.balance_cents) == (ResponseSource.FRESH, 157)
+        assert (first.source, first.result.balance_cents) == (ResponseSource.FRESH, 157)
         await it.write_foreign(X, 50, client_seq=2, event_id=key("K1"))
         assert done(await b.deposit(X, 50, key("K1"))).results == first.results
         assert await it.count(key("K1")) == 1
@@ -79,7 +79,7 @@ async def test_requests_of_another_client_id_of_the_service_are_recognised_and_i
                 expected_version=ANY,
             )
         )
-        assert done(await a.deposit(X, 50, key("K1"))).how is ResponseSource.ORIGINAL
+        assert done(await a.deposit(X, 50, key("K1"))).source is ResponseSource.ORIGINAL
         done(await a.deposit(X, 1, key("K2")))
         assert a.sent_seqs() == [1]
 
@@ -121,4 +121,4 @@ async def test_pages_are_followed_to_the_end_of_a_long_history() -> None:
         b.forget()
         assert await b.loop.read_state(b.key_of(X)) == StateAt(130, 31)
         assert len(b.log.reads) > 3
-        assert done(await b.deposit(X, 1, key("K7"))).how is ResponseSource.ORIGINAL
+        assert done(await b.deposit(X, 1, key("K7"))).source is ResponseSource.ORIGINAL

@@ -66,7 +66,7 @@ async def _story_on_half_shared_projections() -> None:
             inner: MemoryProjection[Any] = MemoryProjection(clock=replica.clock)
             replica.use(HalfShared(shared, inner))
         await _retry_on_the_other_replica(it)
-        assert done(it.last).how is ResponseSource.FRESH, "no error fires anywhere"
+        assert done(it.last).source is ResponseSource.FRESH, "no error fires anywhere"
         assert await it.count(key("K1")) == 2
 
 
@@ -78,7 +78,7 @@ async def test_a_half_shared_projection_deposits_twice_and_the_ledger_sees_it() 
 async def test_a_projection_that_shares_nothing_passes_the_same_story() -> None:
     async with fleet(2) as it:
         await _retry_on_the_other_replica(it)
-        assert done(it.last).how is ResponseSource.ORIGINAL
+        assert done(it.last).source is ResponseSource.ORIGINAL
 
 
 def test_no_constructor_takes_cursor_and_answers_apart() -> None:

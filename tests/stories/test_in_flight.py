@@ -23,7 +23,7 @@ async def test_in_flight_that_turns_into_taken_by_us_is_a_success() -> None:
         await b.deposit(X, 50, key("K1"))
         third.go_on()
         outcome = done(await request)
-        assert outcome.how is ResponseSource.ORIGINAL
+        assert outcome.source is ResponseSource.ORIGINAL
         assert a.sent_seqs() == [2, 2, 2]
         assert await it.count(key("K1")) == 1
 
@@ -33,7 +33,7 @@ async def test_in_flight_that_is_rolled_back_leads_to_a_clean_write() -> None:
         (a,) = it.replicas
         a.log.on_write(Answer(IN_FLIGHT))
         outcome = done(await a.deposit(X, 50, key("K1")))
-        assert outcome.how is ResponseSource.FRESH
+        assert outcome.source is ResponseSource.FRESH
         assert a.sent_seqs() == [2, 2]
         assert await it.count(key("K1")) == 1
 

@@ -69,7 +69,7 @@ async def test_a_commit_whose_answer_is_lost_is_settled_by_the_same_key(
     engine = await open_sqlite(path, limits=Limits(), clock=SystemClock())
     again = await deposit(engine, 50_000, KEY)
     assert isinstance(again, Done)
-    assert (ResponseSource.ORIGINAL if is_written else ResponseSource.FRESH) is again.how
+    assert (ResponseSource.ORIGINAL if is_written else ResponseSource.FRESH) is again.source
     assert 150_000 == again.result.balance_cents
     batches = [batch async for batch in EmbeddedLog(engine).read_all(Read(account_key(ACCOUNT)))]
     assert [OPENING, KEY] == [event.event_id for batch in batches for event in batch.events]

@@ -22,13 +22,13 @@ async def test_a_record_that_fails_is_still_a_success_and_the_next_catch_up_heal
         await a.loop.read_state(a.key_of(X))
         a.projection.record_script.append(BROKEN)
         first = done(await a.deposit(X, 50, key("K1")))
-        assert first.how is ResponseSource.FRESH
+        assert first.source is ResponseSource.FRESH
         assert ("loop.record_failed") in [name for name, _ in a.facts]
         (view,) = await a.projection.load((a.key_of(X),), key("K1"), it.domain)
         assert (view.version, view.recorded) == (1, None), "neither moved without the other"
         for replica in (b, a):
             again = done(await replica.deposit(X, 50, key("K1")))
-            assert (again.how, again.results) == (ResponseSource.ORIGINAL, first.results)
+            assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
 @pytest.mark.parametrize("point", ["after applying", "after recording"])
@@ -45,7 +45,7 @@ async def test_a_replica_that_dies_after_the_log_applied_loses_nothing(point: st
             await a.deposit(X, 50, key("K1"))
         a.restart()
         outcomes = [done(await replica.deposit(X, 50, key("K1"))) for replica in (b, a)]
-        assert [outcome.how for outcome in outcomes] == [ResponseSource.ORIGINAL] * 2
+        assert [outcome.source for outcome in outcomes] == [ResponseSource.ORIGINAL] * 2
         assert await it.count(key("K1")) == 1
 
 
@@ -62,7 +62,7 @@ async def test_a_record_whose_acknowledgement_is_lost_doubles_nothing() -> None:
         await it.pass_time(89.0)
         for replica in (a, b):
             again = done(await replica.deposit(X, 50, key("K1")))
-            assert (again.how, again.results) == (ResponseSource.ORIGINAL, first.results)
+            assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
 async def test_recording_after_the_cursor_has_passed_neither_turns_it_back_nor_loses_life() -> None:
@@ -81,7 +81,7 @@ async def test_recording_after_the_cursor_has_passed_neither_turns_it_back_nor_l
         assert view.version == 3
         await it.pass_time(89.0)
         again = done(await a.deposit(X, 50, key("K1")))
-        assert (again.how, again.results) == (ResponseSource.ORIGINAL, first.results)
+        assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
 async def test_a_projection_that_is_down_before_anything_is_sent_means_not_applied() -> None:
@@ -100,7 +100,7 @@ async def test_a_hit_in_what_was_just_read_is_answered_even_if_it_cannot_be_kept
         first = done(await a.deposit(X, 50, key("K1")))
         b.projection.advance_script.append(BROKEN)
         again = done(await b.deposit(X, 50, key("K1")))
-        assert (again.how, again.results) == (ResponseSource.ORIGINAL, first.results)
+        assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
 async def test_nothing_is_sent_on_a_view_that_could_not_be_kept() -> None:
@@ -120,7 +120,7 @@ async def test_two_folds_of_one_backlog_at_once_agree() -> None:
         await asyncio.gather(*[b.loop.read_state(b.key_of(X)) for _ in range(3)])
         for number in range(20):
             again = done(await b.deposit(X, 1, key(f"K{number}")))
-            assert (again.how, again.result.balance_cents) == (
+            assert (again.source, again.result.balance_cents) == (
                 ResponseSource.ORIGINAL,
                 101 + number,
             )
@@ -135,7 +135,7 @@ async def test_an_evicted_account_is_folded_again_and_knows_its_answers() -> Non
         done(await a.deposit(key("another account"), 5, key("K2")))
         assert len(a.projection.inner) == 1
         again = done(await a.deposit(X, 50, key("K1")))
-        assert (again.how, again.results) == (ResponseSource.ORIGINAL, first.results)
+        assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
 @pytest.mark.parametrize("backend", ["memory"], indirect=True)
@@ -152,4 +152,4 @@ async def test_an_account_evicted_while_it_is_folded_is_folded_from_the_start() 
         outcome = done(await request)
         assert outcome.result.balance_cents == 158
         again = done(await a.deposit(X, 50, key("K1")))
-        assert (again.how, again.results) == (ResponseSource.ORIGINAL, first.results)
+        assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)

@@ -19,11 +19,11 @@ async def test_a_late_retry_is_found_in_the_log_itself(step_ms: int) -> None:
         await it.pass_time(600.0)
         await a.deposit(X, 1, key("newer"))
         again = done(await a.deposit(X, 50, key("K1")))
-        assert again.how is ResponseSource.REBUILT
+        assert again.source is ResponseSource.REBUILT
         assert again.result.balance_cents == 151
         assert len(a.log.writes) == 2
         kept = done(await a.deposit(X, 50, key("K1")))
-        assert (kept.how, kept.results) == (ResponseSource.REBUILT, again.results)
+        assert (kept.source, kept.results) == (ResponseSource.REBUILT, again.results)
 
 
 async def test_an_event_exactly_at_the_horizon_is_found_and_one_beyond_it_is_not() -> None:
@@ -39,7 +39,7 @@ async def test_an_event_exactly_at_the_horizon_is_found_and_one_beyond_it_is_not
         found = (await it.history(X))[1]
         assert bound - 1000 <= found.server_ms <= bound
         outcome = done(await a.deposit(X, 1, key(f"at the bound {X}")))
-        assert outcome.how is ResponseSource.REBUILT
+        assert outcome.source is ResponseSource.REBUILT
         assert a.log.writes == []
 
 
@@ -57,7 +57,7 @@ async def test_one_part_found_by_a_scan_proves_a_whole_transfer() -> None:
         await a.transfer(X, Y, 30, key("K1"))
         await it.pass_time(600.0)
         again = done(await a.transfer(X, Y, 30, key("K1")))
-        assert again.how is ResponseSource.REBUILT
+        assert again.source is ResponseSource.REBUILT
         assert [result.balance_cents for result in again.results] == [70, 30]
         assert len(a.log.writes) == 1
 
@@ -71,7 +71,7 @@ async def test_a_scan_that_sees_more_than_the_catch_up_is_settled_by_a_new_one()
         first = done(await b.deposit(X, 50, key("K1")))
         pause.go_on()
         outcome = done(await request)
-        assert (outcome.how, outcome.results) == (ResponseSource.ORIGINAL, first.results)
+        assert (outcome.source, outcome.results) == (ResponseSource.ORIGINAL, first.results)
         assert a.log.writes == []
 
 
@@ -80,7 +80,7 @@ async def test_a_replica_that_folded_nothing_but_its_own_writes_scans_all_the_sa
         (a,) = it.replicas
         await a.deposit(Y, 50, key("K1"))
         await it.pass_time(600.0)
-        assert done(await a.deposit(Y, 50, key("K1"))).how is ResponseSource.REBUILT
+        assert done(await a.deposit(Y, 50, key("K1"))).source is ResponseSource.REBUILT
         assert await it.count(key("K1"), Y) == 1
 
 

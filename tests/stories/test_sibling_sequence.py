@@ -66,7 +66,7 @@ async def test_a_taken_sequence_that_is_ours_is_a_success() -> None:
         a, b = it.replicas
         await _land_behind_its_back(it, a, b)
         outcome = done(it.last)
-        assert outcome.how is ResponseSource.ORIGINAL
+        assert outcome.source is ResponseSource.ORIGINAL
         assert outcome.result.balance_cents == 150
         assert a.owners_asked() == ["held by this request"]
         assert len(a.log.writes) == 1
@@ -77,7 +77,7 @@ async def test_the_verdict_ignores_another_writers_event_with_the_same_number() 
         a, b = it.replicas
         await it.write_foreign(X, 3, client_seq=2)
         await _land_behind_its_back(it, a, b)
-        assert done(it.last).how is ResponseSource.ORIGINAL
+        assert done(it.last).source is ResponseSource.ORIGINAL
         assert a.owners_asked() == ["held by this request"]
 
 
@@ -116,7 +116,7 @@ async def test_a_hidden_event_is_not_a_verdict_and_a_retry_settles_it() -> None:
         assert outcome.applied is Applied.UNKNOWN
         assert len(a.log.writes) == 1, "no fresh sequence in the call that learned nothing"
         again = done(await a.deposit(X, 50, key("K1")))
-        assert again.how is ResponseSource.ORIGINAL
+        assert again.source is ResponseSource.ORIGINAL
         assert await it.count(key("K1")) == 1
 
 
@@ -125,7 +125,7 @@ async def test_an_ownership_read_that_fails_is_asked_again_without_sending_again
         a, b = it.replicas
         a.log.on_read(Pass(), Answer(ReadTimeoutError()), Answer(ReadTimeoutError()))
         await _land_behind_its_back(it, a, b)
-        assert done(it.last).how is ResponseSource.ORIGINAL
+        assert done(it.last).source is ResponseSource.ORIGINAL
         assert a.reads_of_owner() == 3
         assert len(a.log.writes) == 1
 

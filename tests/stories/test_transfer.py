@@ -39,7 +39,7 @@ async def test_a_transfer_lands_once_and_both_replicas_answer_for_both_parts() -
         assert _balances(first) == (70, 30)
         for replica in (b, a):
             again = done(await replica.transfer(X, Y, 30, key("K1")))
-            assert (again.how, _balances(again)) == (ResponseSource.ORIGINAL, (70, 30))
+            assert (again.source, _balances(again)) == (ResponseSource.ORIGINAL, (70, 30))
         assert [await it.count(key("K1"), account) for account in (X, Y)] == [1, 1]
 
 
@@ -64,7 +64,7 @@ async def test_a_part_whose_answer_has_expired_is_rebuilt_and_never_written_agai
         await b.loop.read_state(b.key_of(X))
         await it.pass_time(30.0)
         again = done(await b.transfer(X, Y, 30, key("K1")))
-        assert again.how is ResponseSource.REBUILT
+        assert again.source is ResponseSource.REBUILT
         assert _balances(again) == (70, 537)
         assert b.log.writes == []
 
@@ -78,7 +78,7 @@ async def test_a_part_that_was_looked_at_before_the_landing_is_looked_at_again()
         await b.transfer(X, Y, 30, key("K1"))
         pause.go_on()
         outcome = done(await request)
-        assert (outcome.how, _balances(outcome)) == (ResponseSource.ORIGINAL, (70, 30))
+        assert (outcome.source, _balances(outcome)) == (ResponseSource.ORIGINAL, (70, 30))
         assert a.log.writes == []
 
 
@@ -96,7 +96,7 @@ async def test_one_part_that_is_ours_proves_the_whole_transfer() -> None:
         await b.transfer(X, Y, 30, key("K1"))
         second.go_on()
         outcome = done(await request)
-        assert (outcome.how, _balances(outcome)) == (ResponseSource.ORIGINAL, (70, 35))
+        assert (outcome.source, _balances(outcome)) == (ResponseSource.ORIGINAL, (70, 35))
         assert a.owners_asked() == ["held by this request"]
         assert len(a.log.writes) == 1
 
@@ -170,7 +170,7 @@ async def test_parts_that_were_recorded_apart_are_each_safe_alone() -> None:
         first = await a.transfer(X, Y, 30, key("K1"))
         for replica in (a, b):
             again = done(await replica.transfer(X, Y, 30, key("K1")))
-            assert (again.how, _balances(again)) == (ResponseSource.ORIGINAL, _balances(first))
+            assert (again.source, _balances(again)) == (ResponseSource.ORIGINAL, _balances(first))
 
 
 async def test_a_transfer_to_itself_is_rejected_before_anything_is_read() -> None:

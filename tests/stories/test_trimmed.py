@@ -31,7 +31,7 @@ async def test_ownership_on_a_trimmed_account_is_read_once_again_from_what_is_le
         await b.deposit(X, 50, key("K1"))
         pause.go_on()
         outcome = done(await request)
-        assert outcome.how is ResponseSource.ORIGINAL
+        assert outcome.source is ResponseSource.ORIGINAL
         asked = [r.filters.from_version for r in a.log.reads if r.filters.min_client_seq == 7]
         assert asked == [1, 5]
         assert a.owners_asked() == ["held by this request"]
@@ -51,7 +51,7 @@ async def test_a_contested_sequence_that_was_trimmed_away_is_unknown_and_a_retry
         )
         again = done(await a.deposit(X, 50, key("K1")))
         assert a.sent_seqs() == [1, 7]
-        assert (again.how, again.result.balance_cents) == (ResponseSource.FRESH, 155)
+        assert (again.source, again.result.balance_cents) == (ResponseSource.FRESH, 155)
 
 
 async def test_a_cold_replica_on_a_trimmed_account_invents_no_balance() -> None:
@@ -79,7 +79,7 @@ async def test_a_cold_replica_folds_a_trimmed_account_from_its_snapshot() -> Non
         first = done(await a.deposit(X, 50, key("K1")))
         assert first.result.balance_cents == 155
         again = done(await b.deposit(X, 50, key("K1")))
-        assert (again.how, again.results) == (ResponseSource.ORIGINAL, first.results)
+        assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
 async def test_a_replica_that_slept_through_a_trim_goes_on_from_the_snapshot() -> None:
@@ -109,7 +109,7 @@ async def test_a_deleted_account_is_closed_and_its_last_answers_are_still_given(
             assert isinstance(seen, Fault), "a closed account is not an empty one"
         assert await it.history(X) == []
         again = done(await a.deposit(X, 50, key("K1")))
-        assert (again.how, again.results) == (ResponseSource.ORIGINAL, first.results)
+        assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
 async def test_a_deleted_account_is_not_recreated_even_where_the_log_would_allow_it() -> None:

@@ -22,7 +22,7 @@ async def test_a_retry_within_the_window_gets_its_answer_and_one_after_it_writes
         await it.pass_time(LIFE_S + 2.0 - 89.0)
         it.expired.add(key("K1"))
         again = done(await a.deposit(X, 50, key("K1")))
-        assert again.how is ResponseSource.FRESH
+        assert again.source is ResponseSource.FRESH
         assert again.result.balance_cents == 200
         assert await it.count(key("K1")) == 2
 
@@ -32,10 +32,10 @@ async def test_a_replay_does_not_extend_the_window() -> None:
         (a,) = it.replicas
         await a.deposit(X, 50, key("K1"))
         await it.pass_time(60.0)
-        assert done(await a.deposit(X, 50, key("K1"))).how is ResponseSource.ORIGINAL
+        assert done(await a.deposit(X, 50, key("K1"))).source is ResponseSource.ORIGINAL
         await it.pass_time(42.0)
         it.expired.add(key("K1"))
-        assert done(await a.deposit(X, 50, key("K1"))).how is ResponseSource.FRESH
+        assert done(await a.deposit(X, 50, key("K1"))).source is ResponseSource.FRESH
 
 
 @pytest.mark.parametrize("step_ms", [3_600_000, -3_600_000, DAY_MS, -DAY_MS])
@@ -48,10 +48,10 @@ async def test_no_hosts_clock_shortens_the_window(step_ms: int) -> None:
         await it.pass_time(89.0)
         for replica in (a, b):
             again = done(await replica.deposit(X, 50, key("K1")))
-            assert (again.how, again.results) == (ResponseSource.ORIGINAL, first.results)
+            assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
         await it.pass_time(13.0)
         it.expired.add(key("K1"))
-        assert done(await a.deposit(X, 50, key("K1"))).how is ResponseSource.FRESH
+        assert done(await a.deposit(X, 50, key("K1"))).source is ResponseSource.FRESH
 
 
 async def test_the_writers_own_answer_lives_a_whole_window_on_an_idle_account() -> None:
@@ -61,7 +61,7 @@ async def test_the_writers_own_answer_lives_a_whole_window_on_an_idle_account() 
         await it.pass_time(86_400.0)
         await a.deposit(X, 50, key("K1"))
         await it.pass_time(80.0)
-        assert done(await a.deposit(X, 50, key("K1"))).how is ResponseSource.ORIGINAL
+        assert done(await a.deposit(X, 50, key("K1"))).source is ResponseSource.ORIGINAL
         assert await it.count(key("K1")) == 1
 
 
@@ -74,12 +74,12 @@ async def test_a_replayed_answer_lives_as_long_as_its_event_has_left() -> None:
         await a.deposit(X, 1, key("newer"))
         await b.loop.read_state(b.key_of(X))
         await it.pass_time(5.0)
-        assert done(await b.deposit(X, 50, key("K1"))).how is ResponseSource.ORIGINAL
+        assert done(await b.deposit(X, 50, key("K1"))).source is ResponseSource.ORIGINAL
         await it.pass_time(14.0)
-        assert done(await b.deposit(X, 50, key("K1"))).how is ResponseSource.ORIGINAL
+        assert done(await b.deposit(X, 50, key("K1"))).source is ResponseSource.ORIGINAL
         await it.pass_time(2.0)
         it.expired.add(key("K1"))
-        assert done(await b.deposit(X, 50, key("K1"))).how is ResponseSource.FRESH
+        assert done(await b.deposit(X, 50, key("K1"))).source is ResponseSource.FRESH
 
 
 async def test_folding_what_others_wrote_does_not_drop_our_own_answer() -> None:
@@ -101,10 +101,10 @@ async def test_a_key_that_ran_again_after_its_window_gets_the_second_answer() ->
         await a.deposit(X, 50, key("K1"))
         await it.pass_time(LIFE_S + 1.0)
         second = done(await a.deposit(X, 50, key("K1")))
-        assert (second.how, second.result.balance_cents) == (ResponseSource.FRESH, 200)
+        assert (second.source, second.result.balance_cents) == (ResponseSource.FRESH, 200)
         for replica in (a, b):
             again = done(await replica.deposit(X, 50, key("K1")))
-            assert (again.how, again.results) == (ResponseSource.ORIGINAL, second.results)
+            assert (again.source, again.results) == (ResponseSource.ORIGINAL, second.results)
 
 
 async def test_an_event_that_this_very_catch_up_found_is_a_hit_whatever_its_age() -> None:
@@ -115,7 +115,7 @@ async def test_an_event_that_this_very_catch_up_found_is_a_hit_whatever_its_age(
         await it.pass_time(1000.0)
         await a.deposit(X, 1, key("newer"))
         again = done(await b.deposit(X, 50, key("K1")))
-        assert (again.how, again.results) == (ResponseSource.ORIGINAL, first.results)
+        assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
 async def test_a_pause_after_the_write_does_not_extend_the_window(monkeypatch) -> None:
@@ -130,6 +130,6 @@ async def test_a_pause_after_the_write_does_not_extend_the_window(monkeypatch) -
 
         with monkeypatch.context() as patch:
             patch.setattr(a.log, "write", write_then_pause)
-            assert done(await a.deposit(X, 50, key("K1"))).how is ResponseSource.FRESH
+            assert done(await a.deposit(X, 50, key("K1"))).source is ResponseSource.FRESH
         it.expired.add(key("K1"))
-        assert done(await a.deposit(X, 50, key("K1"))).how is ResponseSource.FRESH
+        assert done(await a.deposit(X, 50, key("K1"))).source is ResponseSource.FRESH

@@ -65,7 +65,7 @@ class Names:
         """Return the key of the record for a caller's idempotency key."""
         return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, f"{len(scope)}:{scope}:{key}"))
 
-    def is_ours(self, key: AggregateKey) -> bool:
+    def owns(self, key: AggregateKey) -> bool:
         """Return True if the key belongs to this application."""
         return key.org == self.org
 

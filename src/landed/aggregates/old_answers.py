@@ -40,7 +40,7 @@ class ResponsePurger:
                 if entry.batch is not None and entry.batch.server_ms >= before_ms:
                     is_done = True
                     break
-                if entry.batch is not None and self._names.is_ours(entry.key):
+                if entry.batch is not None and self._names.owns(entry.key):
                     erased += await erase_response(self._log, entry.key, entry.batch)
                 after = entry.position
             else:

@@ -108,7 +108,7 @@ class ApplicationLog:
         running.add_done_callback(_retrieve_exception)  # the caller may have been cancelled
         return await asyncio.shield(running)
 
-    async def ask(self, work: Callable[[Log], Coroutine[Any, Any, T]]) -> T:
+    async def run_on_log(self, work: Callable[[Log], Coroutine[Any, Any, T]]) -> T:
         """Run ``work`` with the log and return its result."""
         return await self.run(lambda store: work(store.log))
 

@@ -32,12 +32,12 @@ class RunOnLog(Protocol):
 class Follower(FeedFollower):
     """A feed follower that runs while there are readers and the server is not shutting down."""
 
-    def __init__(self, ask: RunOnLog) -> None:
+    def __init__(self, run_on_log: RunOnLog) -> None:
         async def position() -> int:
-            return (await ask(lambda log: log.info())).position
+            return (await run_on_log(lambda log: log.info())).position
 
         async def feed(read: FeedRead) -> FeedPage:
-            return await ask(lambda log: log.feed(read))
+            return await run_on_log(lambda log: log.feed(read))
 
         super().__init__(position, feed)
         self._loop: asyncio.AbstractEventLoop | None = None

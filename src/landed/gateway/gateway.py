@@ -100,11 +100,11 @@ class Gateway:
     ) -> None:
         self._names = Names(application)
         self._log = log
-        self._ask = log.ask
+        self._run_on_log = log.run_on_log
         self._caller = caller
         self._key = key
         self._check = check
-        self._follower = Follower(log.ask)
+        self._follower = Follower(log.run_on_log)
         self._app: FastAPI | None = None
         self._fallback: ASGIApp | None = None
 
@@ -237,7 +237,7 @@ class Gateway:
 
     async def _is_in_log(self, key: AggregateKey, entry: QueuedEvent, client_id: ClientId) -> bool:
         seq = entry.client_seq
-        owners = await self._ask(
+        owners = await self._run_on_log(
             lambda log: owners_of(log, key, client_id=client_id, first=seq, last=seq)
         )
         return owners.get(seq) == entry.event_id
@@ -258,7 +258,7 @@ class Gateway:
             owners = await owners_of(log, key, client_id=client_id, first=first)
             return plan_repair(0, key, entries, owners=owners, reported=body.highest)
 
-        repair = await self._ask(plan)
+        repair = await self._run_on_log(plan)
         stuck = repair.stuck_at
         return _json(
             {
@@ -297,7 +297,7 @@ class Gateway:
         user_id = UserId(self._id("user", _identity(caller)))
         known_log = query.get("log", "")
         return EventStreamResponse(
-            stream_changes(self._ask, self._follower, wanted, user_id, known_log=known_log)
+            stream_changes(self._run_on_log, self._follower, wanted, user_id, known_log=known_log)
         )
 
     # --- identities and names ---

@@ -65,7 +65,7 @@ class Subscription(NamedTuple):
 
 
 async def stream_changes(
-    ask: RunOnLog,
+    run_on_log: RunOnLog,
     follower: Follower,
     wanted: list[Subscription],
     user_id: UserId,
@@ -78,11 +78,11 @@ async def stream_changes(
     """
     now = asyncio.get_running_loop().time
     ends_at = now() + STREAM_S
-    info = await ask(lambda log: log.info())
+    info = await run_on_log(lambda log: log.info())
     this_log = f"{info.log_id}.{info.restore_epoch}"
     # Versions from another log, or from before a restore, are not valid here.
     is_other = known_log not in ("", this_log)
-    state = _StreamState(ask, wanted, user_id)
+    state = _StreamState(run_on_log, wanted, user_id)
     yield state.message("log", {"log": this_log})
     for name, key, _ in wanted:
         if key is None:
@@ -110,8 +110,8 @@ async def stream_changes(
 class _StreamState:
     """Tracks one client's positions and encodes its messages."""
 
-    def __init__(self, ask: RunOnLog, wanted: list[Subscription], user_id: UserId) -> None:
-        self._ask = ask
+    def __init__(self, run_on_log: RunOnLog, wanted: list[Subscription], user_id: UserId) -> None:
+        self._run_on_log = run_on_log
         self._user_id = user_id
         self._positions = {name: position for name, _, position in wanted}
         self._keys = {name: key for name, key, _ in wanted if key is not None}
@@ -140,7 +140,7 @@ class _StreamState:
         """Yield messages for everything between the client's position and the end of the log."""
         key, position = self._keys[name], self._positions[name]
         try:
-            details: Details = await self._ask(lambda log: log.details(key))
+            details: Details = await self._run_on_log(lambda log: log.details(key))
             if position.after and (details.is_deleted or not await self._has(key, position)):
                 yield self.reset(name, 0)
             if details.is_deleted:
@@ -170,7 +170,7 @@ class _StreamState:
             return True
 
     async def _read(self, key: AggregateKey, filters: ReadFilters) -> Page:
-        return await self._ask(lambda log: log.read(Read(key, filters)))
+        return await self._run_on_log(lambda log: log.read(Read(key, filters)))
 
     def reset(self, name: str, after: int) -> bytes:
         """Return a message that makes the client discard its events and restart after a version."""

@@ -35,13 +35,13 @@ class AsyncQueue:
         *,
         policy: SendingPolicy | None = None,
         rng: Random | None = None,
-        note: EventCallback = ignore_event,
+        on_event: EventCallback = ignore_event,
     ) -> None:
         """Wrap an open store. Use ``open`` to create a queue from a path."""
         self._store = store
         self._policy = policy or SendingPolicy()
         self._rng = rng or Random()  # noqa: S311  # jitter is not security-sensitive
-        self._note = note
+        self._on_event = on_event
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="landed-queue")
         self._is_closed = False
         self._one_sender = asyncio.Lock()
@@ -57,7 +57,7 @@ class AsyncQueue:
         policy: SendingPolicy | None = None,
         clock: Clock | None = None,
         rng: Random | None = None,
-        note: EventCallback = ignore_event,
+        on_event: EventCallback = ignore_event,
     ) -> AsyncQueue:
         """Open or create a queue file, and lock it until ``close``.
 
@@ -70,7 +70,7 @@ class AsyncQueue:
         store = await asyncio.get_running_loop().run_in_executor(
             None, lambda: QueueStore.open(path, clock=clock, limits=limits)
         )
-        return cls(store, policy=policy, rng=rng, note=note)
+        return cls(store, policy=policy, rng=rng, on_event=on_event)
 
     @property
     def client_id(self) -> ClientId:
@@ -188,7 +188,7 @@ class AsyncQueue:
             in_thread=self._in_thread,
             policy=self._policy,
             rng=self._rng,
-            note=self._note,
+            on_event=self._on_event,
             connected=self._connected,
         )
 
@@ -204,12 +204,12 @@ class DeviceQueue:
         store: QueueStore,
         *,
         policy: SendingPolicy | None = None,
-        note: EventCallback = ignore_event,
+        on_event: EventCallback = ignore_event,
     ) -> None:
         """Wrap an open store. Use ``open`` to create a queue from a path."""
         self._store = store
         self._policy = policy
-        self._note = note
+        self._on_event = on_event
         self._one_sender = threading.Lock()
 
     @classmethod
@@ -220,11 +220,11 @@ class DeviceQueue:
         limits: QueueLimits | None = None,
         policy: SendingPolicy | None = None,
         clock: Clock | None = None,
-        note: EventCallback = ignore_event,
+        on_event: EventCallback = ignore_event,
     ) -> DeviceQueue:
         """Open or create a queue file, and lock it until ``close``. See ``AsyncQueue.open``."""
         store = QueueStore.open(path, clock=clock or SystemClock(), limits=limits)
-        return cls(store, policy=policy, note=note)
+        return cls(store, policy=policy, on_event=on_event)
 
     @property
     def client_id(self) -> ClientId:
@@ -276,7 +276,7 @@ class DeviceQueue:
         run: Callable[[AsyncQueue, Log], Awaitable[T]],
     ) -> T:
         async def opened() -> T:
-            queue = AsyncQueue(self._store, policy=self._policy, note=self._note)
+            queue = AsyncQueue(self._store, policy=self._policy, on_event=self._on_event)
             try:
                 async with await open_log() as log:
                     return await run(queue, log)

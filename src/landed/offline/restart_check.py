@@ -64,7 +64,7 @@ async def assert_restart_stable(
     is then restarted, and the log's events are compared with those of an uninterrupted run.
 
     Args:
-        make_world: Creates fresh durable state with a few pending events. It returns a function
+        make_state: Creates fresh durable state with a few pending events. It returns a function
             that creates a new worker on that state, as a restart would.
         identify: Returns the logical identity of an event. Defaults to the payload.
 

@@ -105,7 +105,7 @@ def check_the_checkers(recorder: Recorder) -> None:
             recorder.judge()
     history.truth = truth
     wrong = msgspec.structs.replace(answer.result, balance_cents=answer.result.balance_cents + 1)
-    for lie in (Done((wrong, *answer.results[1:]), answer.versions, answer.how), None):
+    for lie in (Done((wrong, *answer.results[1:]), answer.versions, answer.source), None):
         done.outcome = lie or CommandRejected(Reject("insufficient_funds", ""), ())
         with pytest.raises(AssertionError):
             recorder.judge()

@@ -43,7 +43,9 @@ class Device:
         )
         self.store = store
         self.queue = AsyncQueue(
-            store, rng=Random(1), note=lambda name, fields: self.facts.append((name, dict(fields)))
+            store,
+            rng=Random(1),
+            on_event=lambda name, fields: self.facts.append((name, dict(fields))),
         )
 
     def copy_of_disk(self) -> sqlite3.Connection:

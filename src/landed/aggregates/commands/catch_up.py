@@ -53,7 +53,7 @@ class CatchUpReader(Generic[S]):
     log: Log
     projection: Projection[S]
     domain: Domain[S]
-    ours: OwnWrites
+    own_writes: OwnWrites
     now: Callable[[], float]
     """Returns the event loop's time in seconds."""
     deadline_at: float
@@ -97,7 +97,7 @@ async def catch_up(
         reader: The log, projection and deadline to use.
         view: The state loaded from the projection.
         event_id: The request to search for, or None.
-        is_doubted: Whether to check if "not found" at version 0 means that the aggregate was
+        verify_missing: Whether to check if "not found" at version 0 means that the aggregate was
             deleted.
 
     Raises:
@@ -136,7 +136,11 @@ async def _fold_to_end(
             return view
         try:
             folded = fold_page(
-                view, page.batches, domain=reader.domain, ours=reader.ours, event_id=event_id
+                view,
+                page.batches,
+                domain=reader.domain,
+                own_writes=reader.own_writes,
+                event_id=event_id,
             )
         except UndecodableEventError as error:
             return CannotFold(FaultKind.UNDECODABLE, f"{view.key}: {error}")

@@ -115,7 +115,7 @@ class Execution(Generic[S, R]):
         policy: RetryPolicy,
         known_log: KnownLog,
         locks: AggregateLocks,
-        note: EventCallback,
+        on_event: EventCallback,
     ) -> None:
         self.command = command
         self.event_id = EventId(command.event_id)
@@ -124,7 +124,7 @@ class Execution(Generic[S, R]):
         self.policy = policy
         self.known_log = known_log
         self.locks = locks
-        self.note = note
+        self.on_event = on_event
         self.views: tuple[View[S], ...] = ()
         """The views from this attempt's catch-up, in the order of the targets."""
 
@@ -143,7 +143,7 @@ class Execution(Generic[S, R]):
         """Whether an attempt may still commit, or the last write was rejected as "in flight"."""
         return self.may_commit or self.last_sent is StepResult.IN_FLIGHT
 
-    def done(self, how: ResponseSource) -> Done[R]:
+    def done(self, source: ResponseSource) -> Done[R]:
         """Build the ``Done`` outcome from the results of all targets."""
         respond = self.command.respond
         results, versions = [], []
@@ -151,4 +151,4 @@ class Execution(Generic[S, R]):
             assert recorded is not None
             results.append(respond(key, recorded.state, recorded.version))
             versions.append(recorded.version)
-        return Done(tuple(results), tuple(versions), how, self.attempts)
+        return Done(tuple(results), tuple(versions), source, self.attempts)

@@ -70,7 +70,7 @@ class SafeLoop(Generic[S]):
         projection: Stores states and recent results. Defaults to a ``MemoryProjection``.
         policy: Retry limits and timeouts.
         rng: Source of randomness for backoff jitter.
-        note: Receives log events, such as ``loop.ended``.
+        on_event: Receives log events, such as ``loop.ended``.
     """
 
     def __init__(
@@ -82,7 +82,7 @@ class SafeLoop(Generic[S]):
         projection: Projection[S] | None = None,
         policy: RetryPolicy | None = None,
         rng: random.Random | None = None,
-        note: EventCallback = ignore_event,
+        on_event: EventCallback = ignore_event,
     ) -> None:
         self.identity = identity
         self.policy = policy or RetryPolicy()
@@ -90,10 +90,10 @@ class SafeLoop(Generic[S]):
         self._projection: Projection[S] = MemoryProjection() if projection is None else projection
         self._domain = domain
         self._rng = rng or random.Random()  # noqa: S311  # jitter is not security-sensitive
-        self._note = note
+        self._on_event = on_event
         self._known_log = KnownLog()
         self._locks = AggregateLocks()
-        self._ours = OwnWrites(identity.client_id, identity.own, self.policy.life_ms)
+        self._own_writes = OwnWrites(identity.client_id, identity.own, self.policy.life_ms)
 
     async def execute(self, command: Command[S, R], /) -> CommandOutcome[R, S]:
         """Execute a command and return its outcome.
@@ -116,7 +116,7 @@ class SafeLoop(Generic[S]):
             policy=self.policy,
             known_log=self._known_log,
             locks=self._locks,
-            note=self._note,
+            on_event=self._on_event,
         )
         at = _ENTER
         try:
@@ -132,7 +132,7 @@ class SafeLoop(Generic[S]):
                     then = back_to if await self._back_off(call, back_to) else otherwise
                 if isinstance(then, End):
                     outcome = _end(call, then, at)
-                    self._note(
+                    self._on_event(
                         "loop.ended",
                         {"event_id": call.event_id, "at": at, "result": result, "end": outcome},
                     )
@@ -179,7 +179,7 @@ class SafeLoop(Generic[S]):
             self._log,
             self._projection,
             self._domain,
-            self._ours,
+            self._own_writes,
             now,
             now() + self.policy.deadline_s,
             self.policy.attempt_timeout_s,
@@ -201,7 +201,7 @@ class SafeLoop(Generic[S]):
         pause_s = max(self._rng.uniform(0, ceiling_s), call.retry_after_s)
         # Leave time for a final check before the deadline.
         pause_s = min(pause_s, left_s / 2)
-        self._note(
+        self._on_event(
             "loop.backed_off",
             {"event_id": call.event_id, "result": call.last_failure, "pause_s": pause_s},
         )

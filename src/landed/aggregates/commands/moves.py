@@ -194,8 +194,8 @@ def choose_final_state(last_failure: StepResult, *, is_outcome_unknown: bool) ->
     """Return the terminal state for a call that has no attempts or no time left (rule S18).
 
     Args:
-        obstacle: The result of the last failed read or write.
-        is_in_doubt: Whether an attempt, or a delayed duplicate of one, may still commit.
+        last_failure: The result of the last failed read or write.
+        is_outcome_unknown: Whether an attempt, or a delayed duplicate of one, may still commit.
     """
     if is_outcome_unknown:
         return End.UNRESOLVED

@@ -46,7 +46,7 @@ class Done(Generic[R]):
     """The value that ``respond`` returned for each target, in order."""
     versions: tuple[int, ...]
     """The version of each target that the result is based on."""
-    how: ResponseSource
+    source: ResponseSource
     attempts: int = 1
 
     @property

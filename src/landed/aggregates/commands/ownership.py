@@ -82,9 +82,9 @@ async def find_owner(
                 return OwnEvent(batch.version, fingerprint_in(batch.events, event_id, key, domain))
         return None
 
-    ours = await _first(read_page, Read(key, filters), match_batch)
-    if ours is not None:
-        return ours
+    own_event = await _first(read_page, Read(key, filters), match_batch)
+    if own_event is not None:
+        return own_event
     return ForeignEvent() if is_written else Unwritten()
 
 

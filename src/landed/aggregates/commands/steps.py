@@ -112,7 +112,7 @@ async def catch_up_all(call: Execution[S, R]) -> StepResult:
                 # There are no new events, and this view was already checked.
                 continue
             if isinstance(caught_up, CannotFold):
-                # Another part may still prove that the whole request landed (rule S24).
+                # Another part may still prove that the whole request committed (rule S24).
                 call.broken = caught_up
                 continue
             call.views = (*call.views[:index], caught_up, *call.views[index + 1 :])
@@ -250,7 +250,7 @@ async def record(call: Execution[S, R]) -> StepResult:
     try:
         await call.projection.record(steps)
     except StorageError as error:
-        call.note("loop.record_failed", {"event_id": call.event_id, "detail": str(error)})
+        call.on_event("loop.record_failed", {"event_id": call.event_id, "detail": str(error)})
     if versions != expected:
         call.broken = CannotFold(
             FaultKind.REGRESSED,
@@ -413,7 +413,7 @@ async def _find_owners(
                 domain=call.reader.domain,
             )
             if isinstance(owner, OwnEvent):
-                call.note(
+                call.on_event(
                     "loop.owner_checked",
                     {"event_id": call.event_id, "owner": StepResult.OWN_EVENT.value},
                 )
@@ -425,7 +425,7 @@ async def _find_owners(
     except LandedError as error:
         return read_failed(call, error)
     result = StepResult.OTHER_REQUEST if is_sibling else StepResult.UNWRITTEN
-    call.note("loop.owner_checked", {"event_id": call.event_id, "owner": result.value})
+    call.on_event("loop.owner_checked", {"event_id": call.event_id, "owner": result.value})
     return result
 
 
@@ -467,7 +467,9 @@ async def _raise_floors(call: Execution[S, R]) -> None:
             try:
                 await call.projection.raise_floor(key, taken.highest_seq)
             except StorageError as error:
-                call.note("loop.record_failed", {"event_id": call.event_id, "detail": str(error)})
+                call.on_event(
+                    "loop.record_failed", {"event_id": call.event_id, "detail": str(error)}
+                )
 
 
 def _check_shape(decision: Accept, targets: int) -> None:

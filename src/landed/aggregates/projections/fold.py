@@ -55,7 +55,7 @@ def fold_page(
     batches: Sequence[Batch],
     *,
     domain: Domain[S],
-    ours: OwnWrites,
+    own_writes: OwnWrites,
     event_id: EventId | None,
 ) -> Folded[S] | VersionGap:
     """Fold consecutive batches into a view, or return the version gap that prevents it.
@@ -64,7 +64,7 @@ def fold_page(
         view: The starting state.
         batches: The batches from ``view.version + 1`` onwards.
         domain: Applies the events.
-        ours: This service's client ids.
+        own_writes: This service's client ids.
         event_id: A request to search for, or None.
 
     Raises:
@@ -78,15 +78,17 @@ def fold_page(
         if batch.version != version + 1:
             return VersionGap(version + 1, batch.version)
         version = batch.version
-        life_ms = life_left_ms(batch_ms=batch.server_ms, newest_ms=newest_ms, life_ms=ours.life_ms)
-        is_own = batch.client_id in ours.all_ids
+        life_ms = life_left_ms(
+            batch_ms=batch.server_ms, newest_ms=newest_ms, life_ms=own_writes.life_ms
+        )
+        is_own = batch.client_id in own_writes.all_ids
         has_result = life_ms > 0 or (is_own and _has(batch, event_id))
         states: dict[EventId, S] = {}
         for event in batch.events:
             state = domain.fold(state, event, view.key)
             if has_result and event.event_id is not None:
                 states[event.event_id] = state
-        if batch.client_id == ours.client_id:
+        if batch.client_id == own_writes.client_id:
             client_seq = max(client_seq, *(event.client_seq for event in batch.events))
         for request_id, after in states.items():
             derived = fingerprint_in(batch.events, request_id, view.key, domain)

@@ -54,8 +54,8 @@ class _Aggregate(Generic[S]):
         """Store results, and sweep expired ones whenever their number has doubled."""
         for event_id, recorded, life_ms in entries:
             known = self.recorded_results.get(event_id.int)
-            kept = _tuple_new(ExpiringResult, (recorded, now_ms + life_ms))
-            self.recorded_results[event_id.int] = kept if known is None else merge(known, kept)
+            entry = _tuple_new(ExpiringResult, (recorded, now_ms + life_ms))
+            self.recorded_results[event_id.int] = entry if known is None else merge(known, entry)
         if len(self.recorded_results) >= self.sweep_at:
             self.recorded_results = {
                 i: k for i, k in self.recorded_results.items() if k.expires_at_ms > now_ms
@@ -140,9 +140,9 @@ class MemoryProjection(Generic[S]):
         if aggregate is None:
             return View(key, domain.initial(key), 0, 0, 0, 0, None)
         self._aggregates.move_to_end(key.packed)
-        kept = None if event_id is None else aggregate.recorded_results.get(event_id.int)
-        if kept is not None and kept.expires_at_ms <= self._clock.monotonic_ms():
-            kept = None
+        entry = None if event_id is None else aggregate.recorded_results.get(event_id.int)
+        if entry is not None and entry.expires_at_ms <= self._clock.monotonic_ms():
+            entry = None
         view = (
             key,
             aggregate.state if aggregate.version else domain.initial(key),
@@ -150,7 +150,7 @@ class MemoryProjection(Generic[S]):
             aggregate.client_seq,
             aggregate.client_seq_floor,
             aggregate.newest_ms,
-            None if kept is None else kept.recorded,
+            None if entry is None else entry.recorded,
         )
         return _tuple_new(View, view)
 

@@ -93,7 +93,7 @@ class TableProjection:
             exception rolls back the page and stops the run, so no change is skipped.
         name: The name of the cursor.
         page: The maximum number of changes per transaction.
-        note: Receives log events, such as ``tables.moved`` after each commit.
+        on_event: Receives log events, such as ``tables.moved`` after each commit.
     """
 
     def __init__(
@@ -104,14 +104,14 @@ class TableProjection:
         *,
         name: str,
         page: int = PAGE,
-        note: EventCallback = ignore_event,
+        on_event: EventCallback = ignore_event,
     ) -> None:
         self._log = log
         self._engine = engine
         self._apply = apply
         self._name = name
         self._page = page
-        self._note = note
+        self._on_event = on_event
         self._cursors = cursor_table(MetaData())
 
     def prepare(self) -> None:
@@ -136,7 +136,7 @@ class TableProjection:
             except IncompatibleStorageError:
                 raise
             except LandedError as e:
-                self._note("tables.failed", {"name": self._name, "error": str(e)})
+                self._on_event("tables.failed", {"name": self._name, "error": str(e)})
                 await asyncio.sleep(PAUSE_S)
 
     async def catch_up(self) -> None:
@@ -165,7 +165,7 @@ class TableProjection:
         if page.next_after != after:
             moved = await asyncio.to_thread(self._apply_page, page, after)
             if moved:
-                self._note("tables.moved", {"name": self._name, "position": page.next_after})
+                self._on_event("tables.moved", {"name": self._name, "position": page.next_after})
             return moved and page.is_at_end
         return page.is_at_end
 

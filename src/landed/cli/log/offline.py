@@ -76,7 +76,7 @@ def sync(
         async def send(device: AsyncQueue, opened: Any) -> Synced:
             return await device.sync(opened, timeout_s=timeout or None)
 
-        synced: Synced = _with_queue(store, log, send, note=note)
+        synced: Synced = _with_queue(store, log, send, on_event=note)
     lines = [f"{synced.landed} landed, {synced.left} left", *map(_blocked_line, synced.blocked)]
     if any(synced.recovered):
         lines.append(

@@ -88,7 +88,7 @@ class Sender:
         in_thread: InThread,
         policy: SendingPolicy,
         rng: Random,
-        note: EventCallback,
+        on_event: EventCallback,
         connected: asyncio.Event,
     ) -> None:
         self._store = store
@@ -96,7 +96,7 @@ class Sender:
         self._in_thread = in_thread
         self._policy = policy
         self._rng = rng
-        self._note = note
+        self._on_event = on_event
         self._connected = connected
         self._failures = 0
         self._singly: dict[int, int] = {}
@@ -165,7 +165,7 @@ class Sender:
         if upto >= self._singly.get(run.aggregate, upto + 1):
             del self._singly[run.aggregate]
         fields = {"key": str(run.key), "first": run.first, "last": upto, "events": count}
-        self._note("offline.landed", {**fields, "how": how})
+        self._on_event("offline.landed", {**fields, "how": how})
         return ConfirmedRun(run, upto)
 
     def _isolate_failing_event(self, run: Run, error: LandedError) -> str:
@@ -189,7 +189,7 @@ class Sender:
         await self._in_thread(lambda: self._store.block(run, code=code, reason=reason))
         self._singly.pop(run.aggregate, None)
         fields = {"key": str(run.key), "client_seq": run.first, "code": code, "reason": reason}
-        self._note("offline.blocked", fields)
+        self._on_event("offline.blocked", fields)
 
     # --- retries and recovery ---
 
@@ -200,7 +200,7 @@ class Sender:
         pause_s = self._policy.pause_s(self._failures, self._rng)
         if isinstance(error, BusyError):
             pause_s = max(pause_s, min(error.retry_after_s or 0.0, self._policy.backoff_max_s))
-        self._note("offline.held", {"reason": self.last_error, "pause_s": round(pause_s, 3)})
+        self._on_event("offline.held", {"reason": self.last_error, "pause_s": round(pause_s, 3)})
         try:
             async with asyncio.timeout(pause_s):
                 await self._connected.wait()
@@ -213,7 +213,7 @@ class Sender:
         """Repair an aggregate's queue after the file was restored or copied."""
         store, key = self._store, run.key
         fields = {"key": str(key), "sent": run.attempted_seq, "seen": found.highest_seq}
-        self._note("offline.regressed", fields)
+        self._on_event("offline.regressed", fields)
         await self._in_thread(lambda: store.record_rejection(run))
         pending = await self._in_thread(lambda: store.pending(key))
         entries = tuple([entry for _, entry in pending])
@@ -232,4 +232,4 @@ class Sender:
             before.stuck + recovered.stuck,
         )
         for old, new in recovered.renumbered:
-            self._note("offline.renumbered", {"old": old, "new": new})
+            self._on_event("offline.renumbered", {"old": old, "new": new})

@@ -74,7 +74,7 @@ class SimulatedReplica:
             domain=Accounts() if plan.subject is None else plan.subject.domain,
             policy=plan.policy,
             rng=rng,
-            note=note,
+            on_event=note,
         )
 
     def _projection(self, rng: Random) -> Projection[int]:

@@ -39,7 +39,7 @@ def every_success_is_in_the_log(history: History) -> Iterator[str]:
             elif answer.aggregate_version < landed[0].version:
                 yield f"{told}, which is older than the event at version {landed[0].version}"
             elif (
-                done.how is not ResponseSource.REBUILT
+                done.source is not ResponseSource.REBUILT
                 and answer.aggregate_version != landed[0].version
             ):
                 yield f"{told}, but the event is at version {landed[0].version}"
@@ -132,7 +132,7 @@ def _is_after(call: RecordedCall, earlier: RecordedCall) -> bool:
 
 
 def _is_excused(history: History, call: RecordedCall) -> bool:
-    if call.done is None or call.done.how is not ResponseSource.REBUILT or call.ended_at is None:
+    if call.done is None or call.done.source is not ResponseSource.REBUILT or call.ended_at is None:
         return False
     return call.ended_at > call.request.began_at + history.window_s
 

@@ -97,7 +97,7 @@ def _outcome_mark(outcome: object) -> str:
     if outcome is None:
         return "outcome: cut off"
     if isinstance(outcome, Done):
-        return f"outcome: done, {outcome.how.value}"
+        return f"outcome: done, {outcome.source.value}"
     return f"outcome: {type(outcome).__name__}"
 
 
@@ -105,7 +105,11 @@ def _of_calls(history: History) -> Iterator[str]:
     is_original_elsewhere = is_twice = False
     for call in history.calls:
         others = [other for other in history.calls_of(call.request.event_id) if other is not call]
-        if call.done is not None and call.done.how is ResponseSource.ORIGINAL and not call.writes:
+        if (
+            call.done is not None
+            and call.done.source is ResponseSource.ORIGINAL
+            and not call.writes
+        ):
             is_original_elsewhere |= all(
                 other.replica != call.replica for other in others if other.writes
             )

@@ -121,7 +121,7 @@ def the_file_holds_what_was_told(history: History) -> Iterator[str]:
             )
     for call in history.calls:
         done = call.done
-        if done is None or done.how is ResponseSource.REBUILT:
+        if done is None or done.source is ResponseSource.REBUILT:
             continue
         for key, version in zip(call.request.targets, done.versions, strict=True):
             if all(row.version != version for row in filed.get(key.packed, [])):

@@ -19,7 +19,7 @@ def every_success_is_at_its_version(history: History) -> Iterator[str]:
             told = f"call {call.number} told version {version} of {history.names[key]}"
             if not landed:
                 yield f"{told}, but no event of request {call.request.number} is in the log"
-            elif done.how is not ResponseSource.REBUILT and version != landed[0]:
+            elif done.source is not ResponseSource.REBUILT and version != landed[0]:
                 yield f"{told}, but the event is at version {landed[0]}"
 
 

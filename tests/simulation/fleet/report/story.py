@@ -163,13 +163,13 @@ def _outcome(outcome: object) -> str:
             return "cut off"
         case Done() if not all(isinstance(one, AccountAnswer) for one in outcome.results):
             answers = ", ".join(str(one) for one in outcome.results)
-            return f"Done, {outcome.how.value}: {answers}"
+            return f"Done, {outcome.source.value}: {answers}"
         case Done():
             results = ", ".join(
                 f"{answer.balance_cents} at version {answer.aggregate_version}"
                 for answer in outcome.results
             )
-            return f"Done, {outcome.how.value}: {results}"
+            return f"Done, {outcome.source.value}: {results}"
         case CommandRejected():
             return f"CommandRejected, {outcome.reason.code}, on {outcome.states}"
         case _:

@@ -48,7 +48,7 @@ def _batch(
 def _fold(
     batches: list[Batch], view: View[int] = FRESH, event_id: EventId | None = None
 ) -> Folded[int]:
-    folded = fold_page(view, batches, domain=Accounts(), ours=OURS, event_id=event_id)
+    folded = fold_page(view, batches, domain=Accounts(), own_writes=OURS, event_id=event_id)
     assert isinstance(folded, Folded)
     return folded
 
@@ -107,7 +107,7 @@ def test_a_requested_event_id_is_found_regardless_of_its_age() -> None:
 def test_a_version_gap_is_reported_and_stops_the_fold(versions: list[int]) -> None:
     batches = [_batch(version) for version in versions]
     assert isinstance(
-        fold_page(FRESH, batches, domain=Accounts(), ours=OURS, event_id=None), VersionGap
+        fold_page(FRESH, batches, domain=Accounts(), own_writes=OURS, event_id=None), VersionGap
     )
 
 

@@ -166,7 +166,7 @@ async def test_a_database_that_comes_back_is_gone_on_with(engine: Engine) -> Non
     facts: list[str] = []
     async with a_log() as log:
         tables = TableProjection(
-            log, engine, take, name="t", note=lambda name, _: facts.append(name)
+            log, engine, take, name="t", on_event=lambda name, _: facts.append(name)
         )
         tables.prepare()
         await write(log, "a")

@@ -72,7 +72,7 @@ class PostgresProjection(Generic[S]):
         client_id: The service's client id. Data folded under another id is not used.
         state_type: The type of the states. msgspec must encode and decode it without loss.
         config: Settings that all replicas must agree on. The first replica stores them.
-        is_config_accepted: Whether to overwrite a stored ``config`` that differs.
+        overwrite_config: Whether to overwrite a stored ``config`` that differs.
         size: The maximum number of connections in this process.
         timeout_s: Timeout for each operation.
 
@@ -91,7 +91,7 @@ class PostgresProjection(Generic[S]):
         overwrite_config: bool = False,
         size: int = SIZE,
         timeout_s: float = TIMEOUT_S,
-        note: EventCallback = ignore_event,
+        on_event: EventCallback = ignore_event,
         connections: Connections | None = None,
     ) -> None:
         self._connections = connections or connect(url, size=size)
@@ -104,7 +104,7 @@ class PostgresProjection(Generic[S]):
         self._config = dict(config or {})
         self._is_config_accepted = overwrite_config
         self._timeout_s = timeout_s
-        self._note = note
+        self._on_event = on_event
         self._log: tuple[UUID, int] | None = None
         self._fold: int | None = None
 
@@ -223,7 +223,7 @@ class PostgresProjection(Generic[S]):
                     phase=TransactionPhase.COMMITTING,
                 )
             except StorageError as e:
-                self._note("projection.not_swept", {"error": str(e)})
+                self._on_event("projection.not_swept", {"error": str(e)})
 
     async def _find_fold(self) -> None:
         """Look up the fold for the current log.
@@ -269,12 +269,21 @@ class PostgresProjection(Generic[S]):
         }
 
     def _view(self, key: AggregateKey, row: StateRow, domain: Domain[S]) -> View[S]:
-        version, client_seq, floor, newest_ms, state, at, is_exact, fingerprint, writer, answer = (
-            row
-        )
+        (
+            version,
+            client_seq,
+            floor,
+            newest_ms,
+            state,
+            at,
+            is_exact,
+            fingerprint,
+            writer,
+            result_state,
+        ) = row
         recorded = None
         if at is not None:
-            recorded = RecordedResult(self._state(answer), at, fingerprint, is_exact, writer)
+            recorded = RecordedResult(self._state(result_state), at, fingerprint, is_exact, writer)
         return View(
             key,
             self._state(state) if version else domain.initial(key),
@@ -327,7 +336,7 @@ class PostgresProjection(Generic[S]):
             "INSERT INTO landed.landed_projections (name, config) VALUES (%s, %s) ON CONFLICT DO NOTHING",
             (self._name, Jsonb(self._config)),
         )
-        if self._is_config_accepted:
+        if self._overwrite_config:
             connection.execute(
                 "UPDATE landed.landed_projections SET config = %s WHERE name = %s",
                 (Jsonb(self._config), self._name),
