@@ -102,7 +102,7 @@ class PostgresProjection(Generic[S]):
         self._state_type = state_type
         self._state_digest = _digest_type(state_type)
         self._config = dict(config or {})
-        self._is_config_accepted = overwrite_config
+        self._overwrite_config = overwrite_config
         self._timeout_s = timeout_s
         self._on_event = on_event
         self._log: tuple[UUID, int] | None = None
