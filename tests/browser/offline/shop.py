@@ -146,4 +146,4 @@ async def delete(name: str) -> None:
 
 
 async def ask(work: Callable[[Any], Any]) -> Any:
-    return await landed._aggregates().ask(work)
+    return await landed._aggregates().run_on_log(work)
