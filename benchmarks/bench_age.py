@@ -23,7 +23,7 @@ from benchmarks.workload import Aggregates, calm_collector
 
 from landed.log.limits import Limits
 from landed.log.rules import Write
-from landed.log.storage.ask import ask, ask_all
+from landed.log.storage.ask import submit_all, submit_request
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.sqlite import open_sqlite
 from landed.shared.clock import SystemClock
@@ -128,11 +128,11 @@ async def _write_all(
     for at in order:
         group.append(aggregates.write(at))
         if len(group) == 4096:
-            sent = ask_all(writer, group)
+            sent = submit_all(writer, group)
             if pending is not None:
                 check(await pending)
             pending, group = sent, []
-    for rest in (pending, ask_all(writer, group)):
+    for rest in (pending, submit_all(writer, group)):
         if rest is not None:
             check(await rest)
 
@@ -200,7 +200,7 @@ async def _round(young: Aged, old: Aged, times: Times) -> None:
 
 async def _timed(writer: GroupCommitWriter, write: Write) -> float:
     began = time.perf_counter()
-    answer = await ask(writer, write)
+    answer = await submit_request(writer, write)
     took = time.perf_counter() - began
     check([answer])
     return took

@@ -24,12 +24,12 @@ from benchmarks.workload import Aggregates, NewAggregates, calm_collector
 
 from landed.log.limits import Limits
 from landed.log.rules import Appended, LogResponse
-from landed.log.storage.ask import ask, ask_all
+from landed.log.storage.ask import submit_all, submit_request
 from landed.log.storage.group_commit.timing import CommitTiming
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.sqlite import SqliteStore, open_sqlite
 from landed.log.storage.sqlite.file import WAL_PAGES
-from landed.log.storage.sqlite.format.packs import Opened, newest_packs, whole_packs
+from landed.log.storage.sqlite.format.packs import DecodedPack, newest_packs, whole_packs
 from landed.log.storage.sqlite.format.schema import PAGE_BYTES
 from landed.shared.clock import SystemClock
 
@@ -239,7 +239,7 @@ async def _warm(path: Path, aggregates: Aggregates, limits: Limits) -> GroupComm
     writer = await open_sqlite(path, limits=limits, clock=SystemClock())
     for at in range(0, len(aggregates.keys), 4096):
         ends = range(at, min(at + 4096, len(aggregates.keys)))
-        check(await ask_all(writer, [aggregates.write(one) for one in ends]))
+        check(await submit_all(writer, [aggregates.write(one) for one in ends]))
     return writer
 
 
@@ -277,7 +277,7 @@ class Engine:
         batches = [self._aggregates.some(shape.in_flight) for _ in range(shape.commits)]
         stretch = Stretch()
         for batch in batches:
-            check(await ask_all(self.writer, batch))
+            check(await submit_all(self.writer, batch))
         return stretch.rate(shape.in_flight * shape.commits, self.cpu_us)
 
     async def lone_rate(self, writes: int) -> float:
@@ -286,7 +286,7 @@ class Engine:
         times, stretch = [], Stretch()
         for write in lone:
             began = time.perf_counter()
-            answer = await ask(self.writer, write)
+            answer = await submit_request(self.writer, write)
             times.append(time.perf_counter() - began)
             check([answer])
         stretch.rate(writes, self.cpu_us)
@@ -299,7 +299,7 @@ class Engine:
         stretch = Stretch()
         pending: list[asyncio.Future[list[LogResponse]]] = []
         for batch in batches:
-            pending.append(ask_all(self.writer, batch))
+            pending.append(submit_all(self.writer, batch))
             if len(pending) == 3:
                 check(await pending.pop(0))
         for rest in pending:
@@ -312,7 +312,7 @@ class Engine:
         shared = self._path.with_name(self._path.name + "-shm")
         for write in self._aggregates.some(32):
             before = _frames(shared)
-            check([await ask(self.writer, write)])
+            check([await submit_request(self.writer, write)])
             sizes.append(_frames(shared) - before)
         return int(statistics.median(sizes)) * FRAME_BYTES
 
@@ -327,7 +327,9 @@ def newest_rows(path: Path) -> list[tuple[Any, ...]]:
     connection = sqlite3.connect(path)
     try:
         first = next(newest_packs(connection)).first - 4096
-        found = [one for row in whole_packs(connection, first) for one in Opened(row).after(first)]
+        found = [
+            one for row in whole_packs(connection, first) for one in DecodedPack(row).after(first)
+        ]
         return [(*entry[1:], body) for entry, body in found]
     finally:
         connection.close()

@@ -20,7 +20,7 @@ from benchmarks.workload import Aggregates, calm_collector
 
 from landed.log.limits import Limits
 from landed.log.rules import LogResponse
-from landed.log.storage.ask import ask_all
+from landed.log.storage.ask import submit_all
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.sqlite import open_sqlite
 from landed.shared.clock import SystemClock
@@ -142,7 +142,7 @@ class Growing:
         began = time.perf_counter()
         pending: list[asyncio.Future[list[LogResponse]]] = []
         for group in groups:
-            pending.append(ask_all(self.writer, group))
+            pending.append(submit_all(self.writer, group))
             if len(pending) == 3:
                 check(await pending.pop(0))
         for rest in pending:

@@ -26,10 +26,10 @@ from benchmarks.workload import CLIENT, PAYLOAD, Aggregates, calm_collector
 from landed import connect
 from landed.log.limits import Limits
 from landed.log.rules import ANY, Event, Write
-from landed.log.storage.ask import ask_all
+from landed.log.storage.ask import submit_all
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import Engine
-from landed.log.storage.jetstream import fitted
+from landed.log.storage.jetstream import fit_limits
 from landed.log.storage.jetstream.address import StreamAddress, parse_address
 from landed.log.storage.jetstream.making import make_snapshot
 from landed.log.storage.jetstream.snapshots import Snapshots
@@ -100,7 +100,7 @@ def _address(servers: NatsServers, name: str, file: Path) -> StreamAddress:
 
 
 async def _on_jetstream(servers: NatsServers, address: StreamAddress) -> GroupCommitWriter:
-    limits = fitted(Limits(), servers.connection.payload_max)
+    limits = fit_limits(Limits(), servers.connection.payload_max)
     store = JetStreamStore(servers.connection, address, limits=limits)
     writer = GroupCommitWriter(store, limits=limits, clock=SystemClock())
     await writer.open()
@@ -122,7 +122,7 @@ class Side:
 
     def _send(self, writes: list[Write]) -> None:
         async def sent() -> None:
-            check(await ask_all(self.engine, writes))
+            check(await submit_all(self.engine, writes))
 
         self._runner.run(sent())
 

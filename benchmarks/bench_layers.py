@@ -31,9 +31,9 @@ from landed.log.rules import Appended, LogResponse, Request, Write
 from landed.log.rules.writes import PlainWrite
 from landed.log.server.pipeline import RequestPipeline
 from landed.log.server.shared import Shared
-from landed.log.storage.ask import ask_all
+from landed.log.storage.ask import submit_all
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.log.storage.interface import LogIdentity, OnAnswer, Staged
+from landed.log.storage.interface import LogIdentity, ResponseCallback, Staged
 from landed.log.storage.sqlite import SqliteStore
 from landed.log.storage.sqlite.append import Transaction
 from landed.shared.clock import SystemClock
@@ -126,7 +126,7 @@ class Agreeing:
     is_stopped = False
     _landed = Appended((7,))
 
-    def submit(self, _request: Request | PlainWrite, done: OnAnswer, /) -> None:
+    def submit(self, _request: Request | PlainWrite, done: ResponseCallback, /) -> None:
         done(self._landed)
 
     submit_plain = submit
@@ -140,7 +140,7 @@ async def _opened(plan: Plan, count: int) -> Way:
     way = Way(writer, kept, Aggregates(count))
     for at in range(0, count, GROUP):
         ends = range(at, min(at + GROUP, count))
-        _check(await ask_all(writer, [way.aggregates.write(one) for one in ends]))
+        _check(await submit_all(writer, [way.aggregates.write(one) for one in ends]))
         store.commit(kept.groups.popleft())
     return way
 
@@ -214,7 +214,7 @@ class Way:
 
     async def _engine(self, writes: list[Write]) -> dict[str, float]:
         began = time.thread_time()
-        answers = await ask_all(self.writer, writes)
+        answers = await submit_all(self.writer, writes)
         writer = (time.thread_time() - began) / GROUP * 1e6
         _check(answers)
         return {"writer": writer} | self._store(self._kept.groups.popleft())

@@ -34,7 +34,7 @@ from benchmarks.workload import PAYLOAD, Aggregates, calm_collector
 
 from landed import connect
 from landed.log.limits import Limits
-from landed.log.storage.ask import ask_all
+from landed.log.storage.ask import submit_all
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.sqlite import open_sqlite
 from landed.shared.clock import SystemClock
@@ -146,7 +146,7 @@ def _beside_eventsourcing(plan: Plan, report: Report) -> None:
 
 async def _warm(path: Path, aggregates: Aggregates) -> GroupCommitWriter:
     queue = await open_sqlite(path, limits=Limits(), clock=SystemClock())
-    check(await ask_all(queue, [aggregates.write(at) for at in range(len(aggregates.keys))]))
+    check(await submit_all(queue, [aggregates.write(at) for at in range(len(aggregates.keys))]))
     return queue
 
 
@@ -155,7 +155,7 @@ async def waves_rate(engine: Any, aggregates: Aggregates, in_flight: int, waves:
     batches = [aggregates.some(in_flight) for _ in range(max(2, waves))]
     began = time.perf_counter()
     for batch in batches:
-        check(await ask_all(engine, batch))
+        check(await submit_all(engine, batch))
     return in_flight * len(batches) / (time.perf_counter() - began)
 
 

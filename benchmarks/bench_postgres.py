@@ -34,15 +34,21 @@ from benchmarks.workload import CLIENT, PAYLOAD, Aggregates, calm_collector
 from landed.log.limits import Limits
 from landed.log.protocol.codec import encode_events
 from landed.log.rules import Event, Head, Lifecycle, Write
-from landed.log.storage.ask import ask, ask_all
-from landed.log.storage.copy import RECORDS, CopiedEntry, CopiedSequence, Frozen, HeadOf
+from landed.log.storage.ask import submit_all, submit_request
+from landed.log.storage.copy import (
+    RECORDS,
+    CopiedEntry,
+    CopiedHead,
+    CopiedSequence,
+    ShardingSettings,
+)
 from landed.log.storage.interface import LogIdentity
 from landed.log.storage.postgres import OPTIONS, PostgresEngine, open_postgres
 from landed.log.storage.postgres.copy import TablesTarget
 from landed.log.storage.postgres.schema import PART, STEPS
 from landed.shared.clock import SystemClock
 from landed.shared.ids import ClientId
-from landed.shared.postgres.checks import look, open_connection
+from landed.shared.postgres.checks import open_connection, query_settings
 from landed.shared.postgres.dsn import Dsn, parse_dsn
 from landed.shared.postgres.migrate import migrate
 from tests.support import postgres
@@ -95,7 +101,7 @@ def run(plan: Plan, report: Report) -> None:
 def durability_of(dsn: Dsn) -> str:
     """The settings that say what a commit is worth."""
     with open_connection(dsn) as connection:
-        server = look(connection)
+        server = query_settings(connection)
     return (
         f"PostgreSQL {server.version}, fsync={server.fsync}, "
         f"synchronous_commit={server.synchronous_commit}, "
@@ -132,7 +138,7 @@ class Ours:
         self._aggregates = aggregates
 
     async def _sent(self, writes: list[Write]) -> Any:
-        return await ask_all(self._engine, writes)
+        return await submit_all(self._engine, writes)
 
     def waves(self, shape: Shape) -> Waves:
         return self._runner.run(self._waves(shape))
@@ -145,9 +151,9 @@ class Ours:
             sent = time.perf_counter()
             # A lone write goes the way of a lone write.
             answers = (
-                [await ask(self._engine, batch[0])]
+                [await submit_request(self._engine, batch[0])]
                 if len(batch) == 1
-                else await ask_all(self._engine, batch)
+                else await submit_all(self._engine, batch)
             )
             waits.append(time.perf_counter() - sent)
             check(answers)
@@ -511,7 +517,7 @@ def _aged(dsn: Dsn, events: int) -> Aggregates:
     client = ClientId(CLIENT)
     target = TablesTarget(dsn)
     try:
-        target.begin(LogIdentity(uuid4(), 0), Frozen(1, Limits().routing_rule))
+        target.begin(LogIdentity(uuid4(), 0), ShardingSettings(1, Limits().routing_rule))
         for first in range(0, events, RECORDS):
             target.add_entries(
                 [_entry(at, count) for at in range(first, min(first + RECORDS, events))]
@@ -519,7 +525,9 @@ def _aged(dsn: Dsn, events: int) -> Aggregates:
         head = Head(Lifecycle.LIVE, 1, HISTORY, HISTORY, 1, False, False, 1, client, None)
         for first in range(0, count, RECORDS):
             some = range(first, min(first + RECORDS, count))
-            target.add_heads([HeadOf(at + 1, aggregates.keys[at].packed, head, 0) for at in some])
+            target.add_heads(
+                [CopiedHead(at + 1, aggregates.keys[at].packed, head, 0) for at in some]
+            )
             target.add_sequences([CopiedSequence(at + 1, client.bytes, HISTORY) for at in some])
         target.publish()
     finally:

@@ -27,7 +27,7 @@ from landed.log.rules import (
     Trim,
     Write,
 )
-from landed.log.storage.ask import ask
+from landed.log.storage.ask import submit_request
 from landed.log.storage.postgres import open_postgres
 from landed.log.storage.sqlite import open_sqlite
 from landed.shared.clock import SystemClock
@@ -76,11 +76,11 @@ def tell(*words: object) -> None:
 async def settle(engine: ControlledEngine, writer: int, acknowledged: int, attempted: int) -> int:
     """After a restart: the last acknowledged is taken, and the first that is not taken lands."""
     if acknowledged:
-        answer = await ask(engine, write(writer, acknowledged))
+        answer = await submit_request(engine, write(writer, acknowledged))
         assert isinstance(answer, SequenceTaken), answer
     for seq in range(acknowledged + 1, attempted + 2):
         tell("try", writer, seq)
-        answer = await ask(engine, write(writer, seq))
+        answer = await submit_request(engine, write(writer, seq))
         assert isinstance(answer, Appended | SequenceTaken), answer
         tell("ack", writer, seq)
         if isinstance(answer, Appended):
@@ -94,7 +94,7 @@ async def run_writer(
     seq = await settle(engine, writer, acknowledged, attempted)
 
     async def one(seq: int) -> None:
-        answer = await ask(engine, write(writer, seq))
+        answer = await submit_request(engine, write(writer, seq))
         assert isinstance(answer, Appended), answer
         tell("ack", writer, seq)
 
@@ -112,7 +112,7 @@ async def run_life(engine: ControlledEngine, number: int, seed: int) -> None:
     one, mine = key(3, number), ClientId(UUID(int=7))
 
     async def do(change: Mutation) -> Appended | Rejection | object:
-        return await ask(engine, change)
+        return await submit_request(engine, change)
 
     while True:
         for _ in range(generator.randrange(1, 6)):

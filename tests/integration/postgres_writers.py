@@ -15,7 +15,7 @@ from uuid import UUID
 
 from landed.log.limits import Limits
 from landed.log.rules import Appended, Event, LogResponse, Part, Write
-from landed.log.storage.ask import ask_all
+from landed.log.storage.ask import submit_all
 from landed.log.storage.postgres import open_postgres
 from landed.shared.clock import SystemClock
 from landed.shared.ids import AggregateKey, ClientId
@@ -49,7 +49,7 @@ async def main(url: str) -> None:
     engine = await open_postgres(dsn(url), limits=limits, clock=SystemClock())
     print("ready", flush=True)
     while line := await asyncio.to_thread(sys.stdin.readline):
-        answers = await ask_all(engine, [write_of(job) for job in json.loads(line)])
+        answers = await submit_all(engine, [write_of(job) for job in json.loads(line)])
         print(json.dumps([told(answer) for answer in answers]), flush=True)
     await engine.close()
 

@@ -22,7 +22,7 @@ from landed.log.limits import Limits
 from landed.log.rules import Busy, Details, GetDetails, SequenceTaken, Write
 from landed.log.storage.postgres.copy import TablesSource
 from landed.log.storage.sqlite.file import read_meta
-from landed.log.storage.sqlite.format.packs import Opened, whole_packs
+from landed.log.storage.sqlite.format.packs import DecodedPack, whole_packs
 from landed.log.storage.sqlite.format.schema import HEADS_UNTIL
 from landed.log.storage.sqlite.tools.copy import FileTarget
 from landed.log.storage.sqlite.tools.verify import verify
@@ -102,11 +102,13 @@ async def told(trial: EngineUnderTest) -> dict[str, Any]:
         if isinstance(details, Details) and not details.is_deleted:
             found[f"batches {each}"] = await trial.batches(each, details.first_version)
         for client in CLIENTS:
-            found[f"highest sequence {each} {client}"] = await sequence_of(trial, each, client)
+            found[f"highest sequence {each} {client}"] = await decode_sequence(trial, each, client)
     return found
 
 
-async def sequence_of(trial: EngineUnderTest, each: AggregateKey, client: ClientId) -> int | None:
+async def decode_sequence(
+    trial: EngineUnderTest, each: AggregateKey, client: ClientId
+) -> int | None:
     """What a write that repeats the first sequence is told; changes nothing."""
     impossible = part(key(999), 1, at=2**40)
     answer = await trial.ask(Write(client, (part(each, 1), impossible)))
@@ -171,7 +173,7 @@ def test_a_copy_tells_what_its_original_tells_and_goes_on_from_there(kinds, new_
         await trial.reclaim()
         await trial.restart()
         assert await trial.versions(LONG, 100) == list(range(100, 132))
-        assert await sequence_of(trial, LONG, B) == 500
+        assert await decode_sequence(trial, LONG, B) == 500
         await trial.close()
 
     asyncio.run(go_on())
@@ -193,7 +195,7 @@ def test_a_copy_that_is_killed_goes_on_and_is_no_log_before(kinds, new_log, caps
         if kinds[1] == "sqlite":
             assert not path_of(target).exists()
         else:
-            with pytest.raises(Exception, match="unfinished copy of log"):
+            with pytest.raises(Exception, match="incomplete copy of log"):
                 asyncio.run(opened(target))
             with look_into(target) as connection:
                 row = connection.execute(
@@ -218,7 +220,7 @@ def test_a_copy_that_is_cut_off_at_its_very_end_is_whole(new_log, capsys, monkey
 
     for kind, where, name in (
         ("sqlite", Path, "rename"),
-        ("postgres", landed.log.storage.postgres.copy, "settle_place"),
+        ("postgres", landed.log.storage.postgres.copy, "sync_identity"),
     ):
         target = new_log(kind)
         with monkeypatch.context() as cutting:
@@ -229,7 +231,7 @@ def test_a_copy_that_is_cut_off_at_its_very_end_is_whole(new_log, capsys, monkey
             assert json.loads(out)["identity"]["restore_epoch"] == 1
         else:
             assert code == 2
-            assert "there is a log in" in err
+            assert "already contains a log" in err
         assert asyncio.run(look(target)) == before
 
 
@@ -251,7 +253,7 @@ def test_what_dies_in_the_source_between_two_attempts_is_dead_in_the_copy(new_lo
     kept = asyncio.run(look(target))
     assert kept == asyncio.run(look(source))
     with raw(path_of(target)) as file:
-        packs = [Opened(row) for row in whole_packs(file, 0)]
+        packs = [DecodedPack(row) for row in whole_packs(file, 0)]
     assert sum(len(list(pack.entries())) for pack in packs) == len(kept["feed"])
 
 
@@ -275,7 +277,7 @@ def test_a_difference_is_told_with_its_place_and_no_log_is_made(new_log, capsys,
     )
     code, out, _ = copy(capsys, source, target)
     assert code == 1
-    assert "the entry at position 50 is another one in the copy" in out
+    assert "the entry at position 50 differs in the copy" in out
     assert "the entry at position 60 is missing in the copy" in out
     assert f"a highest sequence of aggregate number {len(KEYS)} is missing in the copy" in out
     assert not path_of(target).exists()
@@ -290,15 +292,15 @@ def test_nothing_is_copied_over_a_log_or_into_the_copy_of_another(new_log, capsy
     for target in (two, there):
         code, _, err = copy(capsys, one, target)
         assert code == 2
-        assert "nothing is copied over a log" in err
+        assert "a copy never overwrites a log" in err
     arguments = [sys.executable, "-m", "tests.integration.copy_child", "3", one, here]
     assert forked.run(arguments, timeout=60).returncode == -signal.SIGKILL
     code, _, err = copy(capsys, two, here)
     assert code == 2
-    assert "the unfinished copy of another log" in err
+    assert "an incomplete copy of another log" in err
     code, _, err = copy(capsys, here, new_log("sqlite"))
     assert code == 2
-    assert "only the unfinished copy" in err
+    assert "only an incomplete copy" in err
 
 
 def test_a_file_in_use_is_not_copied_and_a_database_s_writers_are_told_busy(

@@ -16,7 +16,7 @@ import pytest
 
 from landed.log.limits import Limits
 from landed.log.rules import Appended, SequenceInFlight, SequenceTaken, Write
-from landed.log.storage.ask import ask, ask_all
+from landed.log.storage.ask import submit_all, submit_request
 from landed.log.storage.sqlite import open_sqlite
 from landed.log.storage.sqlite.tools.verify import verify
 from landed.shared.clock import SystemClock
@@ -150,10 +150,10 @@ async def test_every_client_is_still_refused_its_sequences_after_a_kill(tmp_path
         again: list[Write] = []
         for writer in writers:
             again += [child.write(writer, known.acknowledged[writer]), child.write(writer, 1)]
-        for answer in await ask_all(log, again):
+        for answer in await submit_all(log, again):
             assert isinstance(answer, SequenceTaken | SequenceInFlight), answer
         newcomer = child.write(0, 1)._replace(client_id=child.client(99))
-        assert isinstance(await ask(log, newcomer), Appended)
+        assert isinstance(await submit_request(log, newcomer), Appended)
     finally:
         await log.close()
     after = Counter((event.key, event.client) for event in audit(path).events)

@@ -33,7 +33,7 @@ from landed.log.rules import (
     VersionConflict,
     Write,
 )
-from landed.log.storage.ask import ask, ask_all
+from landed.log.storage.ask import submit_all, submit_request
 from landed.log.storage.postgres import PostgresEngine, open_postgres, sessions
 from landed.log.storage.postgres.pipeline import BoundStatement, StatementPipeline
 from landed.shared.clock import SystemClock
@@ -165,7 +165,7 @@ def failing_with(state: str, *, at_commit: bool = False, then: str = "") -> str:
     [
         ({"database": "nowhere"}, 'database "nowhere" does not exist'),
         ({"user": "nobody"}, 'role "nobody" does not exist'),
-        ({"port": "1"}, "no connection was to be had"),
+        ({"port": "1"}, "could not connect"),
     ],
 )
 async def test_where_no_log_can_be_the_reason_is_one_line(
@@ -209,7 +209,9 @@ async def test_a_wrong_password_is_told_and_never_shown(
 async def test_a_role_without_rights_is_told_which_is_missing(postgres_place: LogDatabase) -> None:
     with (
         role(postgres_place, "guest", "DROP SCHEMA landed") as url,
-        pytest.raises(StorageError, match="the role lacks a right: permission denied for database"),
+        pytest.raises(
+            StorageError, match="the role lacks a privilege: permission denied for database"
+        ),
     ):
         await landed.connect(url)
 
@@ -217,27 +219,29 @@ async def test_a_role_without_rights_is_told_which_is_missing(postgres_place: Lo
 async def test_a_role_that_may_only_read_cannot_write(postgres_place: LogDatabase) -> None:
     url = postgres_place.new_log()
     async with opened(url) as engine:
-        await ask(engine, write(key(), 1))
+        await submit_request(engine, write(key(), 1))
     allowed = ["GRANT USAGE ON SCHEMA landed TO reader"]
     allowed.append("GRANT SELECT ON ALL TABLES IN SCHEMA landed TO reader")
     with role(postgres_place, "reader", *allowed, log=url) as limited:
         async with opened(limited) as engine:
-            assert expect(Details, await ask(engine, GetDetails(key()))).version == 1
-            refused = expect(NotLoaded, await ask(engine, write(key(), 2)))
-            assert "lacks a right" in refused.detail
+            assert expect(Details, await submit_request(engine, GetDetails(key()))).version == 1
+            refused = expect(NotLoaded, await submit_request(engine, write(key(), 2)))
+            assert "lacks a privilege" in refused.detail
             assert "SELECT, INSERT, UPDATE, DELETE on its tables" in refused.detail
     async with opened(url) as engine:
-        assert await ask(engine, write(key(), 2)) == Appended((2,))
+        assert await submit_request(engine, write(key(), 2)) == Appended((2,))
 
 
 async def test_an_old_server_is_refused(
     postgres_place: LogDatabase, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def look(connection: psycopg.Connection[Any]) -> checks.ServerSettings:
-        return checks.look(connection)._replace(version=13)
+    def query_settings(connection: psycopg.Connection[Any]) -> checks.ServerSettings:
+        return checks.query_settings(connection)._replace(version=13)
 
-    monkeypatch.setattr(sessions, "look", look)
-    with pytest.raises(ConfigurationError, match="PostgreSQL 13 is too old: 14 or newer"):
+    monkeypatch.setattr(sessions, "query_settings", query_settings)
+    with pytest.raises(
+        ConfigurationError, match=r"PostgreSQL 13 is too old\. Use version 14 or newer"
+    ):
         await landed.connect(postgres_place.new_log())
 
 
@@ -245,7 +249,7 @@ async def test_a_read_only_server_is_refused(postgres_place: LogDatabase) -> Non
     setting = "ALTER ROLE readonly SET default_transaction_read_only = on"
     with (
         role(postgres_place, "readonly", setting) as url,
-        pytest.raises(ConfigurationError, match="takes no writes"),
+        pytest.raises(ConfigurationError, match="is read-only"),
     ):
         await landed.connect(url)
 
@@ -254,7 +258,7 @@ async def test_a_newer_schema_is_refused(postgres_place: LogDatabase) -> None:
     url = postgres_place.new_log()
     async with opened(url):
         ask_server(url, "INSERT INTO landed.landed_schema (part, number) VALUES ('log', 99)")
-    with pytest.raises(IncompatibleStorageError, match="schema 99, written by a newer version"):
+    with pytest.raises(IncompatibleStorageError, match="schema 99, from a newer version"):
         await landed.connect(url)
 
 
@@ -266,14 +270,16 @@ async def test_a_server_that_may_lose_acknowledged_writes_is_refused_unless_told
 ) -> None:
     url = postgres_place.new_log()
     with server_setting(postgres_place, "fsync", "off"):
-        with pytest.raises(ConfigurationError, match=r"fsync=off\): change that, or say --accept"):
+        with pytest.raises(
+            ConfigurationError, match=r"fsync=off\)\. Change these settings, or pass --accept"
+        ):
             await landed.connect(url)
         facts: list[Any] = []
         log = await landed.connect(
             url, accept_data_loss="true", on_event=lambda name, fields: facts.append((name, fields))
         )
         await log.close()
-        assert "next to nothing" in dict(facts)["engine.opened"]["acknowledged"]
+        assert "no durability" in dict(facts)["engine.opened"]["acknowledged"]
 
 
 async def test_every_commit_is_as_strong_as_the_disk_whatever_the_role_s_setting(
@@ -289,7 +295,7 @@ async def test_every_commit_is_as_strong_as_the_disk_whatever_the_role_s_setting
                 ask_server(url, failing_with("", then=told))
                 errors: list[str] = []
                 engine._on_event = lambda _, fields, to=errors: to.append(fields["error"])  # type: ignore[assignment,misc]
-                expect(NotLoaded, await ask(engine, write(key(), 1)))
+                expect(NotLoaded, await submit_request(engine, write(key(), 1)))
                 assert errors[0].endswith(f"it is {chosen}")
     with role(postgres_place, "lossy", "ALTER ROLE lossy SET synchronous_commit = off") as url:
         with pytest.raises(ConfigurationError, match="synchronous_commit=off"):
@@ -299,11 +305,11 @@ async def test_every_commit_is_as_strong_as_the_disk_whatever_the_role_s_setting
 
 def test_one_sentence_says_what_an_acknowledgement_means() -> None:
     alone = checks.ServerSettings(16, False, "on", "on", "on", "")
-    assert "not the loss of its disk" in sessions.classify_status(alone)
+    assert "not a disk failure" in sessions.describe_durability(alone)
     paired = alone._replace(standby_names="ANY 1 (a, b)")
-    assert "survives the loss of the primary" in sessions.classify_status(paired)
+    assert "survives the loss of the primary" in sessions.describe_durability(paired)
     lossy = paired._replace(fsync="off")
-    assert "a crash of the server may take acknowledged writes" in sessions.classify_status(lossy)
+    assert "a server crash can lose acknowledged writes" in sessions.describe_durability(lossy)
 
 
 async def test_a_commit_that_waits_for_a_standby_is_neither_visible_nor_acknowledged_nor_cancelled(
@@ -314,23 +320,27 @@ async def test_a_commit_that_waits_for_a_standby_is_neither_visible_nor_acknowle
     async with opened(url, **bounds) as other:
         async with opened(url, **bounds) as engine:
             with absent_standby(postgres_place):
-                waiting = ask(engine, write(key(), 1))
+                waiting = submit_request(engine, write(key(), 1))
                 await waits(url, "SyncRep")
-                behind = ask(engine, write(key(2), 1))
-                assert await ask(engine, write(key(), 1)) == SequenceInFlight(key(), 1, 1)
+                behind = submit_request(engine, write(key(2), 1))
+                assert await submit_request(engine, write(key(), 1)) == SequenceInFlight(
+                    key(), 1, 1
+                )
                 assert await behind == Busy(), "nobody waits behind it without a bound"
-                assert await ask(engine, write(key(3), 1)) == Busy()
-                assert await ask(other, write(key(), 1)) == Busy(), "it is locked, not in flight"
-                assert await ask(other, Read(key())) == AggregateMissing(key())
+                assert await submit_request(engine, write(key(3), 1)) == Busy()
+                assert await submit_request(other, write(key(), 1)) == Busy(), (
+                    "it is locked, not in flight"
+                )
+                assert await submit_request(other, Read(key())) == AggregateMissing(key())
                 assert not waiting.done()
                 async with asyncio.timeout(60):
                     await engine.close()
                 assert "commit" in expect(Unknown, await waiting).detail
-                assert await ask(other, Read(key())) == AggregateMissing(key())
+                assert await submit_request(other, Read(key())) == AggregateMissing(key())
                 await waits(url, "SyncRep")
 
         async def is_through() -> bool:
-            return await ask(other, write(key(), 1)) == SequenceTaken(key(), 1, 1)
+            return await submit_request(other, write(key(), 1)) == SequenceTaken(key(), 1, 1)
 
         await until(is_through)
 
@@ -341,14 +351,14 @@ async def test_a_cancelled_wait_for_a_standby_is_no_acknowledgement(
     url = postgres_place.new_log()
     async with opened(url) as engine:
         with absent_standby(postgres_place):
-            waiting = ask(engine, write(key(), 1))
+            waiting = submit_request(engine, write(key(), 1))
             await waits(url, "SyncRep")
             ask_server(
                 url,
                 "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'",
             )
             assert "warning" in expect(Unknown, await waiting).detail
-        assert await ask(engine, write(key(), 1)) == SequenceTaken(key(), 1, 1)
+        assert await submit_request(engine, write(key(), 1)) == SequenceTaken(key(), 1, 1)
 
 
 # --- while it runs
@@ -370,7 +380,7 @@ async def test_a_group_is_two_exchanges_of_six_statements_whatever_its_size(
     async with opened(postgres_place.new_log()) as engine:
         for size in (1, 300):
             writes = [write(key(n), size) for n in range(size)]
-            assert all(isinstance(a, Appended) for a in await ask_all(engine, writes))
+            assert all(isinstance(a, Appended) for a in await submit_all(engine, writes))
     assert exchanges == [4, 2] * 2
 
 
@@ -381,8 +391,8 @@ async def test_a_group_is_two_exchanges_of_six_statements_whatever_its_size(
         ("40001", None),
         ("40P01", None),
         ("57014", None),
-        ("53100", "disk is full: made to fail; make room"),
-        ("23514", "refused it: made to fail"),
+        ("53100", "disk is full: made to fail; free some disk space"),
+        ("23514", "rejected the statement: made to fail"),
     ],
 )
 async def test_what_the_server_refuses_is_not_applied_and_the_next_write_lands(
@@ -392,15 +402,15 @@ async def test_what_the_server_refuses_is_not_applied_and_the_next_write_lands(
     what never passes by itself is not called busy, since callers would wait for it for ever."""
     url = postgres_place.new_log()
     async with opened(url) as engine:
-        await ask(engine, write(key(), 1))
+        await submit_request(engine, write(key(), 1))
         ask_server(url, failing_with(state, at_commit=at_commit))
-        refused = await ask(engine, write(key(), 2))
+        refused = await submit_request(engine, write(key(), 2))
         if told is None:
             assert refused == Busy()
         else:
             assert told in expect(NotLoaded, refused).detail
         ask_server(url, "DROP FUNCTION landed.fail CASCADE")
-        assert await ask(engine, write(key(), 2)) == Appended((2,))
+        assert await submit_request(engine, write(key(), 2)) == Appended((2,))
 
 
 async def test_a_role_s_own_timeouts_and_isolation_are_not_used(
@@ -414,39 +424,39 @@ async def test_a_role_s_own_timeouts_and_isolation_are_not_used(
     with role(postgres_place, "hasty", *settings) as url:
         async with opened(url, lock_wait_s=0.05) as engine:
             ask_server(url, failing_with("", then="PERFORM pg_sleep(0.2)"))
-            assert await ask(engine, write(key(), 1)) == Appended((1,))
+            assert await submit_request(engine, write(key(), 1)) == Appended((1,))
 
 
 async def test_a_stuck_lock_makes_only_its_own_aggregate_busy(postgres_place: LogDatabase) -> None:
     url = postgres_place.new_log()
     async with opened(url, lock_wait_s=0.3) as engine:
-        await ask(engine, write(key(), 1))
+        await submit_request(engine, write(key(), 1))
         lock = engine._committer._lock_of(key())
         with look_into(url) as foreign:
             foreign.execute("SELECT pg_advisory_lock(%s)", (lock,))
             joined = Write(A, (part(key(), 2), part(key(3), 1)))
-            answers = await ask_all(engine, [write(key(), 2), write(key(2), 1), joined])
+            answers = await submit_all(engine, [write(key(), 2), write(key(2), 1), joined])
             assert answers == [Busy(), Appended((1,)), Busy()]
             began = asyncio.get_running_loop().time()
-            answers = await ask_all(engine, [write(key(3), 1), write(key(), 2)])
+            answers = await submit_all(engine, [write(key(3), 1), write(key(), 2)])
             assert answers == [Appended((1,)), Busy()]
             assert asyncio.get_running_loop().time() - began < 0.25, "it is not waited for again"
             foreign.execute("SELECT pg_advisory_unlock_all()")
-        assert await ask(engine, write(key(), 2)) == Appended((2,))
+        assert await submit_request(engine, write(key(), 2)) == Appended((2,))
         assert not engine._committer._stuck
 
 
 async def test_a_session_that_was_ended_is_replaced_unseen(postgres_place: LogDatabase) -> None:
     url = postgres_place.new_log()
     async with opened(url) as engine:
-        await ask_all(engine, [write(key(), 1), Read(key())])
+        await submit_all(engine, [write(key(), 1), Read(key())])
         ask_server(
             url,
             "SELECT count(pg_terminate_backend(pid, 5000)) FROM pg_stat_activity "
             "WHERE datname = current_database() AND pid <> pg_backend_pid()",
         )
-        assert await ask(engine, write(key(), 2)) == Appended((2,))
-        assert expect(Details, await ask(engine, GetDetails(key()))).version == 2
+        assert await submit_request(engine, write(key(), 2)) == Appended((2,))
+        assert expect(Details, await submit_request(engine, GetDetails(key()))).version == 2
 
 
 async def test_a_session_that_ends_while_it_commits_leaves_the_outcome_unknown(
@@ -454,9 +464,9 @@ async def test_a_session_that_ends_while_it_commits_leaves_the_outcome_unknown(
 ) -> None:
     url = postgres_place.new_log()
     async with opened(url) as engine:
-        await ask(engine, write(key(), 1))
+        await submit_request(engine, write(key(), 1))
         ask_server(url, failing_with("", at_commit=True, then="PERFORM pg_sleep(30)"))
-        committing = ask(engine, write(key(), 2, at=1))
+        committing = submit_request(engine, write(key(), 2, at=1))
         await waits(url, "PgSleep")
         ask_server(
             url,
@@ -465,8 +475,8 @@ async def test_a_session_that_ends_while_it_commits_leaves_the_outcome_unknown(
         )
         expect(Unknown, await committing)
         ask_server(url, "DROP FUNCTION landed.fail CASCADE")
-        assert await ask(engine, write(key(), 2, at=1)) == Appended((2,))
-        assert await ask(engine, write(key(), 2, at=1)) == VersionConflict(key(), 1, 2)
+        assert await submit_request(engine, write(key(), 2, at=1)) == Appended((2,))
+        assert await submit_request(engine, write(key(), 2, at=1)) == VersionConflict(key(), 1, 2)
 
 
 async def test_without_a_connection_left_nothing_is_applied_and_reads_say_so(
@@ -474,19 +484,24 @@ async def test_without_a_connection_left_nothing_is_applied_and_reads_say_so(
 ) -> None:
     with role(postgres_place, "crowded") as url:
         async with opened(url) as engine:
-            await ask(engine, write(key(), 1))
+            await submit_request(engine, write(key(), 1))
             ask_server(postgres_place.url(), "ALTER ROLE crowded CONNECTION LIMIT 1")
-            assert "too many connections" in expect(Unknown, await ask(engine, Read(key()))).detail
-            assert await ask(engine, write(key(), 2)) == Appended((2,)), "this one has its own"
+            assert (
+                "too many connections"
+                in expect(Unknown, await submit_request(engine, Read(key()))).detail
+            )
+            assert await submit_request(engine, write(key(), 2)) == Appended((2,)), (
+                "this one has its own"
+            )
             ask_server(postgres_place.url(), "ALTER ROLE crowded CONNECTION LIMIT 0")
             ask_server(
                 postgres_place.url(),
                 "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity "
                 "WHERE usename = 'crowded'",
             )
-            assert await ask(engine, write(key(), 3)) == Busy()
+            assert await submit_request(engine, write(key(), 3)) == Busy()
             ask_server(postgres_place.url(), "ALTER ROLE crowded CONNECTION LIMIT -1")
-            assert await ask(engine, write(key(), 3)) == Appended((3,))
+            assert await submit_request(engine, write(key(), 3)) == Appended((3,))
 
 
 async def test_a_value_that_no_row_can_hold_is_refused_and_leaves_no_doubt(
@@ -494,8 +509,8 @@ async def test_a_value_that_no_row_can_hold_is_refused_and_leaves_no_doubt(
 ) -> None:
     async with opened(postgres_place.new_log()) as engine:
         impossible = write(key(), 2**64, enforce=False)
-        assert await ask_all(engine, [impossible, write(key(2), 1)]) == [Busy(), Busy()]
-        assert await ask(engine, write(key(), 1)) == Appended((1,))
+        assert await submit_all(engine, [impossible, write(key(2), 1)]) == [Busy(), Busy()]
+        assert await submit_request(engine, write(key(), 1)) == Appended((1,))
 
 
 def sessions_of(url: str) -> list[int]:
@@ -512,12 +527,12 @@ async def test_a_frozen_server_does_not_keep_an_engine_from_closing(
 ) -> None:
     url = postgres_place.new_log()
     async with opened(url, shutdown_grace_s=0.2) as engine:
-        await ask_all(engine, [write(key(), 1), Read(key())])
+        await submit_all(engine, [write(key(), 1), Read(key())])
         pids = sessions_of(url)
         for pid in pids:
             os.kill(pid, signal.SIGSTOP)
         try:
-            waiting = [ask(engine, write(key(), 2)), ask(engine, Read(key()))]
+            waiting = [submit_request(engine, write(key(), 2)), submit_request(engine, Read(key()))]
             await asyncio.sleep(0)
             async with asyncio.timeout(60):
                 await engine.close()
@@ -534,14 +549,14 @@ async def test_a_session_frozen_before_a_commit_is_given_up_and_another_one_goes
 ) -> None:
     url = postgres_place.new_log()
     async with opened(url, lock_wait_s=0.1, commit_wait_s=0.3) as engine:
-        await ask(engine, write(key(), 1))
+        await submit_request(engine, write(key(), 1))
         pids = sessions_of(url)
         for pid in pids:
             os.kill(pid, signal.SIGSTOP)
         try:
             # Neither closed nor killed: only the bound of our own tells it from a slow one.
             async with asyncio.timeout(60):
-                assert await ask(engine, write(key(), 2)) == Appended((2,))
+                assert await submit_request(engine, write(key(), 2)) == Appended((2,))
         finally:
             for pid in pids:
                 os.kill(pid, signal.SIGCONT)
@@ -557,16 +572,18 @@ async def test_altered_bytes_are_never_returned(postgres_place: LogDatabase) -> 
     for change in changes:
         url = postgres_place.new_log()
         async with opened(url) as engine:
-            await ask_all(engine, [write(key(), 1), write(key(), 2), write(key(), 3)])
+            await submit_all(engine, [write(key(), 1), write(key(), 2), write(key(), 3)])
             ask_server(url, change)
-            assert "could not be read" in expect(Unknown, await ask(engine, Read(key()))).detail
+            assert (
+                "could not be read"
+                in expect(Unknown, await submit_request(engine, Read(key()))).detail
+            )
     url = postgres_place.new_log()
     async with opened(url) as engine:
-        await ask(engine, write(key(), 5))
+        await submit_request(engine, write(key(), 5))
         ask_server(url, "UPDATE landed.landed_log_sequences SET highest_seq = highest_seq - 3")
         assert (
-            "is not what was written"
-            in expect(NotLoaded, await ask(engine, write(key(), 4))).detail
+            "is corrupt" in expect(NotLoaded, await submit_request(engine, write(key(), 4))).detail
         )
 
 
@@ -587,16 +604,16 @@ async def test_a_write_cancelled_at_any_suspension_leaves_no_transaction_and_no_
                 await asyncio.sleep(0)
             task.cancel()
             await asyncio.wait([task])
-            assert await ask(engine, write(key(2), seq)) == Appended((seq,))
-            again = await ask(engine, write(key(), seq))
+            assert await submit_request(engine, write(key(2), seq)) == Appended((seq,))
+            again = await submit_request(engine, write(key(), seq))
             assert isinstance(again, Appended | SequenceTaken)
             assert await asyncio.to_thread(ask_server, url, left) == 0
-            assert expect(Details, await ask(engine, GetDetails(key()))).version == seq
+            assert expect(Details, await submit_request(engine, GetDetails(key()))).version == seq
 
 
 async def test_closing_goes_on_when_its_caller_is_cancelled(postgres_place: LogDatabase) -> None:
     async with opened(postgres_place.new_log()) as engine:
-        writing = ask(engine, write(key(), 1))
+        writing = submit_request(engine, write(key(), 1))
         closing = asyncio.create_task(engine.close())
         await asyncio.sleep(0)
         closing.cancel()

@@ -14,7 +14,7 @@ import pytest
 
 from landed.log.limits import Limits
 from landed.log.rules import Appended, FeedEntry, FeedPage, FeedRead, SequenceTaken, Unknown
-from landed.log.storage.ask import ask
+from landed.log.storage.ask import submit_request
 from landed.log.storage.postgres import PostgresEngine, open_postgres
 from landed.log.storage.postgres.schema import MARGIN, ORDINAL_BITS
 from landed.shared.clock import SystemClock
@@ -36,7 +36,7 @@ async def opened(url: str, limits: Limits = PATIENT) -> AsyncIterator[PostgresEn
 
 
 async def fed(engine: PostgresEngine, after: int, wait_ms: int = 0) -> tuple[FeedEntry, ...]:
-    return expect(FeedPage, await ask(engine, FeedRead(after, wait_ms=wait_ms))).entries
+    return expect(FeedPage, await submit_request(engine, FeedRead(after, wait_ms=wait_ms))).entries
 
 
 async def until(is_so: Callable[[], Awaitable[bool]]) -> None:
@@ -65,13 +65,13 @@ async def test_a_watch_waits_for_a_transaction_that_is_open_and_delivers_it_once
 ) -> None:
     url = postgres_place.new_log()
     async with opened(url) as slow, opened(url) as fast, opened(url) as watcher:
-        await ask(fast, write(key(9), 1))
+        await submit_request(fast, write(key(9), 1))
         cursor = fast.position
         slow.gate.hold()
-        held = ask(slow, write(key(1), 1))
+        held = submit_request(slow, write(key(1), 1))
         await until(lambda: asyncio.to_thread(lambda: open_writers(url) == 1))
-        assert await ask(fast, write(key(2), 1)) == Appended((1,))
-        watching = ask(watcher, FeedRead(cursor, wait_ms=30_000))
+        assert await submit_request(fast, write(key(2), 1)) == Appended((1,))
+        watching = submit_request(watcher, FeedRead(cursor, wait_ms=30_000))
         polls = 0
         deadline = asyncio.get_running_loop().time() + open_s
         while polls < 5 or asyncio.get_running_loop().time() < deadline:
@@ -98,15 +98,15 @@ async def test_a_transaction_that_is_rolled_back_leaves_a_hole_and_nothing_else(
     async with opened(url) as failing, opened(url) as other:
         failing.gate.hold()
         failing.gate.fails_next = StorageError("made to fail")
-        lost = ask(failing, write(key(1), 1))
+        lost = submit_request(failing, write(key(1), 1))
         await until(lambda: asyncio.to_thread(lambda: open_writers(url) == 1))
-        await ask(other, write(key(2), 1))
+        await submit_request(other, write(key(2), 1))
         assert await fed(other, 0) == ()
-        waiting = ask(other, FeedRead(0, wait_ms=30_000))
+        waiting = submit_request(other, FeedRead(0, wait_ms=30_000))
         failing.gate.release()
         expect(Unknown, await lost)
         assert [e.key for e in expect(FeedPage, await waiting).entries] == [key(2)]
-        assert await ask(failing, write(key(1), 1)) == Appended((1,))
+        assert await submit_request(failing, write(key(1), 1)) == Appended((1,))
         assert [e.key for e in await fed(other, 0)] == [key(2), key(1)]
 
 
@@ -117,9 +117,9 @@ async def test_a_stranger_s_open_transaction_delays_the_feed_and_loses_nothing(
     async with opened(url) as engine:
         with postgres_place.admin() as stranger, stranger.transaction():
             stranger.execute("SELECT pg_current_xact_id()")
-            assert await ask(engine, write(key(1), 1)) == Appended((1,))
+            assert await submit_request(engine, write(key(1), 1)) == Appended((1,))
             assert await fed(engine, 0) == ()
-            waiting = ask(engine, FeedRead(0, wait_ms=30_000))
+            waiting = submit_request(engine, FeedRead(0, wait_ms=30_000))
         assert len(expect(FeedPage, await waiting).entries) == 1
 
 
@@ -130,8 +130,8 @@ async def test_silence_does_not_stall_the_feed(postgres_place: LogDatabase) -> N
             cursor = engine.position
             for _ in range(50):
                 assert await fed(watcher, cursor) == ()
-            waiting = ask(watcher, FeedRead(cursor, wait_ms=30_000))
-            await ask(engine, write(key(), seq))
+            waiting = submit_request(watcher, FeedRead(cursor, wait_ms=30_000))
+            await submit_request(engine, write(key(), seq))
             assert len(expect(FeedPage, await waiting).entries) == 1
 
 
@@ -140,9 +140,9 @@ async def test_a_wait_ends_at_once_with_this_process_s_own_commit(
 ) -> None:
     limits = replace(PATIENT, feed_poll_s=600.0)
     async with opened(postgres_place.new_log(), limits) as engine:
-        waiting = ask(engine, FeedRead(0, wait_ms=30_000))
+        waiting = submit_request(engine, FeedRead(0, wait_ms=30_000))
         await asyncio.sleep(0.05)
-        await ask(engine, write(key(), 1))
+        await submit_request(engine, write(key(), 1))
         async with asyncio.timeout(20):
             assert len(expect(FeedPage, await waiting).entries) == 1
 
@@ -150,16 +150,16 @@ async def test_a_wait_ends_at_once_with_this_process_s_own_commit(
 async def test_a_promoted_standby_goes_on_above_every_position(postgres_place: LogDatabase) -> None:
     url = postgres_place.new_log()
     async with opened(url) as engine:
-        await ask(engine, write(key(), 1))
+        await submit_request(engine, write(key(), 1))
         (first,) = await fed(engine, 0)
         identity = engine.identity
         with look_into(url) as connection:
             connection.execute("UPDATE landed.landed_log SET timeline = 'another'")
-        assert await ask(engine, write(key(), 2)) == Appended((2,))
+        assert await submit_request(engine, write(key(), 2)) == Appended((2,))
         (second,) = await fed(engine, first.position)
         assert second.position - first.position >= MARGIN << ORDINAL_BITS
         assert engine.identity == identity, "nothing was restored"
-        assert await ask(engine, write(key(), 2)) == SequenceTaken(key(), 2, 2)
+        assert await submit_request(engine, write(key(), 2)) == SequenceTaken(key(), 2, 2)
 
 
 def dump(source: Cluster, url: str, target: Cluster) -> str:
@@ -194,7 +194,7 @@ async def test_a_log_restored_into_a_younger_cluster_keeps_its_order_and_says_th
             connection.execute("SELECT pg_current_xact_id()")
     async with opened(url) as engine:
         for seq in (1, 2, 3):
-            await ask(engine, write(key(), seq))
+            await submit_request(engine, write(key(), seq))
         before = await fed(engine, 0)
         identity = engine.identity
     with cluster() as younger:
@@ -206,8 +206,8 @@ async def test_a_log_restored_into_a_younger_cluster_keeps_its_order_and_says_th
         async with opened(copy) as engine:
             assert engine.identity == identity._replace(restore_epoch=identity.restore_epoch + 1)
             assert await fed(engine, 0) == before
-            assert await ask(engine, write(key(), 3)) == SequenceTaken(key(), 3, 3)
-            assert await ask(engine, write(key(), 4)) == Appended((4,))
+            assert await submit_request(engine, write(key(), 3)) == SequenceTaken(key(), 3, 3)
+            assert await submit_request(engine, write(key(), 4)) == Appended((4,))
             (new,) = await fed(engine, before[-1].position)
             assert new.version == 4
             raised = engine.identity

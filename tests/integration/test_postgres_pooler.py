@@ -21,7 +21,7 @@ import pytest
 
 from landed.log.limits import Limits
 from landed.log.rules import Appended, Busy, FeedPage, FeedRead, Read
-from landed.log.storage.ask import ask, ask_all
+from landed.log.storage.ask import submit_all, submit_request
 from landed.log.storage.postgres import open_postgres
 from landed.shared.clock import SystemClock
 from tests.conformance.suite.trial import expect, key, write
@@ -81,18 +81,20 @@ async def test_a_log_behind_a_pooler_keeps_its_promises(
         one = await open_postgres(dsn(url), limits=limits, clock=SystemClock())
         two = await open_postgres(dsn(url), limits=limits, clock=SystemClock())
         for seq in range(1, 11):
-            answers = [ask(engine, write(key(n), seq)) for engine in (one, two) for n in (1, 2)]
+            answers = [
+                submit_request(engine, write(key(n), seq)) for engine in (one, two) for n in (1, 2)
+            ]
             told = await asyncio.gather(*answers)
             if any(isinstance(answer, Busy) for answer in told):
                 assert prepare == "on", "only a statement that got lost may make it busy"
-                told += [await ask(one, write(key(n), seq)) for n in (1, 2)]
+                told += [await submit_request(one, write(key(n), seq)) for n in (1, 2)]
             assert sum(isinstance(answer, Appended) for answer in told) == 2, told
-        page = await ask(one, Read(key(1)))
+        page = await submit_request(one, Read(key(1)))
         assert [batch.version for batch in page.batches] == list(range(1, 11))  # type: ignore[union-attr]
-        assert len(expect(FeedPage, await ask(two, FeedRead(0))).entries) == 20
+        assert len(expect(FeedPage, await submit_request(two, FeedRead(0))).entries) == 20
         with postgres_place.admin(database) as foreign:
             foreign.execute("SELECT pg_advisory_lock(%s)", (one._committer._lock_of(key(1)),))
-            told = await ask_all(one, [write(key(1), 11), write(key(2), 11)])
+            told = await submit_all(one, [write(key(1), 11), write(key(2), 11)])
             assert told == [Busy(), Appended((11,))], "timeouts hold behind it as well"
         await one.close()
         await two.close()

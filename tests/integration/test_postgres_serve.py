@@ -42,7 +42,7 @@ async def test_two_servers_and_an_embedded_log_share_one_log(postgres_place: Log
         for server in servers:
             code, errors = server.stop()
             assert code == 0
-            assert "not the loss of its disk" in errors, "what an acknowledgement means is told"
+            assert "not a disk failure" in errors, "what an acknowledgement means is told"
 
 
 def test_a_server_that_cannot_begin_says_why_in_one_line(postgres_place: LogDatabase) -> None:

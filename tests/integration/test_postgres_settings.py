@@ -11,7 +11,7 @@ import pytest
 import landed
 from landed.aggregates.projections.postgres import PostgresProjection
 from landed.log.rules import Appended, FeedPage, FeedRead, NotLoaded, Page, Read
-from landed.log.storage.ask import ask
+from landed.log.storage.ask import submit_request
 from landed.log.storage.postgres.commit import BEGIN, DEAD, LOAD, LOCK, SETTINGS, TRY_LOCK, WRITE
 from landed.log.storage.postgres.pipeline import BoundStatement, Statement, StatementPipeline
 from landed.shared.errors import ConfigurationError
@@ -36,7 +36,7 @@ async def test_a_commit_is_never_compiled(postgres_place: LogDatabase) -> None:
             "CREATE TRIGGER see AFTER INSERT ON landed.landed_log_entries"
             " FOR EACH ROW EXECUTE FUNCTION landed.see()",
         )
-        assert await ask(engine, write(key(), 1)) == Appended((1,))
+        assert await submit_request(engine, write(key(), 1)) == Appended((1,))
     assert ask_server(url, "SELECT jit FROM landed.seen") == "off"
     with look_into(url) as connection:
         pipeline = StatementPipeline(connection, prepares=False)
@@ -79,9 +79,9 @@ async def test_nothing_that_others_plant_in_the_search_path_is_run_as_the_servic
     ]
     with role(postgres_place, "service", *plants) as url:
         async with opened(url) as engine:
-            assert await ask(engine, write(key(), 1)) == Appended((1,))
-            expect(Page, await ask(engine, Read(key())))
-            assert len(expect(FeedPage, await ask(engine, FeedRead(0))).entries) == 1
+            assert await submit_request(engine, write(key(), 1)) == Appended((1,))
+            expect(Page, await submit_request(engine, Read(key())))
+            assert len(expect(FeedPage, await submit_request(engine, FeedRead(0))).entries) == 1
         projection = PostgresProjection(url, name="p", client_id=CLIENT, state_type=int)
         async with projection.running():
             await met(projection)
@@ -96,20 +96,20 @@ async def test_a_role_that_lacks_one_right_is_refused_at_the_start_with_what_to_
     """A refusal that lasts, told as one that passes: callers wait for it for ever."""
     url = postgres_place.new_log()
     async with opened(url) as engine:
-        await ask(engine, write(key(), 1))
+        await submit_request(engine, write(key(), 1))
     allowed = (
         "GRANT USAGE ON SCHEMA landed TO reporter",
         "GRANT ALL ON ALL TABLES IN SCHEMA landed TO reporter",
         "REVOKE UPDATE ON landed.landed_log_heads FROM reporter",
     )
     with role(postgres_place, "reporter", *allowed, log=url) as limited:
-        with pytest.raises(ConfigurationError, match="lacks rights: GRANT") as refused:
+        with pytest.raises(ConfigurationError, match=r"lacks privileges\. Run: GRANT") as refused:
             await landed.connect(limited)
         ask_server(url, str(refused.value).partition("rights: ")[2])
         async with opened(limited) as engine:
-            assert await ask(engine, write(key(), 2)) == Appended((2,))
+            assert await submit_request(engine, write(key(), 2)) == Appended((2,))
             ask_server(url, "REVOKE UPDATE ON landed.landed_log_heads FROM reporter")
-            told = expect(NotLoaded, await ask(engine, write(key(), 3))).detail
+            told = expect(NotLoaded, await submit_request(engine, write(key(), 3))).detail
             assert "permission denied for table landed_log_heads" in told
 
 

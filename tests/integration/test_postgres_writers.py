@@ -16,7 +16,7 @@ import pytest
 
 from landed.log.limits import Limits
 from landed.log.rules import FeedKind, FeedPage, FeedRead, Page, Read
-from landed.log.storage.ask import ask
+from landed.log.storage.ask import submit_request
 from landed.log.storage.postgres import PostgresEngine, open_postgres
 from landed.shared.clock import SystemClock
 from tests.integration.postgres_writers import key
@@ -83,7 +83,7 @@ async def opened(url: str) -> PostgresEngine:
 
 
 async def versions_of(engine: PostgresEngine, number: int) -> list[int]:
-    page = await ask(engine, Read(key(number)))
+    page = await submit_request(engine, Read(key(number)))
     assert isinstance(page, Page)
     return [batch.version for batch in page.batches]
 
@@ -152,7 +152,7 @@ async def test_opposite_transfers_of_several_processes_never_wait_in_a_circle(
     engine = await opened(url)
     for number in range(1, 7):
         assert await versions_of(engine, number) == list(range(1, sent[number] + 1))
-    feed = await ask(engine, FeedRead(0, limit=2_000))
+    feed = await submit_request(engine, FeedRead(0, limit=2_000))
     assert isinstance(feed, FeedPage)
     told: Counter[object] = Counter()
     for entry in feed.entries:

@@ -128,9 +128,9 @@ def acknowledged_before_durable(swap: Swap) -> None:
 
     def claims_success(self: GroupCommitWriter, error: Any) -> None:
         for group in list(self._groups):
-            for done, answer in zip(group.dones, group.answers, strict=True):
+            for done, answer in zip(group.callbacks, group.responses, strict=True):
                 done(answer)
-            group.dones.clear()
+            group.callbacks.clear()
         roll_back(self, error)
 
     swap(GroupCommitWriter, "_roll_back", claims_success)
@@ -169,10 +169,10 @@ def sequences_not_raised(swap: Swap) -> None:
     caught_by="taken_is_said_behind_the_guard",
 )
 def conflict_consumes_its_sequence(swap: Swap) -> None:
-    refuse = GroupCommitWriter._refuse
+    refuse = GroupCommitWriter._reject
 
     def consuming(
-        self: GroupCommitWriter, change: Any, refusal: Any, done: Any, *, is_again: bool
+        self: GroupCommitWriter, change: Any, refusal: Any, done: Any, *, is_revalidation: bool
     ) -> None:
         if isinstance(refusal, VersionConflict):
             for part in change.parts:
@@ -184,9 +184,9 @@ def conflict_consumes_its_sequence(swap: Swap) -> None:
                 self._uncommitted._keep_sequence(
                     state, part.key, change.client_id, max(known, highest)
                 )
-        refuse(self, change, refusal, done, is_again=is_again)
+        refuse(self, change, refusal, done, is_revalidation=is_revalidation)
 
-    swap(GroupCommitWriter, "_refuse", consuming)
+    swap(GroupCommitWriter, "_reject", consuming)
 
 
 @_rule(

@@ -55,7 +55,7 @@ def floor_moves_down(swap: Swap) -> None:
     ground=CROWDED,
 )
 def trim_told_in_flight(swap: Swap) -> None:
-    swap(GroupCommitWriter, "_leave", lambda self, trim, done: done(Trimmed()))
+    swap(GroupCommitWriter, "_acknowledge_noop_trim", lambda self, trim, done: done(Trimmed()))
 
 
 @_rule(

@@ -10,7 +10,7 @@ from landed.log import testing
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.limits import Limits
 from landed.log.rules import Appended, Event, Page, Read, Write
-from landed.log.storage.ask import ask
+from landed.log.storage.ask import submit_request
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.memory import MemoryStore, open_memory
 from landed.shared.ids import EventId
@@ -65,7 +65,7 @@ async def opened():
 
 
 async def versions(engine):
-    page = await ask(engine, Read(KEY))
+    page = await submit_request(engine, Read(KEY))
     assert isinstance(page, Page)
     return len(page.batches)
 
@@ -132,13 +132,13 @@ def test_a_lookup_that_ends_late_does_not_take_a_change_back():
         await writer.open()
         event = Event.new(1, b"", client_seq=1, event_id=ID)
         write = Write.to(KEY, [event], client_id=UUID(int=5), expected_version=0)
-        landing = ask(writer, write)
+        landing = submit_request(writer, write)
         await asyncio.sleep(0)  # its lookup is under way when a read comes
-        reading = ask(writer, Read(KEY))
+        reading = submit_request(writer, Read(KEY))
         assert isinstance(await landing, Appended)
         await reading
         await asyncio.sleep(1)
-        assert isinstance(await ask(writer, Read(KEY)), Page)
+        assert isinstance(await submit_request(writer, Read(KEY)), Page)
         await writer.close()
 
     # Some seeds let the lookup of the read begin before the flush and end after it.

@@ -131,7 +131,7 @@ class NatsServers:
 
     def drop(self, name: str) -> None:
         """Delete a stream: each one keeps the servers busy a little."""
-        self.connection.ask(f"$JS.API.STREAM.DELETE.{name}", within_s=5)
+        self.connection.request(f"$JS.API.STREAM.DELETE.{name}", within_s=5)
 
     def address(self, name: str) -> str:
         """What stands between ``nats:`` and the options."""

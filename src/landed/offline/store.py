@@ -82,7 +82,7 @@ class QueueStore(QueueFile):
         """
         path = resolve(path)  # one file must have one lock, whichever name opens it
         lock = FileLock(path, advice="only one process can open a queue at a time")
-        lock.take()
+        lock.acquire()
         try:
             connection = connect_file(path)
             try:

@@ -31,7 +31,7 @@ from landed.log.rules import (
     Trimmed,
     Write,
 )
-from landed.log.storage.ask import ask, ask_all
+from landed.log.storage.ask import submit_all, submit_request
 from landed.log.storage.group_commit.flush_gate import FlushGate
 from landed.log.storage.interface import Engine
 from landed.shared.errors import StorageError
@@ -101,11 +101,11 @@ class EngineUnderTest:
 
     def ask(self, request: Request) -> asyncio.Future[LogResponse]:
         """Submit now, await later."""
-        return ask(self.engine, request)
+        return submit_request(self.engine, request)
 
     def ask_all(self, requests: Iterable[Request]) -> asyncio.Future[list[LogResponse]]:
         """Submit all now, in order."""
-        return ask_all(self.engine, list(requests))
+        return submit_all(self.engine, list(requests))
 
     async def land(self, write: Write) -> int:
         """Write what must land; returns the version of its first part."""

@@ -61,7 +61,7 @@ class Cluster:
         """The node that writes; waits until there is one."""
         while True:
             replies = await asyncio.to_thread(
-                lambda: self.servers.connection.ask_for_many(
+                lambda: self.servers.connection.request_many(
                     f"landed.{self.name}.nodes", b"", lambda _reply: False, within_s=0.2
                 )
             )
@@ -73,7 +73,9 @@ class Cluster:
         """The server that leads the log's stream; waits until there is one."""
         while True:
             reply = await asyncio.to_thread(
-                lambda: self.servers.connection.ask(f"$JS.API.STREAM.INFO.{self.name}", within_s=2)
+                lambda: self.servers.connection.request(
+                    f"$JS.API.STREAM.INFO.{self.name}", within_s=2
+                )
             )
             found = json.loads(reply.data) if reply else {}
             if leader := found.get("cluster", {}).get("leader"):
@@ -96,7 +98,7 @@ async def writer_paused(cluster: Cluster) -> None:
 
 async def leader_steps_down(cluster: Cluster) -> None:
     subject = f"$JS.API.STREAM.LEADER.STEPDOWN.{cluster.name}"
-    await asyncio.to_thread(lambda: cluster.servers.connection.ask(subject, within_s=2))
+    await asyncio.to_thread(lambda: cluster.servers.connection.request(subject, within_s=2))
 
 
 async def leader_killed(cluster: Cluster) -> None:

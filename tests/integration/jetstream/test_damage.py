@@ -43,7 +43,7 @@ async def test_what_a_damaged_server_leaves_out_comes_from_the_others(
 
 
 def leader(servers: NatsServers, name: str) -> int:
-    reply = servers.connection.ask(f"$JS.API.STREAM.INFO.{name}", within_s=5)
+    reply = servers.connection.request(f"$JS.API.STREAM.INFO.{name}", within_s=5)
     assert reply is not None
     return int(json.loads(reply.data)["cluster"]["leader"][1:])
 
@@ -53,7 +53,7 @@ def lacking(servers: NatsServers, name: str) -> list[int]:
 
     def is_there(sequence: int) -> bool:
         asked = json.dumps({"seq": sequence}).encode()
-        reply = servers.connection.ask(f"$JS.API.STREAM.MSG.GET.{name}", asked, within_s=5)
+        reply = servers.connection.request(f"$JS.API.STREAM.MSG.GET.{name}", asked, within_s=5)
         return reply is not None and "message" in json.loads(reply.data)
 
     return [sequence for sequence in range(1, WRITES + 1) if not is_there(sequence)]
@@ -65,5 +65,5 @@ def lead(servers: NatsServers, name: str, at: int) -> None:
     until = time.monotonic() + 60
     while leader(servers, name) != at:
         assert time.monotonic() < until
-        servers.connection.ask(f"$JS.API.STREAM.LEADER.STEPDOWN.{name}", asked, within_s=2)
+        servers.connection.request(f"$JS.API.STREAM.LEADER.STEPDOWN.{name}", asked, within_s=2)
         time.sleep(0.3)

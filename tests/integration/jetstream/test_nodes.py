@@ -16,7 +16,7 @@ from landed import connect
 from landed.log.limits import Limits
 from landed.log.rules import ANY, Event, GetDetails, NotLeader, Write
 from landed.log.server import Server, serve
-from landed.log.storage.ask import ask
+from landed.log.storage.ask import submit_request
 from landed.log.storage.jetstream import JetStreamEngine, background, flushing, open_jetstream
 from landed.log.storage.jetstream.address import StreamAddress, parse_address
 from landed.log.storage.jetstream.store import JetStreamStore
@@ -107,16 +107,18 @@ async def test_a_deposed_writer_tells_neither_an_old_version_nor_an_unknown_outc
 ) -> None:
     """Guards against a caller that takes a write which landed for one that did not."""
     async with two_nodes(nats_cluster, tmp_path) as (first, second):
-        await ask(first.engine, write(key(), 1))
+        await submit_request(first.engine, write(key(), 1))
         monkeypatch.setattr(first.store, "renew", lambda _after_s: None)  # as if it slept
         await until_writes(second)
-        await ask(second.engine, write(key(), 2))
+        await submit_request(second.engine, write(key(), 2))
         assert first.engine.not_leader is None, "it does not know yet"
-        assert await ask(first.engine, GetDetails(key())) == NotLeader(None)
-        assert await ask(first.engine, write(key(), 3, at=7)) == NotLeader(None)
-        answers = await asyncio.gather(*(ask(first.engine, write(key(), n)) for n in (4, 5)))
+        assert await submit_request(first.engine, GetDetails(key())) == NotLeader(None)
+        assert await submit_request(first.engine, write(key(), 3, at=7)) == NotLeader(None)
+        answers = await asyncio.gather(
+            *(submit_request(first.engine, write(key(), n)) for n in (4, 5))
+        )
         assert answers == [NotLeader(second.address)] * 2
-        assert (await ask(second.engine, GetDetails(key()))).version == 2
+        assert (await submit_request(second.engine, GetDetails(key()))).version == 2
 
 
 async def test_an_election_of_the_servers_does_not_change_the_writer(
@@ -131,7 +133,7 @@ async def test_an_election_of_the_servers_does_not_change_the_writer(
             without_leader.setattr(Stream, "state", lambda _self: None)
             await asyncio.sleep(2 * LEASE_S)
         await asyncio.sleep(LEASE_S / 2)
-        await ask(first.engine, write(key(), 1))
+        await submit_request(first.engine, write(key(), 1))
         assert first.engine.not_leader is None
         await asyncio.sleep(LEASE_S / 2)
         assert second.engine.not_leader == NotLeader(first.address)
@@ -145,7 +147,7 @@ async def test_a_new_node_does_not_write_while_another_one_has_more_than_the_str
     name = nats_cluster.new_name()
     connection = nats_cluster.connection
     told = b'{"address": "a:1", "writes": false, "position": 7, "file": "/var/lib/orders.db"}'
-    connection.answer(f"landed.{name}.nodes", lambda: told)
+    connection.serve(f"landed.{name}.nodes", lambda: told)
     node = await start(
         nats_cluster, name, tmp_path / "1.db", lambda what, fields: noted.append(f"{what} {fields}")
     )
@@ -162,9 +164,9 @@ async def test_servers_that_do_not_flush_are_refused(
 ) -> None:
     """Guards against a power cut that takes everything which was acknowledged."""
     address = address_of(nats_cluster, "any", tmp_path / "1.db")
-    assert set(flushing.flushing_of(address).values()) == {True}
-    assert flushing.losing({"a:8222": True, "b:8222": None}) == ""
-    assert "sync_interval: always" in flushing.losing({"a:8222": True, "b:8222": False})
+    assert set(flushing.query_flushing(address).values()) == {True}
+    assert flushing.describe_data_loss({"a:8222": True, "b:8222": None}) == ""
+    assert "sync_interval: always" in flushing.describe_data_loss({"a:8222": True, "b:8222": False})
     nobody = address._replace(monitors=("127.0.0.1:1",))
     with pytest.raises(ConfigurationError, match="http: 8222"):
         await open_jetstream(nobody, limits=Limits(), clock=SystemClock())
@@ -188,7 +190,7 @@ async def test_the_node_that_writes_makes_snapshots_when_enough_has_changed(
         nats_cluster, name, tmp_path / "1.db", lambda what, fields: noted.update({what: fields})
     )
     await until_writes(node)
-    await ask(node.engine, write(key(), 1))
+    await submit_request(node.engine, write(key(), 1))
     async with asyncio.timeout(60):
         while not {"jetstream.snapshot", "jetstream.snapshot_failed"} & noted.keys():
             await asyncio.sleep(0.05)

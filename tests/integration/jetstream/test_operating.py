@@ -62,7 +62,7 @@ async def test_a_log_is_moved_to_jetstream_and_back(
     assert (
         run(["log", "copy", f"sqlite:///{tmp_path}/new.db", f"{there}&file={tmp_path}/4.db"]) == 2
     )
-    assert "nothing is copied over a log" in capsys.readouterr().err
+    assert "a copy never overwrites a log" in capsys.readouterr().err
 
 
 async def test_the_doctor_says_who_writes_and_who_flushes(
@@ -72,7 +72,7 @@ async def test_the_doctor_says_who_writes_and_who_flushes(
     name = nats_cluster.new_name()
     url = f"nats:{nats_cluster.address(name)}?monitor={nats_cluster.monitor}"
     assert run(["doctor", "--log", url]) == 1
-    assert f"fault: the stream {name} is not there" in capsys.readouterr().out
+    assert f"fault: Stream {name} does not exist" in capsys.readouterr().out
     node = await start(nats_cluster, name, tmp_path / "1.db")
     await until_writes(node)
     assert run(["doctor", "--log", url, "--json"]) == 0

@@ -9,7 +9,7 @@ import pytest
 from landed.log.storage.jetstream.address import parse_address
 from landed.log.storage.jetstream.making import make_snapshot
 from landed.log.storage.jetstream.snapshots import Snapshots
-from landed.log.storage.jetstream.store import MissingError
+from landed.log.storage.jetstream.store import MissingMessagesError
 from landed.log.storage.jetstream.stream import StoredMessage, Stream
 from landed.shared.errors import StorageDamagedError, StorageError
 from landed.shared.sqlite_files import back_up
@@ -58,7 +58,7 @@ async def test_a_snapshot_closes_a_gap_that_every_server_has(
 
     monkeypatch.setattr(Stream, "read", damaged)
     other = store_on(nats_cluster, name, tmp_path / "2.db")
-    with pytest.raises(MissingError):
+    with pytest.raises(MissingMessagesError):
         other.follow()
     assert other.position == 1
     address = parse_address(nats_cluster.address(name), {"file": file})

@@ -10,7 +10,7 @@ import pytest
 
 from landed.log.rules import Unknown
 from landed.log.storage.jetstream.finding import AheadOfStreamError
-from landed.log.storage.jetstream.store import JetStreamStore, MissingError
+from landed.log.storage.jetstream.store import JetStreamStore, MissingMessagesError
 from landed.log.storage.jetstream.stream import StoredMessage, Stream
 from landed.shared.errors import ConfigurationError, IncompatibleStorageError
 from landed.shared.sqlite_files import back_up
@@ -28,7 +28,7 @@ async def with_writes(store: JetStreamStore, *seqs: int) -> None:
 
 def api(servers: NatsServers, verb: str, name: str, asked: object = None) -> dict[str, object]:
     data = b"" if asked is None else json.dumps(asked).encode()
-    reply = servers.connection.ask(f"$JS.API.{verb}.{name}", data, within_s=5)
+    reply = servers.connection.request(f"$JS.API.{verb}.{name}", data, within_s=5)
     assert reply is not None
     found = json.loads(reply.data)
     assert "error" not in found, found
@@ -95,7 +95,7 @@ async def test_a_message_that_no_server_has_stops_a_node(
 
     monkeypatch.setattr(Stream, "read", damaged)
     other = store_on(nats_cluster, name, tmp_path / "2.db")
-    with pytest.raises(MissingError, match="has message 3 of the stream"):
+    with pytest.raises(MissingMessagesError, match="has message 3 of the stream"):
         other.follow()
     assert other.position == 1
     other.close()
@@ -115,7 +115,7 @@ async def test_a_file_with_more_than_the_stream_is_refused(
     api(nats_cluster, "STREAM.CREATE", name, config)
     for message in messages[:-2]:  # the last one says that the node stepped down
         stream.publish(message.data, expected_last=message.sequence - 1, within_s=5)
-    with pytest.raises(AheadOfStreamError, match="landed copy sqlite:///"):
+    with pytest.raises(AheadOfStreamError, match="landed log copy sqlite:///"):
         store.follow()
     api(nats_cluster, "STREAM.DELETE", name)
     with pytest.raises(AheadOfStreamError, match="there is no such stream"):

@@ -8,7 +8,7 @@ import pytest
 
 from landed.cli import app as door
 from landed.cli.operator import actor_of
-from landed.log.storage.sqlite.format.packs import Opened, whole_packs
+from landed.log.storage.sqlite.format.packs import DecodedPack, whole_packs
 from landed.shared.errors import IncompatibleStorageError
 from tests.unit.log.storage.sqlite.logfile import A, key, opened, raw
 
@@ -92,12 +92,12 @@ def test_a_log_in_use_is_copied_as_it_is_at_one_moment(tmp_path, capsys):
 def test_a_damaged_log_is_told_finding_by_finding_and_fails(path, capsys):
     with raw(path) as connection:
         row = next(whole_packs(connection, 0))
-        bodies, at = row[2], next(Opened(row).entries()).size
+        bodies, at = row[2], next(DecodedPack(row).entries()).size
         bodies = bodies[:at] + bytes(1) + bodies[at + 1 :]
         connection.execute("UPDATE packs SET bodies = ? WHERE position = 1", (bodies,))
     code, out, _ = run(capsys, "verify", path)
     assert code == 1
-    assert "the payload at position 2 is not what was written" in out
+    assert "the payload at position 2 is corrupt" in out
     assert "1 findings" in out
     code, out, _ = run(capsys, "verify", path, "--json")
     assert (1, 1) == (code, len(json.loads(out)["findings"]))
@@ -137,7 +137,7 @@ def test_a_highest_sequence_below_a_readable_sequence_is_refused(path, capsys):
         log.write(key(1), 2, enforce=False)
     code, _, err = lower(capsys, path, 1)
     assert code == 2
-    assert "sequence 2 of client" in err
+    assert "Sequence 2 of client" in err
     assert "is still readable" in err
 
 

@@ -74,7 +74,7 @@ def test_beyond_loopback_it_listens_only_if_told_aloud(capsys, flag, address):
     ("arguments", "says"),
     [
         (["--engine", "mysql://x"], "sqlite:///path"),
-        (["--engine", "postgresql://a:b@x/y"], "a password does not belong in a URL"),
+        (["--engine", "postgresql://a:b@x/y"], "must not contain a password"),
         (["--engine", "memory:?nonsense=1"], "idle_timeout_s"),
         (["--engine", "memory:x"], "sqlite:///path"),
         (["--engine", "sqlite:x.db"], "sqlite:///path"),

@@ -14,7 +14,7 @@ from landed.shared.errors import ConfigurationError
 from landed.shared.redaction import redacted
 
 if TYPE_CHECKING:
-    from landed.log.storage.copy import Copied, CopyProgress, CopySource, CopyTarget
+    from landed.log.storage.copy import CopyProgress, CopyResult, CopySource, CopyTarget
     from landed.log.storage.jetstream.address import StreamAddress
     from landed.shared.postgres.dsn import Dsn
 
@@ -162,7 +162,7 @@ def _progress_bar() -> Iterator[CopyProgress]:
         )
 
 
-def _print(copied: Copied, target: str, *, as_json: bool) -> None:
+def _print(copied: CopyResult, target: str, *, as_json: bool) -> None:
     identity = copied.identity
     if as_json:
         found = copied._asdict()

@@ -65,9 +65,9 @@ def _log(url: str) -> Answer:
     from landed.log.storage.jetstream.address import parse_url
 
     address = parse_url(f"{url}{'&' if '?' in url else '?'}file=-")
-    from landed.log.storage.jetstream.examine import examine
+    from landed.log.storage.jetstream.examine import check_health
 
-    found = examine(address)
+    found = check_health(address)
     flushing = {True: "flushes", False: "DOES NOT FLUSH", None: "does not answer"}
     lines = [f"server {server}: {flushing[does]}" for server, does in found.flushes.items()]
     lines.append(

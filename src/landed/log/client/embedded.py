@@ -11,7 +11,7 @@ from landed.log.errors import PoolClosedError, ReadTimeoutError
 from landed.log.protocol.codes import error_of
 from landed.log.protocol.messages import ListAggregates, WireAnswer, operation_of
 from landed.log.rules import LogResponse, Mutation, Request
-from landed.log.storage.ask import ask
+from landed.log.storage.ask import submit_request
 from landed.log.storage.interface import Engine
 from landed.log.storage.listing import list_page
 from landed.shared.errors import ConfigurationError, OutcomeUnknownError
@@ -67,7 +67,7 @@ class EmbeddedLog(Log):
         raise error_of(operation_of(request), answer)
 
     async def _submit(self, request: Request, timeout_s: float | None) -> LogResponse:
-        future = ask(self._engine, request)
+        future = submit_request(self._engine, request)
         if future.done() or timeout_s is None:
             return await future
         # A timer instead of asyncio.wait: that costs a third of a whole write in memory.

@@ -1,4 +1,4 @@
-"""Where a log is kept: memory, SQLite or PostgreSQL.
+"""Storage engines of the event log: memory, SQLite, PostgreSQL and JetStream.
 
 Start with interface.py.
 """

@@ -1,7 +1,7 @@
-"""The state of one aggregate: found once for a change, and handed along with it to the disk.
+"""Cached state of one aggregate.
 
-With a hundred thousand aggregates every look-up in a dictionary waits for memory several times, so
-what a write needs of its aggregate is together in one object.
+With many aggregates, each dictionary lookup causes several CPU cache misses. A write therefore
+looks up one object and passes it along until the commit.
 """
 
 from __future__ import annotations
@@ -13,45 +13,47 @@ from landed.shared.ids import AggregateKey
 
 
 class AggregateState:
-    """What a writer knows of one aggregate, and its store. One for each, as long as it is cached."""
+    """The writer's cache entry for one aggregate, shared with the store."""
 
     __slots__ = (
         "accepted",
-        "ahead_client",
-        "ahead_seq",
         "client",
         "highest_seq",
         "key",
+        "pending_client",
+        "pending_seq",
         "row",
         "used_in",
         "visible",
     )
 
     key: AggregateKey
-    """One object, however many requests have named it."""
+    """The aggregate's key. All requests for the aggregate share this object."""
     visible: Head
-    """What readers may see: everything durable."""
+    """The head that readers see. It includes durable changes only."""
     accepted: Head
-    """With every accepted change in it; the very same object as ``visible`` if none is in flight."""
-    ahead_client: int | None
-    """While changes are in flight: who made them all, by batches whose sequences rise, else None."""
-    ahead_seq: int
-    """The highest client_seq in flight, if there is such a client."""
+    """The head including uncommitted changes. The same object as ``visible`` if there are none."""
+    pending_client: int | None
+    """The client that made all uncommitted changes with rising sequences, otherwise None."""
+    pending_seq: int
+    """The highest uncommitted client_seq of ``pending_client``."""
     client: int | None
-    """The pair whose highest sequence is kept here, by its client id as a number: most often the only one."""
+    """The client (as ``UUID.int``) that ``highest_seq`` belongs to. Usually the only writer."""
     highest_seq: int
-    """The visible highest sequence of that pair."""
+    """The highest committed client_seq of ``client``."""
     row: Any
-    """For the store alone, on the committing thread: the aggregate's row as the last commit left it;
-    None if it is to be looked up."""
+    """The store's row for the aggregate as of the last commit, or None if it must be looked up.
+
+    Only the store uses it, on the commit thread.
+    """
     used_in: int
-    """After which lookup it was last moved to the end of the cache; -1: never."""
+    """The lookup count when this entry was last marked as recently used, or -1."""
 
     def __init__(self, key: AggregateKey, head: Head) -> None:
         self.key = key
         self.visible = self.accepted = head
-        self.ahead_client = self.client = None
-        self.ahead_seq = 0
+        self.pending_client = self.client = None
+        self.pending_seq = 0
         self.highest_seq = 0
         self.row = None
         self.used_in = -1

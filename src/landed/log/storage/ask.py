@@ -1,4 +1,4 @@
-"""Ask an engine and wait for the answer: one request, or many with a single future between them."""
+"""Awaitable wrappers around the callback-based ``Engine.submit``."""
 
 from __future__ import annotations
 
@@ -10,40 +10,40 @@ from landed.log.rules import LogResponse, Request
 from landed.log.storage.interface import Engine
 
 
-def ask(engine: Engine, request: Request) -> asyncio.Future[LogResponse]:
-    """Submit a request now; the future holds its answer.
+def submit_request(engine: Engine, request: Request) -> asyncio.Future[LogResponse]:
+    """Submit a request immediately and return a future for its response.
 
-    A cancelled future does not take the request back (rule W20).
+    Cancelling the future does not cancel the request (rule W20).
     """
     future: asyncio.Future[LogResponse] = asyncio.get_running_loop().create_future()
 
-    def done(answer: LogResponse) -> None:
+    def done(response: LogResponse) -> None:
         if not future.done():
-            future.set_result(answer)
+            future.set_result(response)
 
     engine.submit(request, done)
     return future
 
 
-def ask_all(engine: Engine, requests: Sequence[Request]) -> asyncio.Future[list[LogResponse]]:
-    """Submit many requests now, in order; the future holds their answers, in the same order.
+def submit_all(engine: Engine, requests: Sequence[Request]) -> asyncio.Future[list[LogResponse]]:
+    """Submit requests in order and return one future for all their responses, in the same order.
 
-    No task and no future per request: this is what a benchmark measures an engine with.
+    Creates no task or future per request, so benchmarks can use it to measure an engine.
     """
     loop = asyncio.get_running_loop()
     future: asyncio.Future[list[LogResponse]] = loop.create_future()
-    answers: list[LogResponse | None] = [None] * len(requests)
+    responses: list[LogResponse | None] = [None] * len(requests)
     missing = len(requests)
 
-    def done(at: int, answer: LogResponse) -> None:
+    def done(at: int, response: LogResponse) -> None:
         nonlocal missing
-        answers[at] = answer
+        responses[at] = response
         missing -= 1
         if not missing and not future.done():
-            future.set_result([answer for answer in answers if answer is not None])
+            future.set_result([response for response in responses if response is not None])
 
     for at, request in enumerate(requests):
-        engine.submit(request, MethodType(done, at))  # a partial would be three objects
+        engine.submit(request, MethodType(done, at))  # cheaper than functools.partial
     if not requests:
         future.set_result([])
     return future

@@ -1,10 +1,8 @@
-"""A whole log is copied from one engine to another, and compared record by record.
+"""Copying a log between engines, with record-by-record verification.
 
-Everything that a reader or a writer can ever notice goes along, under the same numbers: batches
-with their events, clients, users and times, trims, deletes, every head with its first version,
-every highest sequence, and the positions of the feed. Batches that nobody can read any more stay
-behind. An unfinished copy is no log that an engine would open, so it can be gone on with after a
-kill.
+The copy preserves everything that clients can observe: batches, trims, deletes, heads, client
+sequences and feed positions. Batches that are no longer readable are skipped. No engine opens an
+incomplete copy, and an interrupted copy can be resumed.
 """
 
 from __future__ import annotations
@@ -21,206 +19,211 @@ from landed.log.storage.interface import LogIdentity
 from landed.shared.errors import ConfigurationError
 
 RECORDS: Final = 2_000
-"""Of one transaction of the copy. What a kill takes is copied again."""
+"""Records per transaction. An interrupted transaction is repeated when the copy resumes."""
 DIFFERENCES_MAX: Final = 20
-"""Told one by one; a copy with more of them is simply wrong."""
+"""Maximum number of differences that are reported."""
 
 _T = TypeVar("_T")
 _Record = tuple[Any, ...]
 
 
 class CopiedEntry(NamedTuple):
-    """One batch, trim or delete, as every engine keeps it."""
+    """A batch, trim or delete in an engine-independent form."""
 
     position: int
-    """1 and up; its position in the feed."""
+    """Position in the feed, starting at 1."""
     number: int
-    """Of its aggregate."""
+    """The aggregate's number."""
     kind: int
     """A ``FeedKind``."""
     flags: int
-    """2 allow_recreate, 4 allow_continuation."""
+    """Bit flags: 2 is allow_recreate, 4 is allow_continuation."""
     generation: int
     version: int
-    """Of the batch; of a trim the first version left; of a delete the last version."""
+    """The batch's version, the first version that a trim retains, or a delete's last version."""
     event_seq: int
-    """The aggregate's newest after this entry."""
+    """The aggregate's latest event sequence after this entry."""
     event_count: int
     server_ms: int
     min_seq: int
     max_seq: int
-    """Lowest and highest client_seq of the batch; 0 and 0 of a trim or delete."""
+    """Highest client_seq in the batch. Like ``min_seq``, it is 0 for a trim or delete."""
     client: bytes
     user: bytes | None
     body: bytes | None
-    """The encoded events; None of a trim or delete."""
+    """The encoded events, or None for a trim or delete."""
     previous: int
-    """Position of the aggregate's batch before this one, 0 if there is none or it is not read any
-    more. Of one side only, not compared."""
+    """Position of the aggregate's previous batch, or 0 if none is readable. Not compared."""
 
 
-class HeadOf(NamedTuple):
+class CopiedHead(NamedTuple):
     """The head of one aggregate."""
 
     number: int
     key: bytes
-    """Packed."""
+    """The packed aggregate key."""
     head: Head
     last_position: int
-    """Of its newest batch, of whatever life. Of one side only, not compared."""
+    """Position of the aggregate's latest batch, in any generation. Not compared."""
 
 
 class CopiedSequence(NamedTuple):
-    """The highest sequence of one pair; never 0."""
+    """The highest sequence of one client on one aggregate. Never 0."""
 
     number: int
     client: bytes
     highest_seq: int
 
 
-class Frozen(NamedTuple):
-    """What the keys of a log were placed by (rule G3)."""
+class ShardingSettings(NamedTuple):
+    """The sharding settings, which are fixed when a log is created (rule G3)."""
 
     num_shards: int
     routing_rule: str
 
 
 class ReadableLog(Protocol):
-    """A log that nobody changes, read in the order of its numbers.
+    """Ordered access to the records of a log that is not being written to.
 
-    All of it raises ``StorageDamagedError`` for what is not what was written, and ``StorageError``
-    where it cannot be read now.
+    All methods raise ``StorageDamagedError`` for corrupt data and ``StorageError`` if the read
+    fails.
     """
 
     @property
     def name(self) -> str:
-        """For messages; no secret."""
+        """The log's name for use in messages. Contains no credentials."""
 
     def entries(self, after: int) -> Iterator[CopiedEntry]:
-        """Entries behind a position: every trim and delete, and the batches still readable."""
+        """Yield all trims, deletes and readable batches after a position."""
 
-    def heads(self) -> Iterator[HeadOf]:
-        """Every head, by number."""
+    def heads(self) -> Iterator[CopiedHead]:
+        """Yield all heads, ordered by aggregate number."""
 
     def sequences(self) -> Iterator[CopiedSequence]:
-        """Every highest sequence, by number and client."""
+        """Yield all highest sequences, ordered by aggregate number and client."""
 
 
 class CopySource(ReadableLog, Protocol):
-    """A log to be copied; nobody writes to it while this is open."""
+    """The log to copy from. It must not be written to while it is open."""
 
     @property
-    def identity(self) -> LogIdentity: ...
+    def identity(self) -> LogIdentity:
+        """The log's id and restore epoch."""
 
     @property
-    def frozen(self) -> Frozen: ...
+    def frozen(self) -> ShardingSettings:
+        """The log's sharding settings."""
 
     def count(self) -> int:
-        """About how many entries, heads and highest sequences there are; for a progress bar."""
+        """Return the approximate number of records, for progress reporting."""
 
 
 class CopyTarget(ReadableLog, Protocol):
-    """A copy that is being made."""
+    """The destination of a copy."""
 
-    def begin(self, identity: LogIdentity, frozen: Frozen) -> int:
-        """Make room, or go on with the unfinished copy of this very log.
+    def begin(self, identity: LogIdentity, frozen: ShardingSettings) -> int:
+        """Create the destination, or resume an incomplete copy of the same log.
 
         Returns:
-            The position that was reached; 0 at the beginning.
+            The last position already copied, or 0 for a new copy.
 
         Raises:
-            ConfigurationError: there is a log already, or the unfinished copy of another one.
-            StorageError: it cannot be made here.
+            ConfigurationError: The destination holds a log, or an incomplete copy of a different
+                log.
+            StorageError: The destination could not be created.
         """
 
     def add_entries(self, entries: list[CopiedEntry]) -> None:
-        """Keep entries, in one transaction."""
+        """Store entries in one transaction."""
 
-    def forget_heads(self) -> None:
-        """Drop what an earlier attempt left of heads and highest sequences."""
+    def clear_heads(self) -> None:
+        """Delete the heads and highest sequences left by an earlier attempt."""
 
-    def add_heads(self, heads: list[HeadOf]) -> None:
-        """Keep heads, in one transaction."""
+    def add_heads(self, heads: list[CopiedHead]) -> None:
+        """Store heads in one transaction."""
 
     def add_sequences(self, sequences: list[CopiedSequence]) -> None:
-        """Keep highest sequences, in one transaction."""
+        """Store highest sequences in one transaction."""
 
-    def tidy(self) -> None:
-        """Drop batches that died in the source since an earlier attempt copied them."""
+    def remove_unreadable(self) -> None:
+        """Delete batches that were trimmed or deleted in the source since an earlier attempt."""
 
     def publish(self) -> LogIdentity:
-        """Make a log of it, durably, in one step: the same log, with a higher restore epoch."""
+        """Atomically turn the copy into a usable log, and return its identity.
+
+        The log id stays the same and the restore epoch is incremented.
+        """
 
 
-class Copied(NamedTuple):
-    """What was copied, or is different."""
+class CopyResult(NamedTuple):
+    """The result of copying and verifying a log."""
 
     entries: int
     aggregates: int
     sequences: int
     resumed_after: int
-    """Where an earlier attempt had come to; 0 if there was none."""
+    """The position that an earlier attempt had reached, or 0."""
     position: int
-    """Of the newest entry; 0 of an empty log."""
+    """Position of the latest entry, or 0 for an empty log."""
     digest: str
-    """Over every record, in order: equal for two logs with equal contents."""
+    """A hash of all records in order. Logs with equal contents have equal digests."""
     differences: tuple[str, ...]
-    """What is not the same on both sides; empty if all is well."""
+    """Descriptions of the records that differ. Empty if the copy matches the source."""
     identity: LogIdentity | None
-    """Of the copy; None if it was not published, because of a difference."""
+    """The copy's identity, or None if differences prevented it from being published."""
 
 
 CopyProgress = Callable[[str, int, int], None]
-"""Called now and then with what is done, and the records done and there are, about."""
+"""Progress callback. Receives the phase, the records processed and the approximate total."""
 
 
-def copy_log(source: CopySource, target: CopyTarget, *, progress: CopyProgress) -> Copied:
-    """Copy, compare both sides in full, and only then make a log of the copy.
+def copy_log(source: CopySource, target: CopyTarget, *, progress: CopyProgress) -> CopyResult:
+    """Copy a log, compare both sides in full, and publish the copy if they match.
 
-    Run again after a kill or an error, it goes on where it was.
+    Calling it again after a crash or error resumes the copy.
 
-    The copy keeps the log's id and raises its restore epoch: to all that remember the log it is
-    that log, put back elsewhere, and its projections are made anew. Both sides could go on from
-    here by themselves, and neither is taken for the other.
+    The copy has the same log id and a higher restore epoch. Clients treat it as a restored log, and
+    projections are rebuilt. This prevents the two logs from being confused if both receive writes
+    later.
 
     Raises:
-        ConfigurationError, StorageError: see ``CopyTarget.begin`` and ``ReadableLog``.
+        ConfigurationError, StorageError: See ``CopyTarget.begin`` and ``ReadableLog``.
     """
     total = source.count()
     after = target.begin(source.identity, source.frozen)
     done = _Steps(progress, "copying", total)
-    for entries in _some(source.entries(after)):
+    for entries in _chunks(source.entries(after)):
         target.add_entries(entries)
         done.add(len(entries))
-    target.forget_heads()
-    for heads in _some(source.heads()):
+    target.clear_heads()
+    for heads in _chunks(source.heads()):
         target.add_heads(heads)
         done.add(len(heads))
-    for sequences in _some(source.sequences()):
+    for sequences in _chunks(source.sequences()):
         target.add_sequences(sequences)
         done.add(len(sequences))
     if after:
-        target.tidy()
+        target.remove_unreadable()
     found = _compare(source, target, _Steps(progress, "comparing", total))
     identity = None if found.differences else target.publish()
     return found._replace(resumed_after=after, identity=identity)
 
 
-def same_log(found: LogIdentity, wanted: LogIdentity, name: str) -> None:
-    """Insist that an unfinished copy is one of the log that is being copied now.
+def check_same_log(found: LogIdentity, wanted: LogIdentity, name: str) -> None:
+    """Check that an incomplete copy belongs to the log that is being copied.
 
     Raises:
-        ConfigurationError: it is not.
+        ConfigurationError: It belongs to a different log.
     """
     if found != wanted:
         raise ConfigurationError(
-            f"{name} holds the unfinished copy of another log, {found.log_id} at restore epoch "
-            f"{found.restore_epoch}: finish that one, or remove it"
+            f"{name} contains an incomplete copy of another log ({found.log_id}, restore "
+            f"epoch {found.restore_epoch}). Finish that copy or remove it."
         )
 
 
 class _Steps:
-    """Counts records for the progress bar."""
+    """A record counter that reports progress."""
 
     def __init__(self, progress: CopyProgress, what: str, total: int) -> None:
         self._progress = progress
@@ -233,22 +236,22 @@ class _Steps:
         self._progress(self._what, self._done, max(self._total, self._done))
 
 
-def _some(records: Iterator[_T]) -> Iterator[list[_T]]:
+def _chunks(records: Iterator[_T]) -> Iterator[list[_T]]:
     while some := list(islice(records, RECORDS)):
         yield some
 
 
-def _compare(source: CopySource, target: CopyTarget, steps: _Steps) -> Copied:
-    """Go through both sides at once; nothing is taken from what the copying remembered."""
+def _compare(source: CopySource, target: CopyTarget, steps: _Steps) -> CopyResult:
+    """Read both logs in full and compare them, independently of the copy phase."""
     both = _Comparison(steps)
-    both.go_through("the entry at position {}", source.entries(0), target.entries(0), 1, 14)
+    both.compare("the entry at position {}", source.entries(0), target.entries(0), 1, 14)
     position = both.last_position
-    both.go_through("the head of aggregate number {}", source.heads(), target.heads(), 1, 3)
-    both.go_through(
+    both.compare("the head of aggregate number {}", source.heads(), target.heads(), 1, 3)
+    both.compare(
         "a highest sequence of aggregate number {}", source.sequences(), target.sequences(), 2, 3
     )
     entries, aggregates, sequences = both.counts
-    return Copied(
+    return CopyResult(
         entries,
         aggregates,
         sequences,
@@ -261,7 +264,7 @@ def _compare(source: CopySource, target: CopyTarget, steps: _Steps) -> Copied:
 
 
 class _Comparison:
-    """Of two sides, kind of record by kind of record."""
+    """A running comparison of the records in two logs."""
 
     def __init__(self, steps: _Steps) -> None:
         self._steps = steps
@@ -270,10 +273,13 @@ class _Comparison:
         self.last_position = 0
         self.differences: list[str] = []
 
-    def go_through(
+    def compare(
         self, what: str, ours: Iterator[_Record], theirs: Iterator[_Record], key: int, compared: int
     ) -> None:
-        """Take both sides in order. ``key`` fields tell where a record stands, ``compared`` count."""
+        """Compare two ordered record streams.
+
+        The first ``key`` fields identify a record. The first ``compared`` fields must be equal.
+        """
         count = self.last_position = 0
         for one, other in _side_by_side(ours, theirs, key):
             if one is not None:
@@ -291,13 +297,13 @@ class _Comparison:
         if len(self.differences) == DIFFERENCES_MAX:
             return
         found = other if one is None else one
-        assert found is not None, "one of two sides has it"
+        assert found is not None, "at least one side has the record"
         how = (
-            "is in the copy only"
+            "exists only in the copy"
             if one is None
             else "is missing in the copy"
             if other is None
-            else "is another one in the copy"
+            else "differs in the copy"
         )
         self.differences.append(f"{what.format(found[0])} {how}")
 
@@ -305,7 +311,7 @@ class _Comparison:
 def _side_by_side(
     ours: Iterator[_Record], theirs: Iterator[_Record], key: int
 ) -> Iterator[tuple[_Record | None, _Record | None]]:
-    """Pair the records of two rising sides with the same key; None where one has none."""
+    """Yield pairs of records with equal keys from two sorted streams, with None for a missing one."""
     one, other = next(ours, None), next(theirs, None)
     while one is not None or other is not None:
         if other is None or (one is not None and one[:key] < other[:key]):

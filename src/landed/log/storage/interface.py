@@ -1,4 +1,4 @@
-"""What an engine is, and the few verbs that its store must have."""
+"""The ``Engine`` and ``LogStore`` protocols and their data types."""
 
 from __future__ import annotations
 
@@ -29,95 +29,98 @@ from landed.log.rules.writes import PlainWrite
 from landed.log.storage.aggregate_state import AggregateState
 from landed.shared.ids import AggregateKey, ClientId
 
-OnAnswer = Callable[[LogResponse], None]
+ResponseCallback = Callable[[LogResponse], None]
 
 
 class LogIdentity(NamedTuple):
-    """Which log this is, so that a projection notices when it was swapped or restored."""
+    """The identity of a log. Projections use it to detect a replaced or restored log."""
 
     log_id: UUID
     restore_epoch: int
-    """Raised whenever the log is restored from a backup; history may have forked there."""
+    """Incremented each time the log is restored from a backup, where its history may diverge."""
 
 
 class Engine(Protocol):
-    """A durable log. Every request goes through ``submit``, in the order of arrival."""
+    """A durable event log that processes requests in order of arrival."""
 
     @property
-    def identity(self) -> LogIdentity: ...
+    def identity(self) -> LogIdentity:
+        """The log's id and restore epoch."""
 
     @property
     def position(self) -> int:
-        """Of the newest durable feed entry; 0 of an empty log."""
+        """Position of the latest durable feed entry, or 0 for an empty log."""
 
     @property
     def is_stopped(self) -> bool:
-        """A commit's outcome is unknown, so no further change is taken. Final.
+        """Whether the engine has stopped permanently because a commit's outcome is unknown.
 
-        Every change that was on its way is then answered with ``Unknown``; a server drops its
-        connections instead of passing such answers on (rule C7).
+        All pending changes then receive ``Unknown``. A server closes its connections instead of
+        forwarding these responses (rule C7).
         """
 
     @property
     def not_leader(self) -> NotLeader | None:
-        """What to answer while another node writes this log; None where this one may answer."""
+        """The response to send while another node is the leader, or None if this node is."""
 
-    def submit(self, request: Request, done: OnAnswer, /) -> None:
-        """Take a request; call ``done`` exactly once, on the event loop, with its answer.
+    def submit(self, request: Request, done: ResponseCallback, /) -> None:
+        """Submit a request. ``done`` is called exactly once, on the event loop, with the response.
 
-        Never raises and never blocks. Mutations are judged in the order in which they are
-        submitted, against the uncommitted state; ``done`` may be called before ``submit`` returns
-        (a refusal), or after the flush that made the change durable. What was submitted is carried
-        to its end even if nobody waits for it any more (rule W20).
+        Never raises or blocks. Changes are validated in submission order against the uncommitted
+        state. For a rejection, ``done`` may be called before ``submit`` returns. For an accepted
+        change, it is called once the change is durable. A submitted request completes even if the
+        caller stops waiting (rule W20).
         """
 
-    def submit_plain(self, write: PlainWrite, done: OnAnswer, /) -> None:
-        """Do what ``submit(write.as_write(), done)`` does; an engine may know a shorter way."""
+    def submit_plain(self, write: PlainWrite, done: ResponseCallback, /) -> None:
+        """Submit a single-event write.
+
+        A faster equivalent of ``submit(write.as_write(), done)``.
+        """
 
     async def close(self) -> None:
-        """Finish what was submitted, then let go of the file. Idempotent."""
+        """Complete pending requests, then release the storage. Idempotent."""
 
 
 class Staged(Struct, frozen=True, gc=False):
-    """One aggregate's part of an admitted change, numbered and ready to be stored."""
+    """One aggregate's part of an accepted change, numbered and ready to be stored."""
 
     key: AggregateKey
     kind: FeedKind
     position: int
-    """Position in the feed, rising within a group and over groups, never reused."""
+    """Position in the feed. Positions always increase and are never reused."""
     head: Head
     """The head after the change."""
     appended: tuple[Event, ...] | bytes | None
-    """Events, numbered; or a single one, encoded already; None for trims and deletes."""
+    """The numbered events, a single already encoded event, or None for a trim or delete."""
     highest_seq: int
-    """The highest client_seq of the batch; 0 where the change does not touch the pair's highest
-    sequence.
+    """The batch's highest client_seq, or 0 if the change does not affect the client's sequence.
 
-    A store keeps the higher of this and what it has: a highest sequence is never lowered (rule I5),
-    and a write that does not enforce its sequence is staged without looking the highest sequence up
-    (I18).
+    A store must save the maximum of this and the stored value. A client's highest sequence never
+    decreases (rule I5), and writes that do not enforce their sequence are staged without looking it
+    up (I18).
     """
     state: AggregateState
-    """Of the aggregate, the same in all that is in flight; a store may use its ``row``."""
+    """The aggregate's cache entry, shared by all its pending changes. A store may use ``row``."""
 
     @property
     def client_id(self) -> ClientId:
-        """Who made the change."""
+        """The client that made the change."""
         return self.head.last_client
 
     @property
     def events(self) -> tuple[Event, ...] | None:
-        """What is appended, as it is read."""
+        """The appended events, decoded."""
         return decode_events(self.appended) if isinstance(self.appended, bytes) else self.appended
 
     @property
     def body(self) -> bytes | None:
-        """What is appended, as it is stored."""
+        """The appended events, encoded for storage."""
         return encode_events(self.appended) if isinstance(self.appended, tuple) else self.appended
 
     @property
     def batch(self) -> Batch | None:
-        """The batch as it will be read; None for trims and deletes. Made anew each time."""
+        """A new ``Batch`` with the appended events, or None for a trim or delete."""
         if (events := self.events) is None:
             return None
         head = self.head
@@ -125,70 +128,75 @@ class Staged(Struct, frozen=True, gc=False):
 
 
 class Stored(NamedTuple):
-    """What a store knows durably of one key and one pair, in answer to ``load``."""
+    """The durable heads and highest sequences returned by ``LogStore.load``."""
 
     heads: dict[AggregateKey, Head]
     sequences: dict[tuple[AggregateKey, ClientId], int]
     rows: Mapping[bytes, object] = MappingProxyType({})
-    """By packed key, what becomes ``AggregateState.row``: the commit need not look it up again."""
+    """Values for ``AggregateState.row`` by packed key. They save a lookup during the commit."""
 
 
 class LogStore(Protocol):
-    """Where a writer keeps what it admitted. Synchronous; called on the writer's executor threads.
+    """Synchronous storage behind a ``GroupCommitWriter``, called on its executor threads.
 
-    ``commit`` is called by one thread at a time. ``load``, ``read`` and ``feed`` see durable state
-    only, and may be called by several threads while a commit is running.
+    Only one thread calls ``commit`` at a time. ``load``, ``read`` and ``feed`` see only durable
+    state, and may be called by several threads during a commit.
     """
 
     @property
-    def identity(self) -> LogIdentity: ...
+    def identity(self) -> LogIdentity:
+        """The log's id and restore epoch."""
 
     def open(self) -> tuple[int, int]:
-        """Open or create it. Returns the highest position ever used and the last server time."""
+        """Open or create the log.
+
+        Return the highest position ever used and the last server time.
+        """
 
     def load(
         self, keys: Sequence[AggregateKey], pairs: Sequence[tuple[AggregateKey, ClientId]]
     ) -> Stored:
-        """Look up heads and highest sequences. What is not there was never written: NEVER and 0."""
+        """Return the heads and highest sequences found. Omitted ones were never written."""
 
     def prepare(self, group: Sequence[Staged], /) -> bool:
-        """Do ahead what a commit needs the processor for, if anything. Nothing is durable or visible.
+        """Do the CPU-bound part of a commit in advance, without making anything visible.
 
-        It may be left out. If it returns, ``commit`` of this group is next, on whatever thread.
+        Calling this is optional. If it returns, the next call is ``commit`` for the same group,
+        possibly on another thread.
 
         Returns:
-            False if it would have had to wait for a lock, which it never does: ``commit`` will.
+            False if preparing would have blocked on a lock. ``commit`` then waits for the lock.
 
         Raises:
-            StorageError: as for ``commit``, which does not follow then.
+            StorageError: As for ``commit``, which is then not called.
         """
 
     def commit(self, group: Sequence[Staged]) -> None:
-        """Make a group durable, all of it or nothing of it. One flush.
+        """Store a group atomically and durably, with one flush.
 
         Transaction: every batch, head, highest sequence, first version and tombstone of the group,
         or none.
 
         Raises:
-            StorageError: nothing of it is stored and nothing of it will surface
-                (``is_outcome_known``), or nobody can say, and the engine must stop.
+            StorageError: The commit failed. If ``is_outcome_known`` is true, nothing was stored.
+                Otherwise the outcome is unknown and the engine must stop.
         """
 
     def read(
         self, read: Read, head: Head, budget: int
     ) -> Page | BelowFirstVersion | AggregateMissing:
-        """One page of the life that ``head`` describes; ``budget`` in encoded bytes (R8).
+        """Return one page of the generation in ``head``, limited to ``budget`` encoded bytes (R8).
 
-        ``head`` is live and is what readers may see: nothing above its version or below its first
-        version is returned, even if the store holds it already or still. Where a trim or delete
-        made since
-        ``head`` was taken has let the space go, the refusal of that later moment is the answer.
+        ``head`` is a live, visible head. Only versions within its range are returned, even if the
+        store holds others. If a later trim or delete has already reclaimed the batches, the
+        corresponding rejection is returned.
         """
 
     def feed(self, read: FeedRead, budget: int) -> FeedPage:
-        """Entries after a position: batches still readable, every trim and every delete."""
+        """Return the trims, deletes and readable batches after a position."""
 
     def reclaim(self) -> int:
-        """Free space of dead batches, a bounded slice. Returns how many it dropped (C13)."""
+        """Remove a limited number of unreadable batches and return how many (rule C13)."""
 
-    def close(self) -> None: ...
+    def close(self) -> None:
+        """Release the store's files and connections."""

@@ -1,4 +1,4 @@
-"""What is in a log: pages of organisations, types and aggregates, made from any engine's feed."""
+"""Listing of organisations, types and aggregates, derived from an engine's feed."""
 
 from __future__ import annotations
 
@@ -26,16 +26,16 @@ from landed.log.rules import (
     LogResponse,
     Misrouted,
 )
-from landed.log.storage.ask import ask_all
+from landed.log.storage.ask import submit_all
 from landed.log.storage.interface import Engine
 
 
 def list_page(
     request: ListRequest, engine: Engine, done: Callable[[LogResponse | Listed], None]
 ) -> None:
-    """Answer a request for a list. Its cursor is a position in the feed.
+    """Call ``done`` with one page of a listing. The cursor is a feed position.
 
-    Everything is listed on shard 0, whatever the number of shards: clients go through all of them.
+    Shard 0 lists everything, regardless of the number of shards, because clients query all shards.
     """
     if request.shard:
         done(Misrouted(True, 1, "everything is listed on shard 0"))
@@ -56,12 +56,12 @@ def list_page(
             newest = {entry.key: entry for entry in entries if entry.kind is not FeedKind.TRIMMED}
 
             def looked_up(future: asyncio.Future[list[LogResponse]]) -> None:
-                answers = future.result()
-                rows = _current(list(newest.values()), answers, is_last=cursor is None)
+                responses = future.result()
+                rows = _current(list(newest.values()), responses, is_last=cursor is None)
                 done(ListedAggregates(rows, cursor))
 
-            asked = ask_all(engine, [GetDetails(key) for key in newest])
-            asked.add_done_callback(looked_up)
+            details = submit_all(engine, [GetDetails(key) for key in newest])
+            details.add_done_callback(looked_up)
 
     engine.submit(FeedRead(request.cursor or 0), found)
 
@@ -75,9 +75,12 @@ def _is_wanted(request: ListRequest, entry: FeedEntry) -> bool:
 
 
 def _current(
-    entries: Sequence[FeedEntry], answers: Sequence[LogResponse], *, is_last: bool
+    entries: Sequence[FeedEntry], responses: Sequence[LogResponse], *, is_last: bool
 ) -> tuple[ListedAggregate, ...]:
-    """Those whose last change is on this page, or behind the last one: so each is listed once."""
+    """Return the aggregates whose latest change is on this page, so that each is listed once.
+
+    The last page also includes aggregates that changed after it was read.
+    """
     return tuple(
         ListedAggregate(
             entry.key,
@@ -86,7 +89,7 @@ def _current(
             0 if found.is_deleted else found.version,
             found.last_server_ms,
         )
-        for entry, found in zip(entries, answers, strict=True)
+        for entry, found in zip(entries, responses, strict=True)
         if isinstance(found, Details)
         and (
             is_last

@@ -1,4 +1,4 @@
-"""The log in memory: an engine held to every requirement but durability, not a mock."""
+"""In-memory storage. It meets every requirement of the log except durability."""
 
 from __future__ import annotations
 
@@ -35,17 +35,17 @@ from landed.shared.ids import AggregateKey, ClientId
 from landed.shared.instrumentation import EventCallback, ignore_event
 
 _OVERHEAD: Final = 64
-"""Encoded bytes of an event or a batch besides payloads, about; for page budgets."""
+"""Approximate encoded size of an event or batch without payloads, for page size limits."""
 _RECLAIM_SLICE: Final = 1_000
-"""Batches dropped by one call, so that none of them is long."""
+"""Maximum number of batches removed per ``reclaim`` call."""
 _COUNT: Final = count()
-"""Tells logs apart that one process opens in one millisecond: a projection must notice a swap."""
+"""Gives different ids to logs that are opened in the same millisecond."""
 
 
 async def open_memory(
     *, limits: Limits, clock: Clock, on_event: EventCallback = ignore_event
 ) -> GroupCommitWriter:
-    """Open an empty log in memory. It is gone when the process is."""
+    """Return an engine for a new in-memory log. Its data is lost when the process exits."""
     store = MemoryStore(limits, log_id=UUID(int=clock.wall_ms() << 32 | next(_COUNT)))
     writer = GroupCommitWriter(store, limits=limits, clock=clock, on_event=on_event)
     await writer.open()
@@ -53,7 +53,7 @@ async def open_memory(
 
 
 class _Entry(NamedTuple):
-    """One change in the order of the log."""
+    """A feed entry without its events."""
 
     position: int
     key: AggregateKey
@@ -63,7 +63,7 @@ class _Entry(NamedTuple):
 
 
 class MemoryStore:
-    """A store in dictionaries. It outlives the writer that closed it, as a file would."""
+    """A ``LogStore`` backed by dictionaries. Like a file, it can be reopened by a new writer."""
 
     def __init__(self, limits: Limits, *, log_id: UUID) -> None:
         self._lock = threading.Lock()
@@ -75,17 +75,18 @@ class MemoryStore:
         self._dead: deque[tuple[AggregateKey, int, int]] = deque()
         self._last_ms = 0
         self.identity = LogIdentity(log_id, 0)
-        """Which log this is."""
+        """The log's id and restore epoch."""
 
     def check_settings(self, limits: Limits) -> None:
-        """Refuse settings that its keys were not placed by (rule G3).
+        """Check that the sharding settings match those the log was created with (rule G3).
 
         Raises:
-            StorageForeignError: another shard count or routing rule.
+            IncompatibleStorageError: The shard count or routing rule differs.
         """
         if self._frozen != (limits.num_shards, limits.routing_rule):
             raise IncompatibleStorageError(
-                f"the log was made with {self._frozen[0]} shards by {self._frozen[1]}"
+                f"The log was created with {self._frozen[0]} shards and routing rule "
+                f"{self._frozen[1]}. Open it with the same settings."
             )
 
     def open(self) -> tuple[int, int]:
@@ -95,7 +96,7 @@ class MemoryStore:
     def load(
         self, keys: Sequence[AggregateKey], pairs: Sequence[tuple[AggregateKey, ClientId]]
     ) -> Stored:
-        """Look up heads and highest sequences; what is not there was never written."""
+        """Return the heads and highest sequences found. Omitted ones were never written."""
         with self._lock:
             return Stored(
                 {key: self._heads[key] for key in keys if key in self._heads},
@@ -103,11 +104,11 @@ class MemoryStore:
             )
 
     def prepare(self, _group: Sequence[Staged], /) -> bool:
-        """Nothing is done ahead: there is no flush."""
+        """Return True. This store has nothing to prepare."""
         return True
 
     def commit(self, group: Sequence[Staged]) -> None:
-        """Take a group in, all of it under one lock."""
+        """Store a group atomically."""
         with self._lock:
             for staged in group:
                 self._take(staged)
@@ -132,10 +133,10 @@ class MemoryStore:
     def read(
         self, read: Read, head: Head, budget: int
     ) -> Page | BelowFirstVersion | AggregateMissing:
-        """One page of the life that ``head`` describes; see ``Store.read``.
+        """Return one page of the generation in ``head``. See ``LogStore.read``.
 
         Raises:
-            StorageDamagedError: a batch is missing, and neither a trim nor a delete explains it.
+            StorageDamagedError: A batch is missing although it was not trimmed or deleted.
         """
         filters = read.filters
         end = head.version
@@ -148,7 +149,7 @@ class MemoryStore:
             for version in range(max(filters.from_version, head.first_version), end + 1):
                 batch = by_version.get(version)
                 if batch is None:
-                    return self._overtaken(read, head, version)
+                    return self._reject_stale_read(read, head, version)
                 if not _may_select(filters, batch):
                     continue
                 size = _size(batch)
@@ -160,13 +161,12 @@ class MemoryStore:
                     batches.append(selected)
         return Page(tuple(batches), None)
 
-    def _overtaken(
+    def _reject_stale_read(
         self, read: Read, head: Head, version: int
     ) -> BelowFirstVersion | AggregateMissing:
-        """Say why a batch that ``head`` promised is not there any more (rule R11).
+        """Return the rejection for a batch that was removed after ``head`` was read (rule R11).
 
-        What drops it may run right behind the commit that let it die, before readers see that
-        commit.
+        A batch can be reclaimed before readers see the trim or delete that made it unreadable.
         """
         now = self._heads[read.key]
         if now.lifecycle is not Lifecycle.LIVE or now.generation != head.generation:
@@ -176,10 +176,10 @@ class MemoryStore:
         raise StorageDamagedError(f"version {version} of {read.key} is missing")
 
     def feed(self, read: FeedRead, budget: int) -> FeedPage:
-        """Entries after a position; see ``Store.feed``.
+        """Return the entries after a position. See ``LogStore.feed``.
 
         Raises:
-            StorageDamagedError: a batch is missing that can still be read.
+            StorageDamagedError: A batch that should be readable is missing.
         """
         entries: list[FeedEntry] = []
         spent = 0
@@ -198,7 +198,7 @@ class MemoryStore:
         return FeedPage(tuple(entries), next_after, True)
 
     def _feed_entry(self, entry: _Entry) -> FeedEntry | None:
-        """The entry as it is served, or None if its batch is not readable any more."""
+        """Return the feed entry, or None if its batch is no longer readable."""
         if entry.kind is not FeedKind.WRITTEN:
             return FeedEntry(entry.position, entry.key, entry.kind, None, entry.version)
         head = self._heads.get(entry.key, NEVER)
@@ -214,7 +214,7 @@ class MemoryStore:
         return FeedEntry(entry.position, entry.key, entry.kind, batch, entry.version)
 
     def reclaim(self) -> int:
-        """Drop dead batches, a bounded slice; returns how many."""
+        """Remove a limited number of unreadable batches and return how many."""
         dropped = 0
         with self._lock:
             while self._dead and dropped < _RECLAIM_SLICE:
@@ -233,11 +233,11 @@ class MemoryStore:
         return dropped
 
     def close(self) -> None:
-        """Keep everything: a writer opened on it later goes on."""
+        """Do nothing. The data remains available to the next writer."""
 
 
 def _may_select(filters: ReadFilters, batch: Batch) -> bool:
-    """Judge a batch by what an engine knows of it without decoding its events (rule R7)."""
+    """Return whether a batch's metadata can match the filters (rule R7)."""
     if not selects_batch(filters, batch):
         return False
     seqs = [event.client_seq for event in batch.events]

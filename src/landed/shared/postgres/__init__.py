@@ -1,4 +1,4 @@
-"""Addresses, connections, failures and migrations of PostgreSQL.
+"""PostgreSQL URLs, connections, error classification and migrations.
 
-Nothing imports the driver before a ``postgresql://`` URL is used. Start with dsn.py.
+The driver is imported only when a ``postgresql://`` URL is used. Start with dsn.py.
 """

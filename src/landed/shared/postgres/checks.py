@@ -1,4 +1,4 @@
-"""What a server must be before anything is entrusted to it, and what its commits are worth."""
+"""Checks of a PostgreSQL server's version, durability settings and privileges."""
 
 from __future__ import annotations
 
@@ -13,25 +13,25 @@ from landed.shared.postgres.failures import TransactionPhase, storage_error
 from landed.shared.postgres.settings import transaction
 
 VERSION_MIN: Final = 14
-"""The oldest major version that the project's own tests could still be run on by its vendor."""
+"""The oldest supported major version."""
 
 
 class ServerSettings(NamedTuple):
-    """Facts of the server, as one session of ours sees them."""
+    """The server settings that apply to the current session."""
 
     version: int
     """The major version."""
     is_read_only: bool
-    """A standby, or set read-only."""
+    """Whether the server is a standby or is configured as read-only."""
     fsync: str
     full_page_writes: str
     synchronous_commit: str
     standby_names: str
-    """``synchronous_standby_names``; empty: a commit waits for no standby."""
+    """``synchronous_standby_names``. Empty if commits do not wait for a standby."""
 
     @property
-    def losing(self) -> tuple[str, ...]:
-        """The settings with which an acknowledged commit may be lost; empty if there are none."""
+    def unsafe_settings(self) -> tuple[str, ...]:
+        """The settings that can cause an acknowledged commit to be lost, as ``name=value``."""
         weak = [
             f"{name}={value}"
             for name, value in (("fsync", self.fsync), ("full_page_writes", self.full_page_writes))
@@ -43,10 +43,10 @@ class ServerSettings(NamedTuple):
 
 
 def open_connection(dsn: Dsn, *, is_autocommit: bool = True) -> psycopg.Connection[Any]:
-    """Open one connection, within ``connect_timeout`` for each host.
+    """Open a connection. ``connect_timeout`` applies to each host.
 
     Raises:
-        StorageError: no server took it; the message is the server's or libpq's own, on one line.
+        StorageError: The connection failed.
     """
     try:
         return psycopg.connect(dsn.conninfo, autocommit=is_autocommit)
@@ -54,11 +54,11 @@ def open_connection(dsn: Dsn, *, is_autocommit: bool = True) -> psycopg.Connecti
         raise storage_error(e, TransactionPhase.CONNECTING, doing=dsn.label) from e
 
 
-def look(connection: psycopg.Connection[Any]) -> ServerSettings:
-    """Ask for the facts, in one statement.
+def query_settings(connection: psycopg.Connection[Any]) -> ServerSettings:
+    """Query and return the server's settings.
 
     Raises:
-        StorageError: the server did not answer.
+        StorageError: The query failed.
     """
     try:
         with transaction(connection):
@@ -72,23 +72,23 @@ def look(connection: psycopg.Connection[Any]) -> ServerSettings:
     except psycopg.Error as e:
         raise storage_error(e, TransactionPhase.WORKING) from e
     if row is None:
-        raise StorageError("the server did not say what it is")
+        raise StorageError("The query for the server's settings returned no row.")
     return ServerSettings(*row)
 
 
-def check_rights(
+def check_privileges(
     connection: psycopg.Connection[Any], rights: Mapping[str, str], *, may_only_read: bool = False
 ) -> None:
-    """Refuse a role that could do some of the work, and would fail at a customer's request.
+    """Check the role's table privileges, so that a missing one fails at startup.
 
     Args:
-        connection: of the role, in no transaction.
-        rights: what it needs, such as ``SELECT, INSERT``, by table.
-        may_only_read: accept a role that may SELECT and nothing else.
+        connection: A connection with no open transaction.
+        rights: The required privileges by table, such as ``SELECT, INSERT``.
+        may_only_read: Also accept a role that has only SELECT.
 
     Raises:
-        ConfigurationError: with the statements that give what is missing.
-        StorageError: the server did not answer.
+        ConfigurationError: Privileges are missing. The message includes the GRANT statements.
+        StorageError: The query failed.
     """
     needed = [(table, right) for table, every in rights.items() for right in every.split(", ")]
     try:
@@ -99,7 +99,7 @@ def check_rights(
                 tuple(map(list, zip(*needed, strict=True))),
             ).fetchall()
     except psycopg.Error as e:
-        raise storage_error(e, TransactionPhase.WORKING, doing="looking at rights") from e
+        raise storage_error(e, TransactionPhase.WORKING, doing="checking privileges") from e
     is_reader = not any(is_had for _, kind, is_had, _ in found if kind != "SELECT")
     missing = [
         f"GRANT {kind} ON {name} TO {role}"
@@ -107,21 +107,22 @@ def check_rights(
         if not is_had and not (may_only_read and is_reader and kind != "SELECT")
     ]
     if missing:
-        raise ConfigurationError(f"the role lacks rights: {'; '.join(missing)}")
+        raise ConfigurationError(f"The database role lacks privileges. Run: {'; '.join(missing)}")
 
 
-def check(server: ServerSettings) -> None:
-    """Refuse a server that cannot do the work. What its commits are worth is not judged here.
+def check_server(server: ServerSettings) -> None:
+    """Check that the server is recent enough and writable. Durability is not checked.
 
     Raises:
-        ConfigurationError: it is too old, or takes no writes.
+        ConfigurationError: The server is too old or is read-only.
     """
     if server.version < VERSION_MIN:
         raise ConfigurationError(
-            f"PostgreSQL {server.version} is too old: {VERSION_MIN} or newer is needed"
+            f"PostgreSQL {server.version} is too old. Use version {VERSION_MIN} or newer."
         )
     if server.is_read_only:
         raise ConfigurationError(
-            "this server takes no writes, it is a standby perhaps: name the primary, or all hosts "
-            "(host1,host2) and the one that takes writes is found"
+            "The PostgreSQL server is read-only, probably a standby. Connect to the "
+            "primary, or list all hosts (host1,host2) so that the primary is selected "
+            "automatically."
         )

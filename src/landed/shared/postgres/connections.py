@@ -1,8 +1,7 @@
-"""Connections for synchronous work in threads: at most one for each thread, kept between calls.
+"""A thread pool with one reusable PostgreSQL connection per thread.
 
-The executor's queue is the only queue: a caller that waits there holds nothing, so a caller that is
-cancelled at any moment leaves no connection behind. A connection is lent to one function on
-one thread and looked at when it comes back, so nobody inherits a transaction.
+Callers wait only in the executor's queue, where they hold no connection, so cancellation cannot
+leak one. A connection is reused only if it has no open transaction.
 """
 
 from __future__ import annotations
@@ -31,16 +30,16 @@ ConnectionWork = Callable[[psycopg.Connection[Any]], T]
 Prepare = Callable[[psycopg.Connection[Any]], None]
 
 SIZE: Final = 4
-"""Connections of one process, unless told otherwise."""
+"""Default pool size."""
 
 
 class Connections(OwnedByProcess):
-    """A few connections and the threads that use them.
+    """A pool of connections and the threads that use them.
 
     Args:
-        dsn: where to.
-        size: threads, and connections at most. From 1.
-        prepare: run once on every new connection, outside a transaction.
+        dsn: The database to connect to.
+        size: Maximum number of threads and connections. At least 1.
+        prepare: Called once for each new connection, outside a transaction.
     """
 
     def __init__(self, dsn: Dsn, *, size: int = SIZE, prepare: Prepare | None = None) -> None:
@@ -61,18 +60,19 @@ class Connections(OwnedByProcess):
         phase: TransactionPhase,
         is_repeatable: bool = False,
     ) -> T:
-        """Run a function with a connection on a thread.
+        """Call ``work`` with a connection on a pool thread and return its result.
 
         Args:
-            work: must leave no transaction open; it is run once, or twice if ``is_repeatable`` and
-                the connection turned out to be dead. It may outlive a caller that is cancelled.
-            timeout_s: waiting for a thread and for the server, together.
-            phase: what a lost connection means: ``COMMITTING`` if the work commits anything.
-            is_repeatable: doing it twice is the same as doing it once.
+            work: The function to call. It must not leave a transaction open. It may keep running
+                after the caller is cancelled.
+            timeout_s: Total time allowed, including the wait for a thread.
+            phase: Used to classify a lost connection. Pass ``COMMITTING`` if ``work`` commits.
+            is_repeatable: Whether ``work`` is idempotent. If so, it is retried once on a dead
+                connection.
 
         Raises:
-            StorageError: the database failed, or not in time. ``is_outcome_known`` is False if it
-                may have been done.
+            StorageError: The database failed or timed out. ``is_outcome_known`` is False if the
+                work may have been committed.
         """
         self.raise_if_inherited("this connection to PostgreSQL")
         call = _Call()
@@ -82,32 +82,31 @@ class Connections(OwnedByProcess):
             async with asyncio.timeout(timeout_s):
                 return await future
         except asyncio.CancelledError:
-            # What has begun may end, but not keep its thread for ever.
-            loop.call_later(timeout_s, call.give_up)
+            # Let running work finish, but do not let it occupy its thread indefinitely.
+            loop.call_later(timeout_s, call.abort)
             raise
         except TimeoutError as e:
-            has_begun = call.give_up()
+            has_begun = call.abort()
             raise StorageError(
-                f"{self._dsn.label} gave no answer within {timeout_s:g} s",
+                f"{self._dsn.label} did not respond within {timeout_s:g} s.",
                 is_outcome_known=not (has_begun and phase is TransactionPhase.COMMITTING),
             ) from e
 
     def close(self) -> None:
-        """Give up what is running, and close every connection. In a forked child it closes nothing."""
+        """Abort running work and close all connections. Does nothing in a forked child."""
         if self.is_inherited:
             return
         with self._lock:
             self._is_closed = True
             running = list(self._running)
         for call in running:
-            call.give_up()
+            call.abort()
         self._drop_idle()
         self._threads.shutdown(wait=False, cancel_futures=True)
 
     def _run(
         self, work: ConnectionWork[T], call: _Call, phase: TransactionPhase, is_repeatable: bool
     ) -> T:
-        """On a thread."""
         self._running.add(call)
         try:
             return self._try(work, call, phase, is_repeatable)
@@ -124,9 +123,9 @@ class Connections(OwnedByProcess):
             except psycopg.Error as e:
                 if not connection.broken:
                     raise storage_error(e, phase) from e
-                # Whatever cut this one off has cut off the others that wait with it.
+                # The idle connections are probably broken too.
                 self._drop_idle()
-                if is_fresh or not is_repeatable or call.is_given_up:
+                if is_fresh or not is_repeatable or call.is_aborted:
                     raise storage_error(e, phase) from e
             finally:
                 self._put_back(connection, call)
@@ -136,9 +135,9 @@ class Connections(OwnedByProcess):
             known = self._idle.pop() if self._idle else None
         connection = known or open_connection(self._dsn)
         call.hold(connection)
-        if call.is_given_up:
+        if call.is_aborted:
             self._put_back(connection, call)
-            raise StorageError("given up before it began")
+            raise StorageError("The database call was aborted before it started.")
         if known is None and self._prepare is not None:
             try:
                 self._prepare(connection)
@@ -148,11 +147,11 @@ class Connections(OwnedByProcess):
         return connection, known is None
 
     def _put_back(self, connection: psycopg.Connection[Any], call: _Call) -> None:
-        """Keep a connection that is as clean as a new one; close any other."""
+        """Return an idle, healthy connection to the pool, and close any other."""
         call.release()
         is_clean = connection.info.transaction_status is TransactionStatus.IDLE
         with self._lock:
-            if is_clean and not call.is_given_up and not self._is_closed:
+            if is_clean and not call.is_aborted and not self._is_closed:
                 self._idle.append(connection)
                 return
         connection.close()
@@ -165,12 +164,12 @@ class Connections(OwnedByProcess):
 
 
 class _Call:
-    """One piece of work, and the way to pull its thread out of a silent socket."""
+    """A handle for aborting one call that is blocked on its socket."""
 
-    __slots__ = ("_connection", "_lock", "is_given_up")
+    __slots__ = ("_connection", "_lock", "is_aborted")
 
     def __init__(self) -> None:
-        self.is_given_up = False
+        self.is_aborted = False
         self._connection: psycopg.Connection[Any] | None = None
         self._lock = threading.Lock()
 
@@ -182,14 +181,13 @@ class _Call:
         with self._lock:
             self._connection = None
 
-    def give_up(self) -> bool:
-        """Nobody waits any more. Says whether the work may have begun.
+    def abort(self) -> bool:
+        """Abort the call and return whether it may have started.
 
-        A server that was stopped, not killed, keeps its sockets: nothing but closing our end brings
-        the thread back.
+        A suspended server keeps its sockets open, so only a local shutdown unblocks the thread.
         """
         with self._lock:
-            self.is_given_up = True
+            self.is_aborted = True
             if self._connection is None:
                 return False
             with suppress(OSError, psycopg.Error):

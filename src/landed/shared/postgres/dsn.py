@@ -1,11 +1,13 @@
-"""Where a database is: our URL, taken apart for the driver.
+"""Parsing of PostgreSQL URLs.
 
-``postgresql://user@host[:port][,host2[:port]]/database?option=value``. Options of libpq pass
-through; those of the engine that opens it are taken off. A password is never in an address on a
-command line, which process lists show: it comes from ``PGPASSWORD``, ``PGPASSFILE``, ``~/.pgpass``
-or the option ``passfile``. A program takes it off its own URL with ``without_password`` and hands it
-over apart. Without the driver this module can still be imported, the others of this package cannot: ask
-``require_driver`` first.
+The format is ``postgresql://user@host[:port][,host2[:port]]/database?option=value``. libpq options
+are passed through, and Landed's options are extracted. Passwords are rejected, because command
+lines are visible in process lists. Use ``PGPASSWORD``, ``PGPASSFILE``, ``~/.pgpass`` or the
+``passfile`` option instead. Applications can use ``without_password`` and pass the password
+separately.
+
+This is the only module of the package that can be imported without psycopg. Call ``require_driver``
+before importing the others.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ from landed.shared.errors import ConfigurationError
 from landed.shared.redaction import redacted
 
 SCHEME: Final = "postgresql://"
-EXTRA: Final = "PostgreSQL needs an extra: pip install 'landed[postgres]'"
+EXTRA: Final = "PostgreSQL support is not installed. Run: pip install 'landed[postgres]'"
 HOW: Final = "postgresql://user@host[:port][,host2[:port]]/database?option=value"
 
 _SECRETS: Final = frozenset(
@@ -28,31 +30,31 @@ _SECRETS: Final = frozenset(
 _DEFAULTS: Final = {
     "connect_timeout": "5",
     "fallback_application_name": "landed",
-    # A server that vanished is noticed in 25 s instead of the system's two hours.
+    # Detect an unreachable server in 25 s instead of the system default of two hours.
     "keepalives_idle": "10",
     "keepalives_interval": "5",
     "keepalives_count": "3",
     "tcp_user_timeout": "25000",
 }
-"""What libpq is told unless the URL says otherwise: no wait without a bound."""
+"""Default libpq options, which put a timeout on every network wait."""
 
 
 @dataclass(frozen=True, slots=True)
 class Dsn:
-    """A database's address, parsed. It may be shown: the secret in it is not."""
+    """A parsed database URL. Its ``repr`` omits the password."""
 
     conninfo: str = field(repr=False)
-    """For ``psycopg.connect``; with the password, if one was given."""
+    """The connection string for ``psycopg.connect``, including any password."""
     options: Mapping[str, str]
-    """The engine's own options, as text."""
+    """Landed's own URL options."""
     label: str
-    """Hosts and database, for messages."""
+    """The database and hosts, for use in messages."""
 
     def with_settings(self, settings: Mapping[str, str]) -> Dsn:
-        """The same address for sessions that begin with these settings of the server.
+        """Return a copy whose sessions start with these server settings.
 
-        They are said when a session begins and never changed in it, so a pooler that hands sessions
-        on cannot hand them to another client: it refuses them.
+        They are sent as startup options, which a session-sharing pooler rejects instead of leaking
+        them to other clients.
         """
         from psycopg.conninfo import conninfo_to_dict, make_conninfo  # noqa: PLC0415
 
@@ -62,10 +64,10 @@ class Dsn:
 
 
 def require_driver() -> None:
-    """Say in one sentence what is missing.
+    """Check that psycopg is installed.
 
     Raises:
-        ConfigurationError: the extra is not installed.
+        ConfigurationError: The ``postgres`` extra is not installed.
     """
     try:
         import psycopg  # noqa: F401, PLC0415  # optional: the extra "postgres"
@@ -74,7 +76,7 @@ def require_driver() -> None:
 
 
 def without_password(url: str) -> tuple[str, str | None]:
-    """A URL that may be shown, and the password that was in it."""
+    """Return the URL without its password, and the password or None."""
     scheme, slashes, rest = url.partition("//")
     address, mark, query = rest.partition("?")
     user, at, place = address.rpartition("@")
@@ -83,19 +85,19 @@ def without_password(url: str) -> tuple[str, str | None]:
 
 
 def parse_dsn(url: str, *, own: Collection[str] = (), password: str | None = None) -> Dsn:
-    """Take a URL apart.
+    """Parse a PostgreSQL URL.
 
-    With several hosts the one that takes writes is looked for (``target_session_attrs``), so that a
-    failover needs no change of the URL.
+    With several hosts, ``target_session_attrs`` defaults to ``read-write``, so the URL keeps
+    working after a failover.
 
     Args:
-        url: beginning with ``postgresql://``.
-        own: names of options that are not libpq's.
-        password: never part of the URL.
+        url: A URL that starts with ``postgresql://``.
+        own: Names of the options to extract instead of passing them to libpq.
+        password: The password, which must not be in the URL.
 
     Raises:
-        ConfigurationError: it cannot be read, has an unknown option, or holds a secret; or the
-            extra is not installed. The message never shows what may be a secret.
+        ConfigurationError: The URL is invalid, has an unknown option or contains a secret, or
+            psycopg is not installed. The message never includes secrets.
     """
     require_driver()
     from psycopg import ProgrammingError  # noqa: PLC0415  # optional: the extra "postgres"
@@ -103,24 +105,22 @@ def parse_dsn(url: str, *, own: Collection[str] = (), password: str | None = Non
     from psycopg.pq import Conninfo  # noqa: PLC0415
 
     if not url.startswith(SCHEME):
-        raise ConfigurationError(f"a database is named {HOW}, not {redacted(url)!r}")
+        raise ConfigurationError(f"Invalid database URL {redacted(url)!r}. Use {HOW}")
     address, _, query = url.partition("?")
     user, _, _ = address.removeprefix(SCHEME).rpartition("@")
     known = {option.keyword.decode() for option in Conninfo.get_defaults()}
     theirs, ours = _options(query, known, own)
     if ":" in user or _SECRETS & theirs.keys():
         raise ConfigurationError(
-            "a password does not belong in a URL, where process lists show it: use PGPASSWORD, "
-            "PGPASSFILE or ?passfile=FILE"
+            "The URL must not contain a password, because process lists would show it. Use "
+            "PGPASSWORD, PGPASSFILE or ?passfile=FILE."
         )
     try:
         params = {**conninfo_to_dict(address), **theirs}
         if password is not None:
             params["password"] = password
     except ProgrammingError:
-        raise ConfigurationError(
-            f"this URL of a database cannot be read; it is written {HOW}"
-        ) from None
+        raise ConfigurationError(f"The database URL could not be parsed. Use {HOW}") from None
     hosts = str(params.get("host", "") or "")
     if "," in hosts:
         params.setdefault("target_session_attrs", "read-write")
@@ -135,19 +135,19 @@ def parse_dsn(url: str, *, own: Collection[str] = (), password: str | None = Non
 def _options(
     query: str, known: Collection[str], own: Collection[str]
 ) -> tuple[dict[str, str], dict[str, str]]:
-    """Part libpq's options from ours."""
+    """Split a query string into libpq's options and Landed's options."""
     theirs: dict[str, str] = {}
     ours: dict[str, str] = {}
     for pair in filter(None, query.split("&")):
         name, equals, value = pair.partition("=")
         name = unquote(name)
         if not equals:
-            raise ConfigurationError("options are written name=value&name=value")
+            raise ConfigurationError("URL options must have the form name=value&name=value.")
         if name in own:
             ours[name] = unquote(value)
         elif name in known:
             theirs[name] = unquote(value)
         else:
-            also = f"; ours are {', '.join(sorted(own))}" if own else ""
-            raise ConfigurationError(f"{name!r} is no option of a connection{also}")
+            also = f" Landed's options are {', '.join(sorted(own))}." if own else ""
+            raise ConfigurationError(f"Unknown connection option {name!r}.{also}")
     return theirs, ours

@@ -1,8 +1,8 @@
-"""What a failure of the database means for what was asked of it: the third answer, told straight.
+"""Classification of PostgreSQL errors as rolled back or unknown outcome.
 
-Two things decide: in which phase it came, and what the server said. An answer of severity ERROR
-proves that the transaction was rolled back, whichever statement it came to, the COMMIT included. No
-answer, or a server that is going down, proves nothing once a COMMIT was on its way.
+A response with severity ERROR proves that the transaction was rolled back, even in response to
+COMMIT. Once COMMIT has been sent, a lost connection or a server shutdown leaves the outcome
+unknown.
 """
 
 from __future__ import annotations
@@ -16,67 +16,68 @@ from landed.shared.errors import StorageError, StorageRejectedError
 
 
 class TransactionPhase(Enum):
-    """How far it had got when it failed."""
+    """The phase of the transaction in which an error occurred."""
 
     CONNECTING = "connecting"
     WORKING = "working"
-    """In a transaction whose COMMIT was not sent yet."""
+    """In a transaction, before COMMIT was sent."""
     COMMITTING = "committing"
-    """The COMMIT, or a statement that commits itself, may have reached the server."""
+    """COMMIT or an autocommit statement may have reached the server."""
 
 
 class FailureKind(Enum):
-    """What became of it."""
+    """The outcome of a failed operation."""
 
     NOT_SENT = "not sent"
-    """No server took it, or the connection broke before the COMMIT: nothing was kept. Try again."""
+    """The connection failed before COMMIT. Nothing was stored, and a retry is safe."""
     BUSY = "busy"
-    """Rejected for now: nothing was kept, and the same again may pass."""
-    REFUSED = "refused"
-    """Rejected: nothing was kept, and the same again will fail until the database is changed."""
+    """A transient error. Nothing was stored, and a retry may succeed."""
+    REJECTED = "rejected"
+    """A permanent error. Nothing was stored, and retries fail until the database is changed."""
     UNKNOWN = "unknown"
-    """It may have been committed. Only a look tells."""
+    """The transaction may have committed. Only a query can determine the outcome."""
 
 
-class Why(NamedTuple):
-    """A row of the table: what a code means."""
+class Failure(NamedTuple):
+    """The classification and description of an error."""
 
     kind: FailureKind
     reason: str
     remedy: str = ""
-    """What to change at the database."""
+    """How to fix the error, if known."""
 
 
 BY_STATE: Final = {
-    "40001": Why(FailureKind.BUSY, "another transaction was in the way"),
-    "40P01": Why(FailureKind.BUSY, "two transactions waited for each other"),
-    "55P03": Why(FailureKind.BUSY, "a lock was not to be had in time"),
-    "55006": Why(FailureKind.BUSY, "something it needs is in use"),
-    "57014": Why(FailureKind.BUSY, "a statement ran longer than it may (statement_timeout)"),
-    "25P03": Why(
-        FailureKind.NOT_SENT, "the session was idle in its transaction too long and was ended"
+    "40001": Failure(FailureKind.BUSY, "serialization conflict with another transaction"),
+    "40P01": Failure(FailureKind.BUSY, "deadlock between two transactions"),
+    "55P03": Failure(FailureKind.BUSY, "a lock timed out"),
+    "55006": Failure(FailureKind.BUSY, "a required object is in use"),
+    "57014": Failure(FailureKind.BUSY, "a statement timed out (statement_timeout)"),
+    "25P03": Failure(FailureKind.NOT_SENT, "the session was closed after idling in a transaction"),
+    "57P03": Failure(FailureKind.NOT_SENT, "the server is starting or stopping"),
+    "57P05": Failure(FailureKind.NOT_SENT, "the session was closed after idling"),
+    "26000": Failure(FailureKind.BUSY, "the pooler does not support prepared statements"),
+    "42P05": Failure(FailureKind.BUSY, "the pooler does not support prepared statements"),
+    "53300": Failure(FailureKind.BUSY, "the server has too many connections"),
+    "53100": Failure(FailureKind.REJECTED, "the server's disk is full", "free some disk space"),
+    "25006": Failure(FailureKind.NOT_SENT, "the server is read-only, probably a standby"),
+    "0A000": Failure(
+        FailureKind.NOT_SENT, "the server does not support the operation and may be a standby"
     ),
-    "57P03": Why(FailureKind.NOT_SENT, "the server is starting or stopping"),
-    "57P05": Why(FailureKind.NOT_SENT, "the session was idle too long and was ended"),
-    "26000": Why(FailureKind.BUSY, "a pooler does not keep prepared statements"),
-    "42P05": Why(FailureKind.BUSY, "a pooler does not keep prepared statements"),
-    "53300": Why(FailureKind.BUSY, "the server has no connection left"),
-    "53100": Why(FailureKind.REFUSED, "the server's disk is full", "make room on it"),
-    "25006": Why(FailureKind.NOT_SENT, "this server is read-only, a standby perhaps"),
-    "0A000": Why(FailureKind.NOT_SENT, "this server cannot do that, it is a standby perhaps"),
-    "42501": Why(
-        FailureKind.REFUSED,
-        "the role lacks a right",
+    "42501": Failure(
+        FailureKind.REJECTED,
+        "the role lacks a privilege",
         "it needs CREATE on the database for the first start, then USAGE on schema landed and "
         "SELECT, INSERT, UPDATE, DELETE on its tables",
     ),
-    "28P01": Why(FailureKind.REFUSED, "the password is wrong"),
-    "28000": Why(FailureKind.REFUSED, "this role may not connect from here"),
-    "3D000": Why(FailureKind.REFUSED, "there is no such database or role"),
-    "42P01": Why(FailureKind.REFUSED, "a table is missing"),
+    "28P01": Failure(FailureKind.REJECTED, "the password is wrong"),
+    "28000": Failure(FailureKind.REJECTED, "the role is not allowed to connect from this host"),
+    "3D000": Failure(FailureKind.REJECTED, "the database or role does not exist"),
+    "42P01": Failure(FailureKind.REJECTED, "a table is missing"),
 }
-"""What each code means that we know more of than its class. 25006 and 0A000 pass after a failover,
-when the next connection finds the new primary."""
+"""Classification by SQLSTATE. 25006 and 0A000 are retryable, because after a failover the next
+connection reaches the new primary.
+"""
 
 BY_TEXT: Final = {
     "password authentication failed": BY_STATE["28P01"],
@@ -86,63 +87,68 @@ BY_TEXT: Final = {
     "permission denied for database": BY_STATE["28000"],
     "does not exist": BY_STATE["3D000"],
 }
-"""Who is not let in gets no code from the driver, only the server's words. In another language than
-English they count as a connection that was not to be had."""
+"""Classification of connection errors, which have no SQLSTATE.
+
+Messages in languages other than English are treated as a generic connection failure.
+"""
 
 BY_CLASS: Final = {
-    "53": Why(FailureKind.BUSY, "the server is short of something"),
-    "55": Why(FailureKind.BUSY, "something it needs is in no state for it"),
-    "40": Why(FailureKind.BUSY, "the transaction was rolled back"),
+    "53": Failure(FailureKind.BUSY, "the server has insufficient resources"),
+    "55": Failure(FailureKind.BUSY, "a required object is not in the right state"),
+    "40": Failure(FailureKind.BUSY, "the transaction was rolled back"),
 }
-"""What a code's first two characters mean, where ``BY_STATE`` has no row."""
+"""Classification by SQLSTATE class, for codes that are not in ``BY_STATE``."""
 
 _LEFT_OPEN: Final = frozenset({"08007", "40003"})
-"""The server itself says that it does not know."""
+"""Codes with which the server reports that the outcome is unknown."""
 _IDLE: Final = frozenset({"25P03", "57P05"})
-"""They end a session that waits for its client, so it has not begun to commit."""
+"""Codes that end an idle session, which cannot have started to commit."""
 
 
-def explain(error: BaseException, phase: TransactionPhase) -> Why:
-    """Say what became of what failed with ``error``."""
+def classify_error(error: BaseException, phase: TransactionPhase) -> Failure:
+    """Return the classification of an error that occurred in ``phase``."""
     state = getattr(error, "sqlstate", None)
     if state is not None and not _may_have_committed(error, state, phase):
         listed = BY_STATE.get(state) or BY_CLASS.get(state[:2])
         if listed is not None:
             return listed
         if state.startswith(("08", "57P")):
-            return Why(FailureKind.NOT_SENT, "the connection was ended")
-        return Why(FailureKind.REFUSED, "the server refused it")
+            return Failure(FailureKind.NOT_SENT, "the connection was closed")
+        return Failure(FailureKind.REJECTED, "the server rejected the statement")
     if phase is TransactionPhase.COMMITTING and not _is_local(error):
-        return Why(FailureKind.UNKNOWN, "the connection was lost when it may have been committed")
+        return Failure(
+            FailureKind.UNKNOWN,
+            "the connection was lost, and the transaction may have been committed",
+        )
     if phase is TransactionPhase.CONNECTING:
         for text, known in BY_TEXT.items():
             if text in str(error):
                 return known
-        return Why(FailureKind.NOT_SENT, "no connection was to be had")
+        return Failure(FailureKind.NOT_SENT, "could not connect")
     if _is_local(error):
-        return Why(FailureKind.REFUSED, "the driver refused it")
-    return Why(FailureKind.NOT_SENT, "the connection was lost before the commit")
+        return Failure(FailureKind.REJECTED, "the driver rejected the statement")
+    return Failure(FailureKind.NOT_SENT, "the connection was lost before the commit")
 
 
 def storage_error(
     error: BaseException, phase: TransactionPhase, *, doing: str = ""
 ) -> StorageError:
-    """Make the error that callers see: one line, and whether the outcome is known."""
-    why = explain(error, phase)
+    """Convert a driver error to a one-line ``StorageError`` with ``is_outcome_known`` set."""
+    why = classify_error(error, phase)
     text = str(error).strip().partition("\n")[0]
     message = ": ".join(filter(None, (doing, why.reason, text)))
     if why.remedy:
         message += f"; {why.remedy}"
-    if why.kind is FailureKind.REFUSED:
+    if why.kind is FailureKind.REJECTED:
         return StorageRejectedError(message)
     return StorageError(message, is_outcome_known=why.kind is not FailureKind.UNKNOWN)
 
 
 def _may_have_committed(error: BaseException, state: str, phase: TransactionPhase) -> bool:
-    """Whether an answer of the server leaves open what became of a COMMIT.
+    """Return whether a server error leaves the outcome of a COMMIT unknown.
 
-    FATAL and PANIC end the session at any point of a commit: 57P01 comes when a backend is told to
-    go, and 53100 as a PANIC when the write-ahead log finds no room.
+    FATAL and PANIC can end the session at any point in a commit. Examples are 57P01 (backend
+    terminated) and 53100 (no space for the write-ahead log).
     """
     if phase is not TransactionPhase.COMMITTING:
         return False
@@ -153,7 +159,7 @@ def _may_have_committed(error: BaseException, state: str, phase: TransactionPhas
 
 
 def _is_local(error: BaseException) -> bool:
-    """The driver itself refused, before a byte was sent: wrong types, wrong use."""
+    """Return whether the driver raised the error before sending anything."""
     return isinstance(
         error, psycopg.ProgrammingError | psycopg.DataError | psycopg.NotSupportedError
     ) and (getattr(error, "sqlstate", None) is None)

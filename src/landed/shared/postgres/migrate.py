@@ -1,7 +1,7 @@
-"""Numbered steps by which tables come to be, safe when many processes start at once.
+"""Schema migrations that are safe when many processes start at once.
 
-"Create if missing" is not safe against a parallel create in PostgreSQL, so one advisory lock comes
-first. Each part of the schema (``log``, ``projection``) has its own numbers, in one table.
+``CREATE ... IF NOT EXISTS`` is not safe under concurrency in PostgreSQL, so migrations take an
+advisory lock. Each component (``log``, ``projection``) has its own version numbers.
 """
 
 from __future__ import annotations
@@ -17,18 +17,18 @@ from landed.shared.postgres.failures import TransactionPhase, storage_error
 from landed.shared.postgres.settings import transaction
 
 LOCK_KEY: Final = 0x6C64_7363_6865_6D61
-"""Of the lock that a migration takes. A constant: a hash of this process would exclude no other."""
+"""The advisory lock for migrations. It must be the same in every process."""
 LOCK_WAIT: Final = "60s"
-"""For another process to finish its migration; far longer than any step of ours takes."""
+"""Time to wait for another process's migration."""
 
 
 class Migration(NamedTuple):
-    """One migration. Once released it is never edited: a change is a new step."""
+    """A schema migration. Never edit a released migration; add a new one."""
 
     number: int
-    """1, 2, 3, …"""
+    """The schema version, starting at 1."""
     sql: LiteralString
-    """Any number of statements."""
+    """One or more SQL statements."""
 
 
 def migrate(
@@ -38,22 +38,22 @@ def migrate(
     *,
     is_allowed: bool = True,
 ) -> tuple[int, ...]:
-    """Apply the steps that are missing, all in one transaction, and commit it.
+    """Apply the missing migrations in one transaction.
 
-    A database that has them all is only looked at, which needs no right to create anything.
+    If the schema is current, no CREATE privilege is needed.
 
     Args:
-        connection: in no transaction.
-        part: of the schema: what the numbers count.
-        steps: in order, numbered from 1.
-        is_allowed: else the missing ones are only told.
+        connection: A connection with no open transaction.
+        part: The component whose schema is migrated.
+        steps: The migrations in order, numbered from 1.
+        is_allowed: If False, raise an error instead of applying missing migrations.
 
     Returns:
-        The numbers that this call applied; none if another process was faster.
+        The numbers of the migrations that this call applied.
 
     Raises:
-        StorageForeignError: a newer version wrote this database, or steps are missing.
-        StorageError: the database failed; nothing was applied, or another process was.
+        IncompatibleStorageError: The schema is newer, or is outdated and ``is_allowed`` is False.
+        StorageError: The database failed.
     """
     newest = steps[-1].number
     phase = TransactionPhase.WORKING
@@ -62,11 +62,11 @@ def migrate(
             return ()
         if not is_allowed:
             raise IncompatibleStorageError(
-                f"the tables of the {part} are missing or old: run 'landed migrate --database URL'"
+                f"The {part} tables are missing or outdated. Run 'landed migrate --database URL'."
             )
         with transaction(connection):
             connection.execute(f"SET LOCAL lock_timeout = '{LOCK_WAIT}'")
-            connection.execute("SET LOCAL statement_timeout = 0")  # a step may take its time
+            connection.execute("SET LOCAL statement_timeout = 0")  # a migration may be slow
             connection.execute("SELECT pg_advisory_xact_lock(%s)", (LOCK_KEY,))
             _make_schema(connection)
             connection.execute(
@@ -84,7 +84,7 @@ def migrate(
                 )
             phase = TransactionPhase.COMMITTING
     except psycopg.Error as e:
-        raise storage_error(e, phase, doing=f"preparing the tables of the {part}") from e
+        raise storage_error(e, phase, doing=f"migrating the {part} tables") from e
     return tuple(step.number for step in missing)
 
 
@@ -97,9 +97,9 @@ def _is_current(connection: psycopg.Connection[Any], part: str, newest: int) -> 
 
 
 def _make_schema(connection: psycopg.Connection[Any]) -> None:
-    """Make the schema where there is none. Whose right does not reach so far may be given one."""
+    """Create the ``landed`` schema if it is missing. An existing one needs no CREATE privilege."""
     if connection.execute("SELECT to_regnamespace('landed')").fetchone() == (None,):
-        # Another part of this product may make it at the same moment, under another lock.
+        # Another component may create it concurrently, under a different lock.
         with (
             suppress(psycopg.errors.DuplicateSchema, psycopg.errors.UniqueViolation),
             connection.transaction(),
@@ -112,11 +112,11 @@ def _found(connection: psycopg.Connection[Any], part: str, newest: int) -> int:
         "SELECT coalesce(max(number), 0) FROM landed.landed_schema WHERE part = %s", (part,)
     ).fetchone()
     if row is None:
-        raise StorageError("a count of the applied steps has no row")
+        raise StorageError("The query for the schema version returned no row.")
     found = int(row[0])
     if found > newest:
         raise IncompatibleStorageError(
-            f"the {part} in this database has schema {found}, written by a newer version; this one "
-            f"knows {newest}: upgrade it"
+            f"The {part} tables have schema {found}, from a newer version of Landed. This "
+            f"version supports schema {newest}. Upgrade Landed."
         )
     return found

@@ -1,4 +1,4 @@
-"""What each transaction of ours begins with, whatever the server, the role or a pooler has set."""
+"""Settings for Landed's transactions, which override server, role and pooler defaults."""
 
 from __future__ import annotations
 
@@ -9,34 +9,35 @@ from typing import Any, Final
 import psycopg
 
 SCHEMA: Final = "landed"
-"""Where our tables are."""
+"""The schema that contains Landed's tables."""
 
 SESSION: Final = {
     "jit": "off",
     "search_path": "pg_catalog,pg_temp",
     "idle_in_transaction_session_timeout": "60000",
 }
-"""For sessions that are ours alone.
+"""Settings for sessions that only Landed uses.
 
-- Our statements are short and come by the thousand: compiling one costs a hundred times its work.
-- Tables are named with their schema, and functions and operators are the server's own. So nobody
-  who may create something in another schema can have it run with our rights.
-- A machine that vanished does not hold its locks for the two hours that TCP allows (milliseconds).
+- JIT is off, because compiling these short statements costs far more than running them.
+- The search path is fixed, so that objects in other schemas cannot run with Landed's privileges.
+- The idle timeout (in milliseconds) releases the locks of an unreachable host before TCP would.
 """
 
 SET_LOCALLY: Final = (
     "pg_catalog.set_config('jit', 'off', true),"
     " pg_catalog.set_config('search_path', 'pg_catalog,pg_temp', true)"
 )
-"""SQL: the first two, as columns of a SELECT and until the transaction ends: a pooler may hand the
-session on to another client."""
+"""A select list that sets ``jit`` and ``search_path`` for the current transaction only, because a
+pooler may give the session to another client.
+"""
 
 
 @contextmanager
 def transaction(connection: psycopg.Connection[Any]) -> Iterator[None]:
-    """A transaction with these settings, committed at the end of the block.
+    """Run a block in a transaction with Landed's settings.
 
-    It sees what others commit meanwhile, whatever the role's default: who waited for a lock must.
+    The isolation level is always READ COMMITTED, so that statements after a lock wait see the
+    previous holder's commit.
     """
     with connection.transaction():
         connection.execute(

@@ -27,7 +27,7 @@ from landed.log.rules import (
     Write,
 )
 from landed.log.rules.writes import PlainWrite
-from landed.log.storage.interface import Engine, LogIdentity, OnAnswer
+from landed.log.storage.interface import Engine, LogIdentity, ResponseCallback
 from landed.log.testing.event_loop import sim_loop
 from landed.log.testing.faults import CALM, OLD_POOL, DuplicatedWrites
 from landed.shared.ids import AggregateKey
@@ -185,13 +185,13 @@ class WatchedEngine:
     def is_stopped(self) -> bool:
         return self._engine.is_stopped
 
-    def submit(self, request: Request, done: OnAnswer, /) -> None:
+    def submit(self, request: Request, done: ResponseCallback, /) -> None:
         self._engine.submit(request, self._watched(request, done))
 
-    def submit_plain(self, write: PlainWrite, done: OnAnswer, /) -> None:
+    def submit_plain(self, write: PlainWrite, done: ResponseCallback, /) -> None:
         self._engine.submit_plain(write, self._watched(write.as_write(), done))
 
-    def _watched(self, request: Request, done: OnAnswer) -> OnAnswer:
+    def _watched(self, request: Request, done: ResponseCallback) -> ResponseCallback:
         if self._store.is_dead:
             return done
         if isinstance(request, Write):

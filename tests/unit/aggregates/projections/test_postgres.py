@@ -298,7 +298,7 @@ def _sweep_folds(connection: psycopg.Connection[Any]) -> None:
     ("harm", "word"),
     [
         ("UPDATE landed.landed_schema SET number = 99", "newer version"),
-        ("ALTER DATABASE {} SET default_transaction_read_only = on", "takes no writes"),
+        ("ALTER DATABASE {} SET default_transaction_read_only = on", "is read-only"),
     ],
 )
 async def test_a_database_that_is_no_use_is_one_sentence(
@@ -319,7 +319,7 @@ async def test_a_role_without_privileges_gets_a_clear_error(postgres_url: str) -
         connection.execute("CREATE ROLE nobody_much LOGIN")
     try:
         weak = open_on(postgres_url.replace("postgres@", "nobody_much@"))
-        with pytest.raises(StorageError, match="lacks a right"):
+        with pytest.raises(StorageError, match="lacks a privilege"):
             async with weak.running():
                 raise AssertionError("it must not start")
     finally:
@@ -338,7 +338,7 @@ async def test_a_row_that_is_locked_too_long_is_a_failure_that_may_be_tried_agai
         await (await met(projection)).advance(step())
         with admin(postgres_url) as connection, connection.transaction():
             connection.execute("SELECT * FROM landed.landed_views FOR UPDATE")
-            with pytest.raises(StorageError, match="lock was not to be had") as refused:
+            with pytest.raises(StorageError, match="lock timed out") as refused:
                 await projection.record([step(base=1, version=2)])
             assert refused.value.is_outcome_known
         await projection.record([step(base=1, version=2)])

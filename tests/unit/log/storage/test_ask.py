@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from landed.log.rules import AggregateMissing, Appended, GetDetails
-from landed.log.storage.ask import ask, ask_all
+from landed.log.storage.ask import submit_all, submit_request
 from tests.conformance.suite.trial import key, write
 from tests.unit.log.storage.scripted import open_scripted
 
@@ -12,20 +12,20 @@ async def test_answers_come_in_the_order_of_the_requests_whatever_order_they_wer
     None
 ):
     writer, _ = await open_scripted()
-    answers = await ask_all(writer, [write(key(1), 1), GetDetails(key(2)), write(key(1), 2)])
+    answers = await submit_all(writer, [write(key(1), 1), GetDetails(key(2)), write(key(1), 2)])
     assert answers == [Appended((1,)), AggregateMissing(key(2)), Appended((2,))]
     await writer.close()
 
 
 async def test_no_requests_are_answered_at_once() -> None:
     writer, _ = await open_scripted()
-    assert await ask_all(writer, []) == []
+    assert await submit_all(writer, []) == []
     await writer.close()
 
 
 async def test_a_cancelled_wait_takes_nothing_back() -> None:
     writer, _ = await open_scripted()
-    ask(writer, write(key(1), 1)).cancel()
-    ask_all(writer, [write(key(1), 2)]).cancel()
-    assert await ask(writer, write(key(1), 3)) == Appended((3,))
+    submit_request(writer, write(key(1), 1)).cancel()
+    submit_all(writer, [write(key(1), 2)]).cancel()
+    assert await submit_request(writer, write(key(1), 3)) == Appended((3,))
     await writer.close()

@@ -10,7 +10,7 @@ from landed.log.limits import Limits
 from landed.log.rules import ANY, NEVER, Appended, Event, Head, Lifecycle, Trim
 from landed.log.rules.judge import validate_trim, validate_write
 from landed.log.rules.writes import PlainWrite
-from landed.log.storage.ask import ask_all
+from landed.log.storage.ask import submit_all
 from landed.log.storage.group_commit.group import Group
 from landed.log.storage.group_commit.uncommitted import UncommittedState
 from landed.log.storage.interface import Stored
@@ -30,7 +30,7 @@ def known(head: Head) -> UncommittedState:
     """One aggregate, in which A has used the sequences up to 20 if it was ever written."""
     uncommitted = UncommittedState(heads_max=8, sequences_max=8)
     pairs = [(key(1), B), (key(1), A)]
-    uncommitted.learn(
+    uncommitted.finish_lookup(
         [key(1)], pairs, Stored({key(1): head}, {} if head is NEVER else {(key(1), A): 20})
     )
     uncommitted.begin(Group())
@@ -84,7 +84,7 @@ async def test_it_keeps_the_short_way_to_a_new_or_evicted_aggregate_and_behind_o
     )
     writer, store = await open_scripted(Limits(cached_heads_max=0, cached_sequences_max=0))
     for seqs in ((1, 2), (3, 4)):
-        answers = await ask_all(writer, [write(seq, seq - 1).as_write() for seq in seqs])
+        answers = await submit_all(writer, [write(seq, seq - 1).as_write() for seq in seqs])
         assert answers == [Appended((seq,)) for seq in seqs]
     assert len(store.loads) == 2
     assert (writer._arrivals.count, writer._arrivals.bytes) == (0, 0)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from landed.log.rules import Appended, Unknown
-from landed.log.storage.ask import ask
+from landed.log.storage.ask import submit_request
 from landed.log.storage.group_commit.flush_gate import FlushGate
 from landed.shared.errors import StorageError
 from tests.conformance.suite.trial import key, write
@@ -47,18 +47,18 @@ async def test_the_knobs_of_the_environment_reach_the_flush(
     writer, _ = await open_scripted()
     loop = asyncio.get_running_loop()
     start = loop.time()
-    assert await ask(writer, write(key(1), 1)) == Appended((1,))
+    assert await submit_request(writer, write(key(1), 1)) == Appended((1,))
     assert loop.time() - start >= 5
     file.touch()
-    assert isinstance(await ask(writer, write(key(1), 2)), Unknown)
-    assert await ask(writer, write(key(1), 2)) == Appended((2,))
+    assert isinstance(await submit_request(writer, write(key(1), 2)), Unknown)
+    assert await submit_request(writer, write(key(1), 2)) == Appended((2,))
     await writer.close()
 
 
 async def test_a_held_flush_waits_for_its_release() -> None:
     writer, store = await open_scripted()
     writer.gate.hold()
-    pending = ask(writer, write(key(1), 1))
+    pending = submit_request(writer, write(key(1), 1))
     await asyncio.sleep(10)
     assert not pending.done()
     assert store.commits == []
@@ -70,7 +70,7 @@ async def test_a_held_flush_waits_for_its_release() -> None:
 async def test_closing_lets_a_held_flush_go() -> None:
     writer, _ = await open_scripted()
     writer.gate.hold()
-    pending = ask(writer, write(key(1), 1))
+    pending = submit_request(writer, write(key(1), 1))
     await asyncio.sleep(10)
     await writer.close()
     assert await pending == Appended((1,))

@@ -22,7 +22,7 @@ from landed.log.rules import (
     ReadFilters,
     Trim,
 )
-from landed.log.storage.ask import ask, ask_all
+from landed.log.storage.ask import submit_all, submit_request
 from landed.log.storage.memory import _RECLAIM_SLICE, MemoryStore, open_memory
 from landed.shared.clock import SystemClock
 from landed.shared.errors import IncompatibleStorageError, StorageDamagedError
@@ -32,7 +32,7 @@ from tests.unit.log.storage.scripted import ScriptedStore, open_scripted
 
 async def filled(count: int, *, size: int = 0, limits: Limits | None = None) -> ScriptedStore:
     writer, store = await open_scripted(limits)
-    answers = await ask_all(
+    answers = await submit_all(
         writer, [write(key(1), seq, value=bytes(size)) for seq in range(1, count + 1)]
     )
     assert answers[-1] == Appended((count,))
@@ -44,7 +44,7 @@ async def test_a_log_in_memory_opens_empty_and_with_an_identity_of_its_own() -> 
     writer = await open_memory(limits=Limits(), clock=SystemClock())
     assert writer.position == 0
     assert writer.identity.log_id != UUID(int=0)
-    assert await ask(writer, FeedRead(0)) == FeedPage((), 0, True)
+    assert await submit_request(writer, FeedRead(0)) == FeedPage((), 0, True)
     await writer.close()
 
 
@@ -85,9 +85,9 @@ async def test_a_page_whose_batches_were_dropped_meanwhile_is_refused_and_not_to
 ) -> None:
     """The explorer's find (seed 4409): dropped behind the commit, before readers saw the commit."""
     writer, store = await open_scripted(None)
-    await ask_all(writer, [write(key(1), seq) for seq in range(1, 6)])
+    await submit_all(writer, [write(key(1), seq) for seq in range(1, 6)])
     seen = store._heads[key(1)]
-    await ask(writer, change)
+    await submit_request(writer, change)
     await writer.close()
     store.reclaim()
     assert store.read(Read(key(1)), seen, 1_000_000) == refusal
@@ -107,9 +107,9 @@ async def test_a_page_with_a_hole_that_nothing_explains_is_damage_and_so_is_such
 async def test_reclaiming_goes_in_bounded_slices() -> None:
     store = await filled(2 * _RECLAIM_SLICE + 10)
     writer, _ = await open_scripted(store=store)
-    await ask(writer, Trim(key(1), 2 * _RECLAIM_SLICE + 6, A))
+    await submit_request(writer, Trim(key(1), 2 * _RECLAIM_SLICE + 6, A))
     assert [store.reclaim() for _ in range(4)] == [_RECLAIM_SLICE, _RECLAIM_SLICE, 5, 0]
-    await ask(writer, delete(key(1)))
+    await submit_request(writer, delete(key(1)))
     assert [store.reclaim(), store.reclaim()] == [5, 0]
     assert store._generations == {}
     await writer.close()

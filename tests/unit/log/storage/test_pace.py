@@ -13,7 +13,7 @@ import pytest
 
 from landed.log.limits import Limits
 from landed.log.rules import Appended, Event, LogResponse, Trim, Unknown, Write
-from landed.log.storage.ask import ask, ask_all
+from landed.log.storage.ask import submit_all, submit_request
 from landed.log.storage.group_commit.timing import UNKNOWN_MS, CommitDelay, CommitTiming
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import Staged, Stored
@@ -82,7 +82,9 @@ async def opened(disk: Disk, **limits: float) -> AsyncIterator[GroupCommitWriter
 async def write(writer: GroupCommitWriter, seq: int, *, number: int = 3) -> LogResponse:
     key = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=number))
     event = Event.new(1, b"x", client_seq=seq, event_id=None)
-    return await ask(writer, Write.to(key, [event], client_id=UUID(int=7), expected_version=None))
+    return await submit_request(
+        writer, Write.to(key, [event], client_id=UUID(int=7), expected_version=None)
+    )
 
 
 async def write_many(writer: GroupCommitWriter, first: int, count: int) -> None:
@@ -109,7 +111,7 @@ async def write_together(writer: GroupCommitWriter, count: int, value: bytes = b
     key, first = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3)), writer.position + 1
     events = [Event.new(1, value, client_seq=first + n, event_id=None) for n in range(count)]
     writes = [Write.to(key, [one], client_id=UUID(int=7), expected_version=None) for one in events]
-    return set(map(type, await ask_all(writer, writes)))
+    return set(map(type, await submit_all(writer, writes)))
 
 
 @pytest.mark.parametrize(
@@ -182,7 +184,9 @@ async def test_no_write_shares_a_stamp_from_before_the_change_ahead_of_it() -> N
         for seqs in ((2,), (3,), (4, 5), (6,)):  # in one turn; two events go the long way
             disk.now_ms = 1000 * seqs[0]
             events = [Event.new(1, b"x", client_seq=seq, event_id=None) for seq in seqs]
-            last = ask(writer, Write.to(key, events, client_id=UUID(int=7), expected_version=None))
+            last = submit_request(
+                writer, Write.to(key, events, client_id=UUID(int=7), expected_version=None)
+            )
         await last
     assert [staged.head.last_ms for staged in disk.commits[-1]] == [2000, 3000, 4000, 6000]
 
@@ -221,13 +225,13 @@ async def test_answers_do_not_wait_behind_the_next_commit_on_the_loops_thread() 
 
 async def test_flushing_goes_on_after_a_fault_between_two_commits() -> None:
     def fail(_group: object) -> None:
-        del writer._judge_again
+        del writer._revalidate
         raise RuntimeError("a refusal was not taken")
 
     faults: list[object] = []
     asyncio.get_running_loop().set_exception_handler(lambda _, context: faults.append(context))
     async with opened(Disk()) as writer:
-        writer._judge_again = fail
+        writer._revalidate = fail
         await write_many(writer, 1, 2)
     assert len(faults) == 1
 
@@ -272,11 +276,11 @@ async def test_a_failure_on_the_loops_thread_is_told_as_one_on_the_other() -> No
 def test_a_slow_commit_is_remembered_for_a_while_and_not_for_ever() -> None:
     pace = CommitTiming(1.0)
     assert pace.recent_ms == UNKNOWN_MS
-    pace.took(2.0)
+    pace.record(2.0)
     assert not pace.is_fast
     needed = 0
     while not pace.is_fast:
-        pace.took(0.1)
+        pace.record(0.1)
         needed += 1
     assert 15 < needed < 30
 

@@ -47,7 +47,7 @@ def test_caches_keep_what_was_used_last_and_stay_within_a_sixteenth_of_their_bou
     clients = [ClientId(UUID(int=number)) for number in (7, 8, 9)]
     for number in range(1000):
         pairs = [(key(number), client) for client in clients]
-        uncommitted.learn([key(number)], pairs, Stored({}, {}))
+        uncommitted.finish_lookup([key(number)], pairs, Stored({}, {}))
         assert [uncommitted.highest_seq(*pair) for pair in pairs] == [0, 0, 0]
         uncommitted.visible(key(0))
         uncommitted.evict()
@@ -60,7 +60,7 @@ def test_caches_keep_what_was_used_last_and_stay_within_a_sixteenth_of_their_bou
 
 def test_the_highest_sequence_in_flight_is_known_when_sequences_fall_and_a_group_has_landed():
     uncommitted = UncommittedState(heads_max=8, sequences_max=8)
-    uncommitted.learn([key(1)], [], Stored({}, {}))
+    uncommitted.finish_lookup([key(1)], [], Stored({}, {}))
     client = ClientId(UUID(int=7))
     groups = [Group(), Group(), Group()]
     for version, (group, seq) in enumerate(zip(groups, (10, 5, 7), strict=True), start=1):
@@ -81,13 +81,13 @@ def test_the_highest_sequence_in_flight_is_known_when_sequences_fall_and_a_group
 
 def test_a_head_with_a_change_in_flight_is_not_dropped():
     uncommitted = UncommittedState(heads_max=1, sequences_max=1)
-    uncommitted.learn([key(1)], [], Stored({}, {}))
+    uncommitted.finish_lookup([key(1)], [], Stored({}, {}))
     head = uncommitted.visible(key(1))
     group = Group()
     newer = replace(head, lifecycle=Lifecycle.LIVE, version=1)
     steps = (AggregateChange(key(1), newer, 1),)
     uncommitted.begin(group)
     group.add_write(write_by(7), steps, uncommitted.accept(steps, None), 0)
-    uncommitted.learn([key(2), key(3)], [], Stored({}, {}))
+    uncommitted.finish_lookup([key(2), key(3)], [], Stored({}, {}))
     uncommitted.evict()
     assert (uncommitted.visible(key(1)), uncommitted.head(key(1))) == (head, newer)

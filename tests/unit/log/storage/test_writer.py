@@ -32,7 +32,7 @@ from landed.log.rules import (
     VersionConflict,
     Write,
 )
-from landed.log.storage.ask import ask, ask_all
+from landed.log.storage.ask import submit_all, submit_request
 from landed.log.storage.group_commit.recent import RecentEntries
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageError
@@ -41,12 +41,12 @@ from tests.unit.log.storage.scripted import Recorded, ScriptedStore, open_script
 
 
 async def warm(writer: GroupCommitWriter, *ids: int) -> None:
-    await ask_all(writer, [write(key(id), 1) for id in ids])
+    await submit_all(writer, [write(key(id), 1) for id in ids])
 
 
 def forget_recent(writer: GroupCommitWriter) -> None:
     """Have feed reads look into the store, as those of older entries do."""
-    writer._reads._recent = RecentEntries(writer.position, answer_bytes=0)
+    writer._reads._recent = RecentEntries(writer.position, response_bytes=0)
 
 
 # --- groups
@@ -54,9 +54,9 @@ def forget_recent(writer: GroupCommitWriter) -> None:
 
 async def test_what_arrives_in_one_turn_shares_a_flush_and_a_lone_write_has_its_own() -> None:
     writer, store = await open_scripted()
-    await ask(writer, write(key(1), 1))
+    await submit_request(writer, write(key(1), 1))
     assert len(store.commits) == 1
-    await ask_all(writer, [write(key(1), seq) for seq in range(2, 102)])
+    await submit_all(writer, [write(key(1), seq) for seq in range(2, 102)])
     assert [len(group) for group in store.commits] == [1, 100]
     await writer.close()
 
@@ -91,17 +91,17 @@ async def test_a_group_is_bounded_in_changes_and_bytes(limits: Limits) -> None:
     await warm(writer, 1)
     store.commits.clear()
     writes = [write(key(1), seq, value=bytes(1_000 - 64)) for seq in range(2, 37)]
-    assert count(Appended, await ask_all(writer, writes)) == 35
+    assert count(Appended, await submit_all(writer, writes)) == 35
     assert [len(group) for group in store.commits] == [10, 10, 10, 5]
     await writer.close()
 
 
 async def test_positions_rise_over_groups_and_are_not_reused_after_a_failed_one() -> None:
     writer, store = await open_scripted()
-    await ask(writer, write(key(1), 1))
+    await submit_request(writer, write(key(1), 1))
     store.fail["commit"] = StorageError("disk full")
-    await ask(writer, write(key(1), 2))
-    await ask(writer, write(key(1), 2))
+    await submit_request(writer, write(key(1), 2))
+    await submit_request(writer, write(key(1), 2))
     assert [staged.position for group in store.commits for staged in group] == [1, 2, 3]
     assert writer.position == 3
     await writer.close()
@@ -112,12 +112,12 @@ async def test_positions_rise_over_groups_and_are_not_reused_after_a_failed_one(
 
 async def test_one_turn_is_one_lookup_and_unenforced_writes_look_up_no_highest_sequence() -> None:
     writer, store = await open_scripted()
-    await ask_all(
+    await submit_all(
         writer,
         [write(key(1), 1), write(key(2), 1, enforce=False), write(key(1), 2), write(key(3), 1)],
     )
     assert store.loads == [([key(1), key(2), key(3)], [(key(1), A), (key(3), A)])]
-    await ask_all(writer, [write(key(id), 5) for id in (1, 2, 3)])
+    await submit_all(writer, [write(key(id), 5) for id in (1, 2, 3)])
     assert len(store.loads) == 1, (
         "a highest sequence of an aggregate never written before needs no lookup"
     )
@@ -128,7 +128,7 @@ async def test_a_warm_change_does_not_overtake_one_that_waits_for_a_lookup() -> 
     writer, store = await open_scripted()
     await warm(writer, 1)
     both = Write(A, (part(key(1), 2), part(key(2), 1)))
-    answers = await ask_all(writer, [both, write(key(1), 3), delete(key(1), at=3)])
+    answers = await submit_all(writer, [both, write(key(1), 3), delete(key(1), at=3)])
     assert [type(answer).__name__ for answer in answers] == ["Appended", "Appended", "Deleted"]
     assert [staged.key for staged in store.commits[-1]] == [key(1), key(2), key(1), key(1)]
     await writer.close()
@@ -138,10 +138,10 @@ async def test_a_key_is_not_looked_up_again_while_it_is_being_looked_up() -> Non
     writer, store = await open_scripted(
         replace(Limits(), cached_heads_max=0, cached_sequences_max=0)
     )
-    first = ask(writer, write(key(1), 1))
+    first = submit_request(writer, write(key(1), 1))
     while not store.loads:
         await asyncio.sleep(0.000_01)
-    second = ask(writer, write(key(1), 2))
+    second = submit_request(writer, write(key(1), 2))
     assert await first == Appended((1,))
     assert await second == Appended((2,))
     assert store.loads == [([key(1)], [(key(1), A)])]
@@ -151,12 +151,12 @@ async def test_a_key_is_not_looked_up_again_while_it_is_being_looked_up() -> Non
 async def test_a_highest_sequence_published_while_it_is_looked_up_is_not_lost() -> None:
     """The lookup begins before the write is durable and ends after it was published."""
     writer, store = await open_scripted(replace(Limits(), cached_sequences_max=0))
-    await ask(writer, write(key(1), 3))
-    unenforced = ask(writer, write(key(1), 8, enforce=False))
-    writer._uncommitted.expect()
+    await submit_request(writer, write(key(1), 3))
+    unenforced = submit_request(writer, write(key(1), 8, enforce=False))
+    writer._uncommitted.begin_lookup()
     found = store.load([], [(key(1), A)])
     assert await unenforced == Appended((2,))
-    writer._uncommitted.learn([], [(key(1), A)], found)
+    writer._uncommitted.finish_lookup([], [(key(1), A)], found)
     assert writer._uncommitted.highest_seq(key(1), A) == 8
     await writer.close()
 
@@ -166,16 +166,18 @@ async def test_caches_are_bounded_and_what_is_in_flight_stays() -> None:
         replace(Limits(), cached_heads_max=5, cached_sequences_max=3)
     )
     for turn in range(3):
-        await ask_all(writer, [write(key(id), turn + 1) for id in range(50)])
+        await submit_all(writer, [write(key(id), turn + 1) for id in range(50)])
         assert len(writer._uncommitted._states) <= 5
         assert len(writer._uncommitted._sequences) <= 3
     writer.gate.hold()
-    pending = [ask(writer, write(key(id), 4)) for id in range(50)]
-    last = ask(writer, write(key(99), 1))
-    assert await ask(writer, write(key(0), 4, at=3)) != Appended((4,)), "judged after all of them"
+    pending = [submit_request(writer, write(key(id), 4)) for id in range(50)]
+    last = submit_request(writer, write(key(99), 1))
+    assert await submit_request(writer, write(key(0), 4, at=3)) != Appended((4,)), (
+        "judged after all of them"
+    )
     lookups = len(store.loads)
     for id in range(50):
-        assert (await ask(writer, GetDetails(key(id)))).version == 3  # type: ignore[union-attr]
+        assert (await submit_request(writer, GetDetails(key(id)))).version == 3  # type: ignore[union-attr]
     assert len(store.loads) == lookups, "a head that is looked up again may not be visible yet"
     writer.gate.release()
     assert [await answer for answer in pending] == [Appended((4,))] * 50
@@ -192,14 +194,14 @@ async def test_caches_are_bounded_also_while_some_write_always_waits_for_a_looku
     limits = Limits(cached_heads_max=5, cached_sequences_max=5, inline_lookup_ms=0)
     writer, store = await open_scripted(limits)
     await warm(writer, 0)
-    uncommitted, expect = writer._uncommitted, writer._uncommitted.expect
+    uncommitted, expect = writer._uncommitted, writer._uncommitted.begin_lookup
     pending, sizes = [], []
 
     def arrive() -> None:
         number = len(pending) + 100
         target = key(0 if is_one_aggregate else number)
         # Rejected, so that nothing stays for being in flight.
-        pending.append(ask(writer, Write(UUID(int=number), (part(target, 1, at=7),))))
+        pending.append(submit_request(writer, Write(UUID(int=number), (part(target, 1, at=7),))))
 
     def lookup_begins() -> None:
         expect()
@@ -207,7 +209,7 @@ async def test_caches_are_bounded_also_while_some_write_always_waits_for_a_looku
         if len(pending) < 50:
             arrive()
 
-    uncommitted.expect = lookup_begins
+    uncommitted.begin_lookup = lookup_begins
     arrive()
     assert count(VersionConflict, [await answer for answer in pending]) == 50
     assert max(sizes) == 5
@@ -221,9 +223,9 @@ async def test_what_a_waiting_change_needs_is_not_evicted() -> None:
     writer, store = await open_scripted(limits)
     await warm(writer, 1)
     store.loads.clear()
-    pending = [ask(writer, Write(client, (part(key(1), 2, at=7),))) for client in (A, B)]
+    pending = [submit_request(writer, Write(client, (part(key(1), 2, at=7),))) for client in (A, B)]
     await asyncio.sleep(0)  # their lookup begins
-    both = ask(writer, Write(A, (part(key(1), 2), part(key(2), 1))))
+    both = submit_request(writer, Write(A, (part(key(1), 2), part(key(2), 1))))
     assert count(VersionConflict, [await answer for answer in pending]) == 2
     assert await both == Appended((2, 1))
     assert store.loads[1:] == [([key(2)], [(key(2), A)])]
@@ -234,12 +236,12 @@ async def test_the_least_recently_used_head_is_evicted_first() -> None:
     writer, store = await open_scripted(replace(Limits(), cached_heads_max=2))
     await warm(writer, 1)
     await warm(writer, 2)
-    await ask(writer, GetDetails(key(1)))
+    await submit_request(writer, GetDetails(key(1)))
     await warm(writer, 3)
     store.loads.clear()
-    await ask(writer, GetDetails(key(1)))
+    await submit_request(writer, GetDetails(key(1)))
     assert store.loads == []
-    await ask(writer, GetDetails(key(2)))
+    await submit_request(writer, GetDetails(key(2)))
     assert store.loads == [([key(2)], [])]
     await writer.close()
 
@@ -248,11 +250,11 @@ async def test_a_lookup_that_fails_refuses_changes_and_fails_reads_and_nothing_m
     facts = Recorded()
     writer, store = await open_scripted(facts=facts)
     store.fail["load"] = StorageError("cannot read")
-    change, read = ask(writer, write(key(1), 1)), ask(writer, Read(key(1)))
+    change, read = submit_request(writer, write(key(1), 1)), submit_request(writer, Read(key(1)))
     assert await change == Busy(), "nothing was applied, and it may be sent again"
     assert isinstance(await read, Unknown)
     assert "writer.load_failed" in facts.names
-    assert await ask(writer, write(key(1), 1)) == Appended((1,))
+    assert await submit_request(writer, write(key(1), 1)) == Appended((1,))
     await writer.close()
 
 
@@ -261,7 +263,7 @@ async def test_damage_is_told_to_those_who_need_what_is_damaged_and_to_nobody_el
     facts = Recorded()
     writer, store = await open_scripted(facts=facts)
     store.damaged.add(key(2))
-    answers = await ask_all(
+    answers = await submit_all(
         writer,
         [
             write(key(1), 1),
@@ -289,9 +291,11 @@ async def test_damage_is_told_to_those_who_need_what_is_damaged_and_to_nobody_el
         if isinstance(answer, NotLoaded | Unknown):
             assert "is damaged" in answer.detail
     assert "writer.load_failed" in facts.names
-    assert await ask(writer, write(key(2), 1)) == NotLoaded(f"the head of {key(2)} is damaged")
+    assert await submit_request(writer, write(key(2), 1)) == NotLoaded(
+        f"the head of {key(2)} is damaged"
+    )
     store.damaged.clear()
-    assert await ask(writer, write(key(2), 1)) == Appended((1,)), (
+    assert await submit_request(writer, write(key(2), 1)) == Appended((1,)), (
         "nothing was applied, or remembered"
     )
     await writer.close()
@@ -319,10 +323,10 @@ async def test_a_known_failure_is_noted_and_the_writer_goes_on() -> None:
     writer, store = await open_scripted(facts=facts)
     await warm(writer, 1)
     store.fail["commit"] = StorageError("disk full")
-    answers = await ask_all(writer, [write(key(1), 2), write(key(1), 3)])
+    answers = await submit_all(writer, [write(key(1), 2), write(key(1), 3)])
     assert count(Unknown, answers) == 2
     assert "writer.flush_failed" in facts.names
-    assert await ask(writer, write(key(1), 2, at=1)) == Appended((2,))
+    assert await submit_request(writer, write(key(1), 2, at=1)) == Appended((2,))
     assert writer.is_stopped is False
     await writer.close()
 
@@ -334,22 +338,22 @@ async def test_an_unknown_outcome_stops_the_writer_for_good(error: BaseException
     facts = Recorded()
     writer, store = await open_scripted(replace(Limits(), group_writes_max=1), facts=facts)
     await warm(writer, 1)
-    feed = ask(writer, FeedRead(writer.position, wait_ms=30_000))
+    feed = submit_request(writer, FeedRead(writer.position, wait_ms=30_000))
     writer.gate.hold()
-    in_doubt = ask(writer, write(key(1), 2))
-    on_top = ask(writer, write(key(1), 3))
-    gone = ask(writer, delete(key(1)))
-    put_off = ask(writer, write(key(1), 4))
+    in_doubt = submit_request(writer, write(key(1), 2))
+    on_top = submit_request(writer, write(key(1), 3))
+    gone = submit_request(writer, delete(key(1)))
+    put_off = submit_request(writer, write(key(1), 4))
     store.lose_answer = error
     writer.gate.release()
-    waiting = ask(writer, write(key(2), 1))
+    waiting = submit_request(writer, write(key(2), 1))
     for answer in (in_doubt, on_top, gone, put_off, waiting):
         assert isinstance(await answer, Unknown)
     assert await feed == FeedPage((), 1, True)
     assert writer.is_stopped is True
     assert "writer.stopped" in facts.names
     for request in (write(key(1), 5), Read(key(1)), GetDetails(key(1)), FeedRead(0)):
-        assert isinstance(await ask(writer, request), Unknown)
+        assert isinstance(await submit_request(writer, request), Unknown)
     assert len(store.commits) == 2, "nothing was committed behind the one in doubt"
     await writer.close()
 
@@ -359,17 +363,17 @@ async def test_a_read_that_fails_does_not_spoil_its_neighbours() -> None:
     writer, store = await open_scripted(replace(Limits(), readers_max=1), facts=facts)
     await warm(writer, 1, 2)
     store.fail["read"] = StorageError("bad checksum")
-    bad, good = await ask_all(writer, [Read(key(1)), Read(key(2))])
+    bad, good = await submit_all(writer, [Read(key(1)), Read(key(2))])
     assert isinstance(bad, Unknown)
     assert "bad checksum" in bad.detail
     assert isinstance(good, Page)
     store.fail["read"] = RuntimeError("a bug")
-    bad, other = await ask_all(writer, [Read(key(1)), Read(key(2))])
+    bad, other = await submit_all(writer, [Read(key(1)), Read(key(2))])
     assert isinstance(bad, Unknown)
     assert isinstance(other, Unknown), "a bug fails the whole hop, and nobody waits for ever"
     forget_recent(writer)
     store.fail["feed"] = StorageError("bad checksum")
-    assert isinstance(await ask(writer, FeedRead(0)), Unknown)
+    assert isinstance(await submit_request(writer, FeedRead(0)), Unknown)
     assert facts.names.count("writer.read_failed") == 3
     await writer.close()
 
@@ -388,12 +392,12 @@ async def test_one_done_that_raises_keeps_nobody_from_his_answer() -> None:
 
     writer.submit(write(key(1), 2), bad)
     writer.submit(write(key(1), 3), bad)
-    assert await ask(writer, write(key(1), 4)) == Appended((4,))
+    assert await submit_request(writer, write(key(1), 4)) == Appended((4,))
     assert len(raised) == 2
-    assert await ask(writer, write(key(1), 5)) == Appended((5,))
+    assert await submit_request(writer, write(key(1), 5)) == Appended((5,))
     writer.gate.hold()
     writer.submit(delete(key(1)), bad)
-    later = ask(writer, Trim(key(1), 2, A))
+    later = submit_request(writer, Trim(key(1), 2, A))
     writer.gate.release()
     assert isinstance(await later, AggregateMissing)
     await writer.close()
@@ -403,9 +407,9 @@ async def test_after_a_lookup_that_failed_nothing_is_remembered_for_it() -> None
     writer, store = await open_scripted()
     await warm(writer, 1)
     store.fail["load"] = StorageError("not now")
-    assert await ask(writer, write(key(2), 1)) == Busy()
+    assert await submit_request(writer, write(key(2), 1)) == Busy()
     for seq in range(2, 6):
-        await ask(writer, write(key(1), seq))
+        await submit_request(writer, write(key(1), seq))
     assert writer._uncommitted._published is None
     await writer.close()
 
@@ -429,14 +433,14 @@ def test_placement_that_cannot_work_is_a_configuration_error(setting: str) -> No
 
 async def test_after_close_everything_is_refused_and_waiting_feeds_have_ended() -> None:
     writer, _ = await open_scripted()
-    waiting = ask(writer, FeedRead(0, wait_ms=30_000))
-    pending = ask(writer, write(key(1), 1))
+    waiting = submit_request(writer, FeedRead(0, wait_ms=30_000))
+    pending = submit_request(writer, write(key(1), 1))
     closing = asyncio.ensure_future(writer.close())
     assert await waiting == FeedPage((), 0, True)
-    assert await ask(writer, write(key(1), 2)) == Busy()
+    assert await submit_request(writer, write(key(1), 2)) == Busy()
     await closing
     assert await pending == Appended((1,))
-    assert await ask(writer, Read(key(1))) == Busy()
+    assert await submit_request(writer, Read(key(1))) == Busy()
 
 
 async def test_a_store_that_fails_to_close_says_so_once() -> None:
@@ -453,7 +457,7 @@ async def test_a_store_that_fails_to_close_says_so_once() -> None:
 async def test_a_read_above_the_newest_version_touches_no_store() -> None:
     writer, store = await open_scripted()
     await warm(writer, 1)
-    answer = await ask(writer, Read(key(1), ReadFilters(2)))
+    answer = await submit_request(writer, Read(key(1), ReadFilters(2)))
     assert answer == Page((), None)
     assert store.reads == []
     await writer.close()
@@ -461,7 +465,7 @@ async def test_a_read_above_the_newest_version_touches_no_store() -> None:
 
 async def test_a_page_that_was_being_reclaimed_is_decided_again() -> None:
     writer, store = await open_scripted()
-    await ask_all(writer, [write(key(1), seq) for seq in (1, 2, 3)])
+    await submit_all(writer, [write(key(1), seq) for seq in (1, 2, 3)])
     fetch = store.read
 
     def cut_short(read: Read, head: Head, budget: int) -> Page:
@@ -470,13 +474,13 @@ async def test_a_page_that_was_being_reclaimed_is_decided_again() -> None:
         return page._replace(batches=page.batches[2:])
 
     store.read = cut_short  # type: ignore[method-assign]
-    answer = ask(writer, Read(key(1)))
+    answer = submit_request(writer, Read(key(1)))
     writer._reads.reclaiming()
     writer._uncommitted._states[key(1).packed].visible = structs.replace(
         writer._uncommitted.visible(key(1)), first_version=3
     )
     assert await answer == BelowFirstVersion(1, 3)
-    answer = ask(writer, Read(key(1), ReadFilters(3)))
+    answer = submit_request(writer, Read(key(1), ReadFilters(3)))
     writer._reads.reclaiming()
     del writer._uncommitted._states[key(1).packed]
     assert isinstance(await answer, Page), "looked up again and decided again"
@@ -485,10 +489,10 @@ async def test_a_page_that_was_being_reclaimed_is_decided_again() -> None:
 
 async def test_a_feed_read_is_told_nothing_that_is_not_published() -> None:
     writer, _ = await open_scripted()
-    await ask_all(writer, [write(key(1), seq) for seq in (1, 2, 3)])
+    await submit_all(writer, [write(key(1), seq) for seq in (1, 2, 3)])
     forget_recent(writer)
     writer._reads.position = 2  # as if the third were durable but not published yet
-    page = await ask(writer, FeedRead(0))
+    page = await submit_request(writer, FeedRead(0))
     assert isinstance(page, FeedPage)
     assert [entry.position for entry in page.entries] == [1, 2]
     assert (page.next_after, page.is_at_end) == (2, True)
@@ -507,8 +511,8 @@ async def test_feed_reads_that_wait_for_the_same_entry_share_one_look() -> None:
         return feed(read, budget)
 
     store.feed = counted  # type: ignore[method-assign]
-    waiting = [ask(writer, FeedRead(0, wait_ms=30_000)) for _ in range(20)]
-    await ask(writer, write(key(1), 1))
+    waiting = [submit_request(writer, FeedRead(0, wait_ms=30_000)) for _ in range(20)]
+    await submit_request(writer, write(key(1), 1))
     pages = [await answer for answer in waiting]
     assert all(page == pages[0] for page in pages)
     assert looks == 1
@@ -530,24 +534,26 @@ async def test_the_newest_entries_are_told_as_the_store_tells_them() -> None:
     store.feed = counted  # type: ignore[method-assign]
     for seq in range(1, 200):
         one = key(draw.randrange(4))
-        await ask_all(
+        await submit_all(
             writer, [write(one, seq, value=bytes(draw.randrange(300))), write(key(9), seq)]
         )
         if draw.random() < 0.1:
-            await ask(writer, draw.choice([Trim(key(9), seq, A), delete(one, recreate=True)]))
+            await submit_request(
+                writer, draw.choice([Trim(key(9), seq, A), delete(one, recreate=True)])
+            )
         after = writer.position - draw.randrange(1, 12)
         asked = FeedRead(max(after, 0), limit=draw.randrange(1, 12))
-        assert await ask(writer, asked) == feed(asked, 1_000_000)
+        assert await submit_request(writer, asked) == feed(asked, 1_000_000)
     assert 20 < looks < 180, "both ways were gone"
     await writer.close()
 
 
 async def test_a_feed_read_from_beyond_the_end_waits_on() -> None:
     writer, _ = await open_scripted()
-    beyond = ask(writer, FeedRead(5, wait_ms=30_000))
-    await ask_all(writer, [write(key(1), seq) for seq in range(1, 6)])
+    beyond = submit_request(writer, FeedRead(5, wait_ms=30_000))
+    await submit_all(writer, [write(key(1), seq) for seq in range(1, 6)])
     assert not beyond.done()
-    await ask(writer, write(key(1), 6))
+    await submit_request(writer, write(key(1), 6))
     page = await beyond
     assert isinstance(page, FeedPage)
     assert [entry.position for entry in page.entries] == [6]
@@ -556,8 +562,8 @@ async def test_a_feed_read_from_beyond_the_end_waits_on() -> None:
 
 async def test_a_slice_under_way_at_close_is_finished_and_the_last() -> None:
     writer, store = await open_scripted()
-    await ask_all(writer, [write(key(1), seq) for seq in range(1, 4)])
-    await ask(writer, Trim(key(1), 3, A))
+    await submit_all(writer, [write(key(1), seq) for seq in range(1, 4)])
+    await submit_request(writer, Trim(key(1), 3, A))
     reclaiming = asyncio.ensure_future(writer.reclaim())
     await asyncio.sleep(0)
     await writer.close()
@@ -568,16 +574,16 @@ async def test_a_slice_under_way_at_close_is_finished_and_the_last() -> None:
 @pytest.mark.parametrize("when", ["while an empty slice runs", "long before its flush"])
 async def test_what_dies_beside_a_look_for_the_dead_is_dropped_after_a_while(when: str) -> None:
     writer, store = await open_scripted()
-    await ask_all(writer, [write(key(1), seq) for seq in range(1, 4)])
+    await submit_all(writer, [write(key(1), seq) for seq in range(1, 4)])
     if when == "long before its flush":
         writer.gate.hold()
-        trimming = ask(writer, Trim(key(1), 3, A))
+        trimming = submit_request(writer, Trim(key(1), 3, A))
         await asyncio.sleep(2 * Limits().reclaim_after_s)
         writer.gate.release()
     else:
         looking = asyncio.ensure_future(writer.reclaim())
         await asyncio.sleep(0)
-        trimming = ask(writer, Trim(key(1), 3, A))
+        trimming = submit_request(writer, Trim(key(1), 3, A))
         assert await looking == 0
     assert await trimming == Trimmed()
     await asyncio.sleep(Limits().reclaim_after_s + 1)
@@ -588,16 +594,16 @@ async def test_what_dies_beside_a_look_for_the_dead_is_dropped_after_a_while(whe
 async def test_dead_batches_are_dropped_after_a_while_without_being_asked() -> None:
     facts = Recorded()
     writer, store = await open_scripted(facts=facts)
-    await ask_all(writer, [write(key(1), seq) for seq in range(1, 11)])
-    assert await ask(writer, Trim(key(1), 8, A)) == Trimmed()
+    await submit_all(writer, [write(key(1), seq) for seq in range(1, 11)])
+    assert await submit_request(writer, Trim(key(1), 8, A)) == Trimmed()
     await asyncio.sleep(Limits().reclaim_after_s + 1)
     assert facts.names.count("writer.reclaimed") == 1
     assert [b.version for b in store._generations[(key(1), 1)].values()] == [8, 9, 10]
     store.fail["reclaim"] = StorageError("busy")
-    await ask(writer, delete(key(1)))
+    await submit_request(writer, delete(key(1)))
     await asyncio.sleep(Limits().reclaim_after_s + 1)
     assert "writer.reclaim_failed" in facts.names
     await asyncio.sleep(Limits().reclaim_after_s + 1)
     assert facts.names.count("writer.reclaimed") == 2
-    assert await ask(writer, write(key(1), 10)) != SequenceTaken(key(1), 10, 10)
+    assert await submit_request(writer, write(key(1), 10)) != SequenceTaken(key(1), 10, 10)
     await writer.close()

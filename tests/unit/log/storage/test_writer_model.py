@@ -28,7 +28,7 @@ from landed.log.rules import (
     Unknown,
     Write,
 )
-from landed.log.storage.ask import ask
+from landed.log.storage.ask import submit_request
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.shared.errors import StorageError
 from landed.shared.ids import AggregateKey
@@ -43,8 +43,8 @@ LIMITS = replace(Limits(), client_seq_jump_max=JUMP_MAX)
 
 async def assert_readers_see(writer: GroupCommitWriter, durable: Model, key: AggregateKey) -> None:
     lives = durable.lives(key)
-    details = await ask(writer, GetDetails(key))
-    read = await ask(writer, Read(key))
+    details = await submit_request(writer, GetDetails(key))
+    read = await submit_request(writer, Read(key))
     if not lives:
         assert details == read == AggregateMissing(key)
         return
@@ -60,7 +60,7 @@ async def assert_readers_see(writer: GroupCommitWriter, durable: Model, key: Agg
         return
     if last.first_version > 1:
         assert read == BelowFirstVersion(1, last.first_version)
-    page = await ask(writer, Read(key, ReadFilters(last.first_version)))
+    page = await submit_request(writer, Read(key, ReadFilters(last.first_version)))
     assert isinstance(page, Page)
     read_back = [
         (b.version, b.client_id, [(e.client_seq, e.event_seq) for e in b.events])
@@ -97,7 +97,7 @@ async def run(history: list[Mutation | int | None], limits: Limits) -> int:
     writer.gate.hold()
     for step in [*history, 1]:
         if isinstance(step, int) or step is None:
-            assert await ask(writer, Write(A, (part(KEYS[0]),))) == NoEvents(KEYS[0]), (
+            assert await submit_request(writer, Write(A, (part(KEYS[0]),))) == NoEvents(KEYS[0]), (
                 "all are judged"
             )
             if step is None and any(not each.is_durable for each in model.accepted):
@@ -121,7 +121,7 @@ async def run(history: list[Mutation | int | None], limits: Limits) -> int:
         if not admitted and rests_on_flight(expected, step, model):
             model.accepted = before
             continue  # put off: what it is answered in the end has requirements of its own
-        answer = ask(writer, step)
+        answer = submit_request(writer, step)
         if not admitted:
             assert await answer == (Trimmed() if expected == () else expected)
             checked += 1

@@ -69,7 +69,7 @@ async def test_a_caller_that_finds_every_connection_busy_is_told_so_and_sent_not
     async with opened(postgres_url) as connections:
         busy = asyncio.create_task(run(connections, "SELECT pg_sleep(0.4)"))
         await asyncio.sleep(0)
-        with pytest.raises(StorageError, match="no answer within") as refused:
+        with pytest.raises(StorageError, match="did not respond within") as refused:
             await run(connections, "SELECT 1", timeout_s=0.05, phase=TransactionPhase.COMMITTING)
         assert refused.value.is_outcome_known
         await busy
@@ -84,14 +84,14 @@ async def test_a_server_that_stands_still_holds_nobody_beyond_his_limit(
         os.kill(pid, signal.SIGSTOP)
         try:
             begun = time.monotonic()
-            with pytest.raises(StorageError, match="no answer within") as known:
+            with pytest.raises(StorageError, match="did not respond within") as known:
                 await run(connections, "SELECT 1", timeout_s=0.05)
             assert time.monotonic() - begun < 1.0, "0.1 s where the machine is free"
             assert known.value.is_outcome_known
             # The thread is free again, with a session of its own, until that one stands still.
             (pid_2,) = await run(connections, "SELECT pg_backend_pid()")
             os.kill(pid_2, signal.SIGSTOP)
-            with pytest.raises(StorageError, match="no answer within") as unknown:
+            with pytest.raises(StorageError, match="did not respond within") as unknown:
                 await run(
                     connections, "SELECT 1", timeout_s=0.05, phase=TransactionPhase.COMMITTING
                 )

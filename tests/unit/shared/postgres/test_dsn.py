@@ -58,8 +58,8 @@ def test_a_password_in_a_url_is_refused_and_never_shown(url: str) -> None:
     ("url", "word"),
     [
         ("mysql://db/x", "postgresql://user@host"),
-        ("postgresql://[::1/x", "cannot be read"),
-        ("postgresql://db/x?colour=red", "'colour' is no option"),
+        ("postgresql://[::1/x", "could not be parsed"),
+        ("postgresql://db/x?colour=red", "Unknown connection option 'colour'"),
         ("postgresql://db/x?sslmode", "name=value"),
     ],
 )

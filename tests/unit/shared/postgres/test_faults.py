@@ -14,7 +14,7 @@ from landed.shared.postgres.failures import (
     BY_STATE,
     FailureKind,
     TransactionPhase,
-    explain,
+    classify_error,
     storage_error,
 )
 
@@ -45,36 +45,39 @@ def failing(connection: psycopg.Connection[Any], *statements: str) -> psycopg.Er
     ("statements", "kind"),
     [
         (["SET statement_timeout = 20", "SELECT pg_sleep(5)"], FailureKind.BUSY),
-        (["SELECT * FROM nothing_there"], FailureKind.REFUSED),
-        (["SELECT 1/0"], FailureKind.REFUSED),
+        (["SELECT * FROM nothing_there"], FailureKind.REJECTED),
+        (["SELECT 1/0"], FailureKind.REJECTED),
         (["DO $$ BEGIN RAISE EXCEPTION 'x' USING ERRCODE = '40001'; END $$"], FailureKind.BUSY),
         (["DO $$ BEGIN RAISE EXCEPTION 'x' USING ERRCODE = '40P01'; END $$"], FailureKind.BUSY),
-        (["DO $$ BEGIN RAISE EXCEPTION 'x' USING ERRCODE = '53100'; END $$"], FailureKind.REFUSED),
-        (["DO $$ BEGIN RAISE EXCEPTION 'x' USING ERRCODE = '42501'; END $$"], FailureKind.REFUSED),
+        (["DO $$ BEGIN RAISE EXCEPTION 'x' USING ERRCODE = '53100'; END $$"], FailureKind.REJECTED),
+        (["DO $$ BEGIN RAISE EXCEPTION 'x' USING ERRCODE = '42501'; END $$"], FailureKind.REJECTED),
         (["SET default_transaction_read_only = on", "CREATE TABLE t ()"], FailureKind.NOT_SENT),
     ],
 )
 def test_an_error_that_the_server_answers_is_never_unknown(connection, statements, kind) -> None:
     error = failing(connection, *statements)
-    assert {explain(error, phase).kind for phase in (WORKING, COMMITTING)} == {kind}
+    assert {classify_error(error, phase).kind for phase in (WORKING, COMMITTING)} == {kind}
     assert storage_error(error, COMMITTING).is_outcome_known
 
 
 def test_a_server_that_says_it_does_not_know_is_believed(connection) -> None:
     error = failing(connection, "DO $$ BEGIN RAISE EXCEPTION 'x' USING ERRCODE = '08007'; END $$")
-    assert explain(error, COMMITTING).kind is FailureKind.UNKNOWN
+    assert classify_error(error, COMMITTING).kind is FailureKind.UNKNOWN
 
 
 def test_a_session_that_was_ended_is_unknown_only_where_a_commit_was_on_its_way(
     connection,
 ) -> None:
     error = failing(connection, "SELECT pg_terminate_backend(pg_backend_pid())")
-    assert (error.sqlstate, explain(error, COMMITTING).kind) == ("57P01", FailureKind.UNKNOWN)
-    assert explain(error, WORKING).kind is FailureKind.NOT_SENT
+    assert (error.sqlstate, classify_error(error, COMMITTING).kind) == (
+        "57P01",
+        FailureKind.UNKNOWN,
+    )
+    assert classify_error(error, WORKING).kind is FailureKind.NOT_SENT
     assert not storage_error(error, COMMITTING).is_outcome_known
     assert storage_error(error, WORKING).is_outcome_known
     after = failing(connection, "SELECT 1")
-    assert explain(after, WORKING).kind is FailureKind.NOT_SENT
+    assert classify_error(after, WORKING).kind is FailureKind.NOT_SENT
 
 
 def test_a_session_ended_for_being_idle_had_not_begun_to_commit(connection) -> None:
@@ -89,14 +92,17 @@ def test_a_session_ended_for_being_idle_had_not_begun_to_commit(connection) -> N
             if left == (0,):
                 break
     error = failing(connection, "COMMIT")
-    assert (error.sqlstate, explain(error, COMMITTING).kind) == ("25P03", FailureKind.NOT_SENT)
+    assert (error.sqlstate, classify_error(error, COMMITTING).kind) == (
+        "25P03",
+        FailureKind.NOT_SENT,
+    )
 
 
 @pytest.mark.parametrize(
     ("change", "kind"),
     [
-        ("dbname=nowhere", FailureKind.REFUSED),
-        ("user=nobody_at_all", FailureKind.REFUSED),
+        ("dbname=nowhere", FailureKind.REJECTED),
+        ("user=nobody_at_all", FailureKind.REJECTED),
         ("host=/nowhere", FailureKind.NOT_SENT),
     ],
 )
@@ -105,14 +111,14 @@ def test_a_connection_that_was_not_had_sent_nothing(
 ) -> None:
     with pytest.raises(psycopg.OperationalError) as failed:
         psycopg.connect(connection.info.dsn + " " + change)
-    assert explain(failed.value, CONNECTING).kind is kind
+    assert classify_error(failed.value, CONNECTING).kind is kind
     assert "\n" not in str(storage_error(failed.value, CONNECTING, doing="here"))
 
 
 def test_what_the_driver_itself_refuses_was_not_sent_in_any_phase(connection) -> None:
     with pytest.raises(psycopg.ProgrammingError) as failed:
         connection.execute("SELECT %s", (object(),))
-    assert explain(failed.value, COMMITTING).kind is FailureKind.REFUSED
+    assert classify_error(failed.value, COMMITTING).kind is FailureKind.REJECTED
 
 
 def test_every_row_of_the_table_has_a_reason_and_a_code_that_exists() -> None:

@@ -12,7 +12,12 @@ import pytest
 
 from landed.shared.errors import IncompatibleStorageError, StorageError
 from landed.shared.postgres import migrate as room
-from landed.shared.postgres.checks import ServerSettings, check, look, open_connection
+from landed.shared.postgres.checks import (
+    ServerSettings,
+    check_server,
+    open_connection,
+    query_settings,
+)
 from landed.shared.postgres.dsn import parse_dsn
 from landed.shared.postgres.migrate import Migration, migrate
 from tests.support.lines import next_line
@@ -67,14 +72,14 @@ def test_steps_are_applied_once_and_in_order_and_parts_do_not_meet(postgres_url:
         assert migrate(connection, "b", (Migration(1, "CREATE TABLE landed.three (i int)"),)) == (
             1,
         )
-        with pytest.raises(IncompatibleStorageError, match="schema 2, written by a newer version"):
+        with pytest.raises(IncompatibleStorageError, match="schema 2, from a newer version"):
             migrate(connection, "a", STEPS[:1])
 
 
 def test_a_step_that_fails_leaves_nothing_behind(postgres_url: str) -> None:
     broken = (*STEPS, Migration(3, "CREATE TABLE landed.one (i int)"))
     with open_connection(parse_dsn(postgres_url)) as connection:
-        with pytest.raises(StorageError, match="preparing the tables of the a"):
+        with pytest.raises(StorageError, match="migrating the a tables"):
             migrate(connection, "a", broken)
         assert connection.execute("SELECT to_regclass('landed.landed_schema')").fetchone() == (
             None,
@@ -89,7 +94,7 @@ def test_a_migration_that_does_not_end_is_not_waited_for_without_end(
     dsn = parse_dsn(postgres_url)
     with open_connection(dsn) as slow, open_connection(dsn) as other, slow.transaction():
         slow.execute("SELECT pg_advisory_xact_lock(%s)", (room.LOCK_KEY,))
-        with pytest.raises(StorageError, match="lock was not to be had"):
+        with pytest.raises(StorageError, match="lock timed out"):
             migrate(other, "a", STEPS)
 
 
@@ -103,13 +108,13 @@ def test_tables_that_are_there_need_no_right_to_make_any(postgres_url: str) -> N
 
 def test_a_server_is_refused_for_being_old_or_taking_no_writes(postgres_url: str) -> None:
     with open_connection(parse_dsn(postgres_url)) as connection:
-        server = look(connection)
-    check(server)
-    assert server.losing == ()
+        server = query_settings(connection)
+    check_server(server)
+    assert server.unsafe_settings == ()
     assert isinstance(server, ServerSettings)
-    with pytest.raises(ValueError, match="PostgreSQL 13 is too old: 14 or newer"):
-        check(server._replace(version=13))
-    with pytest.raises(ValueError, match="takes no writes"):
-        check(server._replace(is_read_only=True))
+    with pytest.raises(ValueError, match=r"PostgreSQL 13 is too old\. Use version 14 or newer"):
+        check_server(server._replace(version=13))
+    with pytest.raises(ValueError, match="is read-only"):
+        check_server(server._replace(is_read_only=True))
     weak = server._replace(fsync="off", synchronous_commit="off")
-    assert weak.losing == ("fsync=off", "synchronous_commit=off")
+    assert weak.unsafe_settings == ("fsync=off", "synchronous_commit=off")

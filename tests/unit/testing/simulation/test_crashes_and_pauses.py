@@ -11,7 +11,7 @@ import pytest
 from landed.log import testing
 from landed.log.limits import Limits
 from landed.log.rules import Appended, Page, Read, SequenceTaken, Unknown
-from landed.log.storage.ask import ask
+from landed.log.storage.ask import submit_request
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.shared.errors import StorageError
 from tests.conformance.suite.trial import key, write
@@ -90,7 +90,7 @@ async def opened(disk: Disk) -> tuple[GroupCommitWriter, SimStore]:
 async def versions(disk: Disk) -> int:
     """What the next server process finds of the aggregate."""
     writer, _ = await opened(disk)
-    answer = await ask(writer, Read(key(1)))
+    answer = await submit_request(writer, Read(key(1)))
     await writer.close()
     assert isinstance(answer, Page)
     return len(answer.batches)
@@ -114,9 +114,9 @@ async def test_the_fault_of_a_commit_decides_what_the_next_server_finds(
     disk = Disk(engine, rng=Random(1))
     disk.prefers_large = lambda: False
     writer, store = await opened(disk)
-    assert isinstance(await ask(writer, write(key(1), 1)), Appended)
+    assert isinstance(await submit_request(writer, write(key(1), 1)), Appended)
     store.flaw = flaw
-    assert isinstance(await ask(writer, write(key(1), 2)), Unknown)
+    assert isinstance(await submit_request(writer, write(key(1), 2)), Unknown)
     assert writer.is_stopped == is_stopped
     await writer.close()
     assert await versions(disk) in left
@@ -127,11 +127,11 @@ async def test_the_fault_of_a_commit_decides_what_the_next_server_finds(
 async def test_a_crashed_server_changes_nothing_any_more():
     disk = Disk("memory")
     writer, store = await opened(disk)
-    assert isinstance(await ask(writer, write(key(1), 1)), Appended)
+    assert isinstance(await submit_request(writer, write(key(1), 1)), Appended)
     store.crash()
     with pytest.raises(StorageError):
         store.commit([])
-    assert isinstance(await ask(writer, write(key(1), 2)), Unknown)
+    assert isinstance(await submit_request(writer, write(key(1), 2)), Unknown)
     await writer.close()
     assert await versions(disk) == 1
 
@@ -142,7 +142,7 @@ async def test_an_answer_that_is_not_flushed_is_noticed_at_once():
     asked = write(key(1), 1)
     seen = store.see(asked)
     assert list(store.untrue(asked, Appended((1,)), seen))
-    assert isinstance(await ask(writer, asked), Appended)
+    assert isinstance(await submit_request(writer, asked), Appended)
     assert not list(store.untrue(asked, Appended((1,)), seen))
     assert list(store.untrue(asked, SequenceTaken(key(1), 2, 1), seen))
     assert not list(store.untrue(asked, SequenceTaken(key(1), 1, 1), seen))

@@ -20,7 +20,7 @@ from landed.log.rules import (
     Trim,
     Trimmed,
 )
-from landed.log.storage.ask import ask
+from landed.log.storage.ask import submit_request
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import Stored
 from landed.shared.instrumentation import ignore_event
@@ -41,7 +41,7 @@ class Lifecycle:
     async def does(self, request):
         """Ask, and insist that the true answer is taken for true."""
         seen = self.store.see(request)
-        answer = await ask(self.writer, request)
+        answer = await submit_request(self.writer, request)
         self.store.published()
         assert list(self.store.untrue(request, answer, seen)) == []
         assert self.disk.durable.broken == []

@@ -329,9 +329,9 @@ class PostgresProjection(Generic[S]):
 
     def _prepare(self, connection: psycopg.Connection[Any]) -> None:
         """Migrate the tables and check that all replicas have the same configuration (rule S29)."""
-        checks.check(checks.look(connection))
+        checks.check_server(checks.query_settings(connection))
         migrate(connection, statements.PART, statements.STEPS)
-        checks.check_rights(connection, statements.RIGHTS)
+        checks.check_privileges(connection, statements.RIGHTS)
         connection.execute(
             "INSERT INTO landed.landed_projections (name, config) VALUES (%s, %s) ON CONFLICT DO NOTHING",
             (self._name, Jsonb(self._config)),

@@ -1,4 +1,4 @@
-"""One writer for a log: it judges changes in order and commits many of them at once.
+"""A single writer that validates changes in order and commits them in groups.
 
-Start with writer.py. Memory and SQLite use it.
+The memory and SQLite engines use it. Start with writer.py.
 """

@@ -1,4 +1,4 @@
-"""On which thread a group is committed: the event loop's, the writer's own, or a part on each."""
+"""Choice of the thread that runs a commit: the event loop, the writer thread, or both."""
 
 from __future__ import annotations
 
@@ -15,41 +15,41 @@ from landed.log.storage.interface import LogStore, Staged
 from landed.shared.clock import Clock
 
 _INLINE_BYTES_MAX: Final = 1024 * 1024
-"""Of a larger group the latest commits say nothing, and its rows may spill to the disk."""
-_WAKES_S: Final = 0.0005
-"""How long the loop waits for an idle thread to wake, at most."""
+"""Larger groups never run on the event loop, because their rows may spill to disk."""
+_WAKE_TIMEOUT_S: Final = 0.0005
+"""Maximum time that the event loop waits for the writer thread to wake up."""
 
 
 class Committer:
-    """Commits one group at a time, where the latest commits say that it costs least."""
+    """Runner for one commit at a time. It uses recent timings to pick the cheapest thread."""
 
     def __init__(
         self, store: LogStore, thread: Executor, gate: FlushGate, *, clock: Clock, inline_ms: float
     ) -> None:
-        """``inline_ms``: see ``Limits.inline_commit_ms``."""
+        """Create a committer. For ``inline_ms``, see ``Limits.inline_commit_ms``."""
         self._store = store
         self._thread = thread
         self._gate = gate
         self._clock = clock
         self.timing = CommitTiming(inline_ms)
-        """Of whole commits."""
+        """Recent durations of complete commits."""
         self._preparing = CommitTiming(inline_ms)
         self._prepared_ms = 0.0
 
     def begin(self, group: Group, *, is_store_free: bool) -> asyncio.Future[None]:
-        """Begin a commit; the future ends as ``LogStore.commit`` does.
+        """Start a commit and return a future for the result of ``LogStore.commit``.
 
-        ``is_store_free``: the writer's thread is not working on the store, so the loop's may.
+        ``is_store_free`` means that the writer thread is idle, so the event loop may use the store.
         """
         loop, staged = asyncio.get_running_loop(), group.staged
         is_fast = self.timing.is_fast or self._preparing.is_fast_for(len(staged))
         if not (is_fast and is_store_free and group.bytes <= _INLINE_BYTES_MAX):
             return loop.run_in_executor(self._thread, self._commit, staged)
-        # Two threads would only take turns in making the rows of this group and in judging the
-        # next, and both be through before the flush. So the next is judged during the flush.
+        # Building this group's rows and validating the next group would compete for the GIL. Build
+        # the rows here, so that the next group is validated during the flush.
         try:
             is_prepared = self._prepare(staged)
-        except Exception as error:  # noqa: BLE001  # the future carries it
+        except Exception as error:  # noqa: BLE001  # reported through the future
             failed = loop.create_future()
             failed.set_exception(error)
             return failed
@@ -58,7 +58,7 @@ class Committer:
         return self._hand_over(staged)
 
     def _hand_over(self, group: Sequence[Staged]) -> asyncio.Future[None]:
-        """Leave the rest of a commit to the writer's thread."""
+        """Run the flush on the writer thread."""
         begun = threading.Event()
 
         def flush() -> None:
@@ -66,8 +66,8 @@ class Committer:
             self._flush(group)
 
         future = asyncio.get_running_loop().run_in_executor(self._thread, flush)
-        # From a busy loop the thread would get the interpreter's lock only after 5 ms.
-        begun.wait(_WAKES_S)
+        # While the loop is busy, the thread would get the GIL only after 5 ms.
+        begun.wait(_WAKE_TIMEOUT_S)
         return future
 
     def _commit(self, group: Sequence[Staged]) -> None:
@@ -81,9 +81,9 @@ class Committer:
             return self._store.prepare(group)
         finally:
             self._prepared_ms = self._clock.monotonic_ms() - began_ms
-            self._preparing.took(self._prepared_ms)
+            self._preparing.record(self._prepared_ms)
 
     def _flush(self, group: Sequence[Staged]) -> None:
         began_ms = self._clock.monotonic_ms()
         self._store.commit(group)
-        self.timing.took(self._prepared_ms + self._clock.monotonic_ms() - began_ms)
+        self.timing.record(self._prepared_ms + self._clock.monotonic_ms() - began_ms)

@@ -1,4 +1,4 @@
-"""One flush's worth of admitted changes, numbered, with the callbacks that wait for them."""
+"""A group of accepted changes that share one flush, with their callbacks."""
 
 from __future__ import annotations
 
@@ -23,61 +23,61 @@ from landed.log.rules import (
 from landed.log.rules.judge import AdmittedChanges
 from landed.log.rules.writes import PlainWrite
 from landed.log.storage.aggregate_state import AggregateState
-from landed.log.storage.interface import OnAnswer, Staged
+from landed.log.storage.interface import ResponseCallback, Staged
 
 WriterOfAggregate = tuple[bytes, int]
-"""A packed aggregate key and a client id as a number: builtins, because they hash in C."""
+"""A packed aggregate key and a client id as an integer. Built-in types hash faster."""
 
 EVENT_OVERHEAD: Final = 64
-"""What an event costs besides its payload, in memory and on disk, about."""
+"""Approximate size of an event without its payload, in memory and on disk."""
 VALUE: Final = 6
-"""Where the payload is among the fields of a plain event."""
+"""Index of the payload in an event tuple."""
 _MANY_EVENTS: Final = EVENT_OVERHEAD * EVENTS_MAX
-"""What more than ``EVENTS_MAX`` take at least."""
+"""Minimum size of a request that has more than ``EVENTS_MAX`` events."""
 
-_WRITTEN: Final = FeedKind.WRITTEN  # an enumeration's members are looked up slowly
+_WRITTEN: Final = FeedKind.WRITTEN  # enum member lookups are slow
 
 _new = tuple.__new__
 
 
 class Group:
-    """Changes that share one flush: made durable, published and answered together, or failed."""
+    """Changes that are committed in one flush and succeed or fail together."""
 
     __slots__ = (
         "_gathered",
         "_seqs",
-        "answers",
         "bytes",
-        "dones",
-        "has_ends",
-        "judged_again",
+        "callbacks",
+        "deferred",
+        "has_removals",
+        "responses",
         "staged",
     )
 
     def __init__(self) -> None:
         self.staged: list[Staged] = []
-        """In the order in which they were admitted."""
-        self.answers: list[LogResponse] = []
-        """What to answer once the group is durable."""
-        self.dones: list[OnAnswer] = []
-        """To whom, in the same order."""
-        self.judged_again: list[tuple[Mutation, OnAnswer]] = []
-        """Requests whose answer rests on a change that is not durable yet (rule W19)."""
+        """The changes, in the order in which they were accepted."""
+        self.responses: list[LogResponse] = []
+        """The responses to send once the group is durable."""
+        self.callbacks: list[ResponseCallback] = []
+        """The callback for each response."""
+        self.deferred: list[tuple[Mutation, ResponseCallback]] = []
+        """Requests to validate again because their result depends on this group (rule W19)."""
         self.bytes = 0
-        self.has_ends = False
-        """Whether one of them is a trim or a delete."""
+        self.has_removals = False
+        """Whether the group contains a trim or delete."""
         self._seqs: dict[WriterOfAggregate, int] = {}
         self._gathered = 0
 
     @property
     def heads(self) -> dict[bytes, Head]:
-        """The newest head the group gives each aggregate, by packed key."""
+        """The latest head of each aggregate in the group, by packed key."""
         return {staged.key.packed: staged.head for staged in self.staged}
 
     def highest_seq(self, pair: WriterOfAggregate) -> int | None:
-        """The highest client_seq of a pair's batches in the group; None if it has none.
+        """Return a client's highest client_seq on an aggregate in this group, or None.
 
-        Gathered when asked for, each batch once: most groups are never asked.
+        Computed lazily and incrementally, because most groups never need it.
         """
         seqs = self._seqs
         for staged in self.staged[self._gathered :]:
@@ -94,10 +94,10 @@ class Group:
         states: Sequence[AggregateState],
         position: int,
     ) -> int:
-        """Stage an admitted write after a feed position; return the last position it took."""
+        """Stage an accepted write after a feed position, and return the last position used."""
         parts = write.parts
         if len(steps) < len(parts):
-            parts = tuple([part for part in parts if part.events])  # the others only guard
+            parts = tuple([part for part in parts if part.events])  # the rest are guards
         for part, step, state in zip(parts, steps, states, strict=True):
             _, head, highest_seq = step
             position += 1
@@ -116,8 +116,8 @@ class Group:
         states: Sequence[AggregateState],
         position: int,
     ) -> int:
-        """Stage an admitted trim or delete, likewise."""
-        self.has_ends = True
+        """Stage an accepted trim or delete, and return the last position used."""
+        self.has_removals = True
         kind = FeedKind.TRIMMED if type(change) is Trim else FeedKind.DELETED
         for step, state in zip(steps, states, strict=True):
             position += 1
@@ -128,19 +128,19 @@ class Group:
 
 @lru_cache(4096)
 def appended(version: int) -> Appended:
-    """The answer to a write of one part. Most aggregates are young, and so share theirs."""
+    """Return the response to a single-aggregate write. Cached, as most versions are small."""
     return _new(Appended, ((version,),))
 
 
 def size_of(events: Sequence[Event]) -> int:
-    """Bytes that events take, about; for bounds on memory and on the length of a flush."""
+    """Return the approximate size of events in bytes, for queue and group limits."""
     if len(events) == 1:
         return len(events[0].value) + EVENT_OVERHEAD
     return sum([len(event.value) for event in events]) + EVENT_OVERHEAD * len(events)
 
 
 def _numbered(events: tuple[Event, ...], event_seq: int) -> tuple[Event, ...]:
-    """Give events the numbers after ``event_seq``, whatever the writer put there (rule W11)."""
+    """Assign event sequences after ``event_seq``, ignoring the client's values (rule W11)."""
     numbered = []
     for client_seq, _, event_id, event_ms, type_major, type_minor, value, iv in events:
         event_seq += 1
@@ -150,19 +150,19 @@ def _numbered(events: tuple[Event, ...], event_seq: int) -> tuple[Event, ...]:
 
 
 def largest_value(limits: Limits) -> int:
-    """The largest payload of a single event with which no write can be ``too_large``."""
+    """Return the largest payload for which a single-event write cannot exceed the size limit."""
     return limits.max_request_size // 3 - EVENT_OVERHEAD
 
 
 def too_large(change: Mutation, limits: Limits) -> TooLarge | None:
-    """Refuse a write that no server would take.
+    """Return ``TooLarge`` for a write that exceeds the server's limits, otherwise None.
 
-    From a caller in the same process it would land, and be unreadable as soon as the log is served.
+    Without this check, an in-process caller could store a batch that a server cannot return.
     """
     allowed = limits.max_request_size
     if not isinstance(change, Write):
         return None
-    # Encoding adds less than twice that, so nearly no write is encoded here.
+    # The encoded size is under three times the estimate, so few writes need encoding here.
     if 3 * (about := size_of_change(change)) <= allowed and about < _MANY_EVENTS:
         return None
     if (events := sum(len(part.events) for part in change.parts)) > EVENTS_MAX:
@@ -172,7 +172,7 @@ def too_large(change: Mutation, limits: Limits) -> TooLarge | None:
 
 
 def size_of_change(change: Mutation | PlainWrite) -> int:
-    """Bytes that a whole request takes, about."""
+    """Return the approximate size of a request in bytes."""
     if type(change) is PlainWrite:
         return len(change.event[VALUE]) + EVENT_OVERHEAD
     if isinstance(change, Write):

@@ -1,4 +1,4 @@
-"""One object for each writer, however many heads and highest sequences name it."""
+"""Interning of client ids."""
 
 from __future__ import annotations
 
@@ -8,24 +8,24 @@ from landed.log.rules import Write
 from landed.shared.ids import ClientId
 
 WRITERS_MAX: Final = 1024
-"""Writers remembered; a log with more of them at a time only takes more memory."""
+"""Maximum number of interned ids. Exceeding it only increases memory use."""
 
-_new = tuple.__new__  # past the constructor, on the hot path
+_new = tuple.__new__  # bypasses the constructor on the hot path
 
 
 class ClientIdCache:
-    """Give writes of one client the same client id.
+    """A cache that lets all writes of one client share a client id object.
 
-    A request read from a wire brings an id of its own. Every cached head keeps the one of its last
-    write, which would be some hundred bytes an aggregate for a name that most of them share.
+    Each decoded request has its own id object, and each cached head references the id of its last
+    write. Without interning, that costs about 100 bytes per aggregate.
     """
 
     def __init__(self) -> None:
-        # By number: a UUID's own hash is a Python function.
+        # Keyed by integer, because UUID.__hash__ is implemented in Python.
         self._known: dict[int, ClientId] = {}
 
     def shared(self, write: Write) -> Write:
-        """The same write, by the client id that others have as well."""
+        """Return the write with its client id replaced by the interned object."""
         client_id = write.client_id
         known = self._known.setdefault(client_id.int, client_id)
         if known is client_id:

@@ -1,4 +1,4 @@
-"""Cache misses: everything one loop turn misses, looked up in one hop, one hop at a time."""
+"""Batched loading of cache misses, one lookup at a time."""
 
 from __future__ import annotations
 
@@ -18,15 +18,15 @@ from landed.shared.errors import StorageDamagedError
 from landed.shared.ids import AggregateKey, ClientId
 
 Damaged = Mapping[AggregateKey, StorageDamagedError]
-"""Aggregates that cannot be looked up, and why."""
+"""The error for each aggregate whose stored data is corrupt."""
 _KeyAndClient = tuple[AggregateKey, ClientId]
 
 
 class CacheLoader:
-    """Bring heads and highest sequences from the store into the uncommitted state.
+    """Loader of heads and highest sequences from the store into the writer's cache.
 
-    One lookup at a time: what it finds can then not be older than what was published before it
-    began, and shared first touches of one pair share one lookup (rule I17).
+    Only one lookup runs at a time. Its results are therefore at least as new as everything
+    published before it started, and concurrent misses for one key share a lookup (rule I17).
     """
 
     def __init__(
@@ -39,16 +39,18 @@ class CacheLoader:
         clock: Clock,
         inline_ms: float,
     ) -> None:
-        """``loaded`` is called after each lookup, with what went wrong or None, and what is damaged.
+        """Create a loader.
 
-        While lookups take less than ``inline_ms``, they need no thread: a hand-over costs more.
+        ``loaded`` is called after each lookup with the error, if any, and the corrupt aggregates.
+        Lookups run on the event loop while they take less than ``inline_ms``, because a thread
+        switch would cost more.
         """
         self._store = store
         self._uncommitted = uncommitted
         self._executor = executor
         self._loaded = loaded
         self._loop = asyncio.get_running_loop()
-        # In the order of arrival, and by builtins, which hash in C.
+        # In order of arrival. The keys are built-in types, which hash faster.
         self._keys: dict[bytes, AggregateKey] = {}
         self._pairs: dict[WriterOfAggregate, _KeyAndClient] = {}
         self._busy_keys: dict[bytes, AggregateKey] = {}
@@ -57,18 +59,21 @@ class CacheLoader:
         self._clock = clock
         self._pace = CommitTiming(inline_ms)
 
-    def want_for(self, change: Mutation | PlainWrite) -> bool:
-        """Look up soon what a change misses; say whether it misses anything."""
-        keys, pairs = self._uncommitted.cold_parts(change)
+    def request_for(self, change: Mutation | PlainWrite) -> bool:
+        """Schedule a lookup of the uncached state that a change needs.
+
+        Return True if there is any.
+        """
+        keys, pairs = self._uncommitted.uncached_parts(change)
         if is_cold := bool(keys or pairs):
-            self.want(keys, pairs)
+            self.request(keys, pairs)
         return is_cold
 
-    def want(self, keys: Iterable[AggregateKey], pairs: Iterable[_KeyAndClient]) -> None:
-        """Look these up soon: with the rest of this loop turn, or after the lookup under way.
+    def request(self, keys: Iterable[AggregateKey], pairs: Iterable[_KeyAndClient]) -> None:
+        """Schedule a lookup for the end of this loop iteration, or after the current lookup.
 
-        What is being looked up already is not looked up again: it could be found, changed and
-        evicted while the second lookup runs, which would then bring back the past.
+        Keys in the current lookup are skipped. Otherwise a key could be loaded, changed and evicted
+        while its second lookup runs, and that lookup would restore stale state.
         """
         for key in keys:
             if key.packed not in self._busy_keys:
@@ -83,23 +88,23 @@ class CacheLoader:
     def _begin(self) -> None:
         self._busy_keys, self._keys = self._keys, {}
         self._busy_pairs, self._pairs = self._pairs, {}
-        self._uncommitted.expect()
+        self._uncommitted.begin_lookup()
         wanted = list(self._busy_keys.values()), list(self._busy_pairs.values())
         if self._pace.is_fast:
-            self._finish(run_inline(self._look, *wanted))
+            self._finish(run_inline(self._load, *wanted))
         else:
-            future = self._loop.run_in_executor(self._executor, self._look, *wanted)
+            future = self._loop.run_in_executor(self._executor, self._load, *wanted)
             future.add_done_callback(self._finish)
 
-    def _look(self, keys: list[AggregateKey], pairs: list[_KeyAndClient]) -> tuple[Stored, Damaged]:
-        """Look all of it up; where something is damaged, each aggregate by itself."""
+    def _load(self, keys: list[AggregateKey], pairs: list[_KeyAndClient]) -> tuple[Stored, Damaged]:
+        """Load all keys at once. If some data is corrupt, load each aggregate separately."""
         began_ms = self._clock.monotonic_ms()
         try:
             return self._store.load(keys, pairs), {}
         except StorageDamagedError:
-            pass  # it is found again below, and then it is known whose it is
+            pass  # the loop below identifies the corrupt aggregates
         finally:
-            self._pace.took(self._clock.monotonic_ms() - began_ms)
+            self._pace.record(self._clock.monotonic_ms() - began_ms)
         found, damaged = Stored({}, {}), {}
         wanted, pairs_of = set(keys), defaultdict(list)
         for pair in pairs:
@@ -124,9 +129,9 @@ class CacheLoader:
             if damaged:
                 keys = [key for key in keys if key not in damaged]
                 pairs = [pair for pair in pairs if pair[0] not in damaged]
-            self._uncommitted.learn(keys, pairs, stored)
+            self._uncommitted.finish_lookup(keys, pairs, stored)
         else:
-            self._uncommitted.give_up()
+            self._uncommitted.cancel_lookup()
         self._is_busy = False
-        self.want((), ())
+        self.request((), ())
         self._loaded(error, damaged)

@@ -1,4 +1,4 @@
-"""Dictionaries as caches, in the order of use: who is used is taken out and put back."""
+"""LRU eviction for dictionaries whose entries are reinserted on each use."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ _K = TypeVar("_K")
 _V = TypeVar("_V")
 
 SLACK: Final = 16
-"""A cache may be larger than its bound by one in so many, since cutting it takes a copy."""
+"""A cache may exceed its limit by 1/SLACK, because eviction copies the dictionary."""
 
 
-def cut(cache: dict[_K, _V], bound: int) -> dict[_K, _V]:
-    """The same cache if it is about within its bound, else a new one of the ``bound`` newest.
+def evict_oldest(cache: dict[_K, _V], bound: int) -> dict[_K, _V]:
+    """Return the cache if it is near its limit, otherwise a copy with the newest ``bound`` entries.
 
-    A copy, because a dictionary that loses its oldest entries one by one grows to twice the size
-    and finds its oldest entry slowly: it keeps the places of what was dropped.
+    Deleting the oldest entries in place would leave empty slots, which double the dictionary's size
+    and slow down finding the oldest entry.
     """
     if len(cache) <= bound + bound // SLACK:
         return cache

@@ -1,4 +1,4 @@
-"""The reading side of a writer: pages, details and the feed, of durable state only."""
+"""Reads of pages, aggregate details and the feed. They see only durable state."""
 
 from __future__ import annotations
 
@@ -27,30 +27,30 @@ from landed.log.storage.group_commit.group import Group
 from landed.log.storage.group_commit.loader import CacheLoader, Damaged
 from landed.log.storage.group_commit.recent import RecentEntries
 from landed.log.storage.group_commit.uncommitted import CacheMiss, UncommittedState
-from landed.log.storage.interface import LogStore, OnAnswer
+from landed.log.storage.interface import LogStore, ResponseCallback
 from landed.shared.errors import StorageError
 from landed.shared.instrumentation import EventCallback
 
 
 class _PageRead(NamedTuple):
-    """A read that needs the store, with the head it was decided on."""
+    """A read that needs the store, with the head that it was validated against."""
 
     read: Read
     head: Head
     reclaims: int
-    done: OnAnswer
+    done: ResponseCallback
 
 
 class _Waiter(NamedTuple):
-    """A feed read that waits for an entry, and its timer."""
+    """A long-polling feed read and its timer."""
 
     read: FeedRead
-    done: OnAnswer
+    done: ResponseCallback
     timer: asyncio.TimerHandle
 
 
 class LogReader:
-    """Answer reads from the visible heads, and from the store where events are needed."""
+    """Handler for reads. It uses the cached heads, and the store when events are needed."""
 
     def __init__(
         self,
@@ -61,49 +61,52 @@ class LogReader:
         *,
         limits: Limits,
         on_event: EventCallback,
-        settled: Callable[[], None],
+        on_finished: Callable[[], None],
         position: int,
     ) -> None:
-        """``settled`` is called whenever reads that were on their way have been answered."""
+        """Create a reader. ``on_finished`` is called whenever pending reads have completed."""
         self._store = store
         self._uncommitted = uncommitted
         self._loader = loader
         self._executor = executor
         self._limits = limits
         self._on_event = on_event
-        self._settled = settled
+        self._on_finished = on_finished
         self._loop = asyncio.get_running_loop()
-        self._cold: list[tuple[Read | GetDetails, OnAnswer]] = []
-        self._turn: list[_PageRead] = []
+        self._cold: list[tuple[Read | GetDetails, ResponseCallback]] = []
+        self._queued: list[_PageRead] = []
         self._waiters: dict[int, _Waiter] = {}
         self._waiter_id = 0
         self._running = 0
         self._reclaims = 0
-        self._recent = RecentEntries(position, answer_bytes=limits.max_response_size)
+        self._recent = RecentEntries(position, response_bytes=limits.max_response_size)
         self.position = position
         """The newest feed position that is durable and visible."""
 
     @property
     def is_idle(self) -> bool:
-        """Whether nothing is on its way; waiting feed reads do not count."""
-        return not (self._cold or self._turn or self._running)
+        """Whether no reads are in progress. Long-polling feed reads do not count."""
+        return not (self._cold or self._queued or self._running)
 
-    def submit(self, request: Read | GetDetails | FeedRead, done: OnAnswer) -> None:
-        """Take a read; it sees every change that was answered before."""
+    def submit(self, request: Read | GetDetails | FeedRead, done: ResponseCallback) -> None:
+        """Submit a read. It sees every change that has already been acknowledged."""
         if isinstance(request, FeedRead):
             self._feed(request, done)
             return
         try:
-            answer = self._decide(request, done)
+            response = self._decide(request, done)
         except CacheMiss:
             self._cold.append((request, done))
-            self._loader.want((request.key,), ())
+            self._loader.request((request.key,), ())
             return
-        if answer is not None:
-            done(answer)
+        if response is not None:
+            done(response)
 
-    def _decide(self, request: Read | GetDetails, done: OnAnswer) -> LogResponse | None:
-        """Answer from the visible head alone; None if events must be fetched. Raises CacheMiss."""
+    def _decide(self, request: Read | GetDetails, done: ResponseCallback) -> LogResponse | None:
+        """Return a response from the visible head, or None after queuing a fetch.
+
+        Raises CacheMiss.
+        """
         head = self._uncommitted.visible(request.key)
         if isinstance(request, GetDetails):
             return build_details(request.key, head)
@@ -115,13 +118,13 @@ class LogReader:
         end = head.version if filters.to_version is None else filters.to_version
         if filters.from_version > min(end, head.version):
             return Page((), None)
-        if not self._turn:
-            self._loop.call_soon(self._begin_turn)
-        self._turn.append(_PageRead(request, head, self._reclaims, done))
+        if not self._queued:
+            self._loop.call_soon(self._dispatch)
+        self._queued.append(_PageRead(request, head, self._reclaims, done))
         return None
 
     def loaded(self, error: BaseException | None, damaged: Damaged) -> None:
-        """Go on with the reads that waited for a lookup."""
+        """Resume the reads that were waiting for a lookup."""
         cold, self._cold = self._cold, []
         for request, done in cold:
             failure = error or damaged.get(request.key)
@@ -133,28 +136,28 @@ class LogReader:
     # --- pages
 
     def reclaiming(self) -> None:
-        """Dead batches are about to be dropped: reads under way must look again afterwards."""
+        """Record that batches are about to be removed, so that running reads are rechecked."""
         self._reclaims += 1
 
-    def _begin_turn(self) -> None:
-        """Share this turn's reads between the reading threads: a hop each, not a hop a read."""
-        turn, self._turn = self._turn, []
-        share = -(-len(turn) // self._limits.readers_max)
-        for at in range(0, len(turn), share):
-            part = turn[at : at + share]
+    def _dispatch(self) -> None:
+        """Distribute the queued reads among the reader threads, one job per thread."""
+        queued, self._queued = self._queued, []
+        share = -(-len(queued) // self._limits.readers_max)
+        for at in range(0, len(queued), share):
+            part = queued[at : at + share]
             self._running += 1
             future = self._loop.run_in_executor(self._executor, self._read_part, part)
             future.add_done_callback(partial(self._finish_part, part))
 
     def _read_part(self, part: list[_PageRead]) -> list[LogResponse]:
         budget = self._limits.max_response_size
-        answers: list[LogResponse] = []
+        responses: list[LogResponse] = []
         for read, head, _, _ in part:
             try:
-                answers.append(self._store.read(read, head, budget))
+                responses.append(self._store.read(read, head, budget))
             except StorageError as error:
-                answers.append(Unknown(f"the store could not be read: {error}"))
-        return answers
+                responses.append(Unknown(f"the store could not be read: {error}"))
+        return responses
 
     def _finish_part(
         self, part: list[_PageRead], future: asyncio.Future[list[LogResponse]]
@@ -165,19 +168,19 @@ class LogReader:
             self._on_event("writer.read_failed", {"error": repr(error), "reads": len(part)})
             for _, _, _, done in part:
                 done(Unknown(f"the store could not be read: {error!r}"))
-            self._settled()
+            self._on_finished()
             return
-        for (read, head, reclaims, done), answer in zip(part, future.result(), strict=True):
+        for (read, head, reclaims, done), response in zip(part, future.result(), strict=True):
             if reclaims != self._reclaims and self._is_outdated(read, head):
                 self.submit(read, done)
                 continue
-            if isinstance(answer, Unknown):
-                self._on_event("writer.read_failed", {"error": answer.detail, "reads": 1})
-            done(answer)
-        self._settled()
+            if isinstance(response, Unknown):
+                self._on_event("writer.read_failed", {"error": response.detail, "reads": 1})
+            done(response)
+        self._on_finished()
 
     def _is_outdated(self, read: Read, head: Head) -> bool:
-        """Whether a trim or delete came in between: what was read may be half reclaimed."""
+        """Return whether a concurrent trim or delete may have removed part of the page."""
         try:
             now = self._uncommitted.visible(read.key)
         except CacheMiss:
@@ -190,7 +193,7 @@ class LogReader:
 
     # --- the feed
 
-    def _feed(self, read: FeedRead, done: OnAnswer) -> None:
+    def _feed(self, read: FeedRead, done: ResponseCallback) -> None:
         if read.after < self.position:
             self._fetch(read, [done])
         elif read.wait_ms > 0:
@@ -207,60 +210,63 @@ class LogReader:
         waiter.done(FeedPage((), waiter.read.after, True))
 
     def published(self, group: Group) -> None:
-        """A group is visible now; serve the feed reads that waited for it."""
+        """Record a newly visible group and complete the feed reads waiting for it."""
         self._recent.add(group)
         self.position = position = group.staged[-1].position
-        together: dict[FeedRead, list[OnAnswer]] = {}
+        together: dict[FeedRead, list[ResponseCallback]] = {}
         for waiter_id, waiter in list(self._waiters.items()):
             if waiter.read.after < position:
                 del self._waiters[waiter_id]
                 waiter.timer.cancel()
                 together.setdefault(waiter.read, []).append(waiter.done)
-        for read, dones in together.items():
-            self._fetch(read, dones)
+        for read, callbacks in together.items():
+            self._fetch(read, callbacks)
 
     def end_waiting(self) -> None:
-        """Answer every waiting feed read with what there is: nothing."""
+        """Complete all long-polling feed reads with an empty page."""
         for waiter_id in list(self._waiters):
             self._expire(waiter_id)
 
-    def _fetch(self, read: FeedRead, dones: list[OnAnswer]) -> None:
+    def _fetch(self, read: FeedRead, callbacks: list[ResponseCallback]) -> None:
         bounded = read._replace(limit=max(read.limit, 1))
         page = self._recent.page(bounded)
         self._running += 1
         if page is not None:
-            self._loop.call_soon(self._tell, dones, page)
+            self._loop.call_soon(self._respond, callbacks, page)
             return
         visible = self.position
         future = self._loop.run_in_executor(
             self._executor, self._store.feed, bounded, self._limits.max_response_size
         )
-        future.add_done_callback(partial(self._finish_fetch, read, dones, visible))
+        future.add_done_callback(partial(self._finish_fetch, read, callbacks, visible))
 
     def _finish_fetch(
-        self, read: FeedRead, dones: list[OnAnswer], visible: int, future: asyncio.Future[FeedPage]
+        self,
+        read: FeedRead,
+        callbacks: list[ResponseCallback],
+        visible: int,
+        future: asyncio.Future[FeedPage],
     ) -> None:
         error = future.exception()
-        answer: LogResponse
+        response: LogResponse
         if error is None:
-            answer = self._up_to(visible, read, future.result())
+            response = self._up_to(visible, read, future.result())
         else:
-            self._on_event("writer.read_failed", {"error": repr(error), "reads": len(dones)})
-            answer = Unknown(f"the store could not be read: {error}")
-        self._tell(dones, answer)
+            self._on_event("writer.read_failed", {"error": repr(error), "reads": len(callbacks)})
+            response = Unknown(f"the store could not be read: {error}")
+        self._respond(callbacks, response)
 
-    def _tell(self, dones: Iterable[OnAnswer], answer: LogResponse) -> None:
+    def _respond(self, callbacks: Iterable[ResponseCallback], response: LogResponse) -> None:
         self._running -= 1
-        for done in dones:
-            done(answer)
-        self._settled()
+        for done in callbacks:
+            done(response)
+        self._on_finished()
 
     def _up_to(self, visible: int, read: FeedRead, page: FeedPage) -> FeedPage:
-        """Cut what was not visible yet when the page was asked for.
+        """Return the page without entries that were not yet visible when it was requested.
 
-        A reader told of it before it is published could not read it. And a store knows the heads of
-        what is published, while beside a commit that has just ended it may see a batch and not yet
-        the life that it began, and so take it for one of a life that is over.
+        A client could not read a batch that is not yet published. Also, just after a commit the
+        store may see a batch before the head of its new generation, and skip it as obsolete.
         """
         if page.next_after <= visible:
             return page._replace(is_at_end=page.is_at_end and page.next_after >= self.position)

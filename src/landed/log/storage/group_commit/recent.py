@@ -1,6 +1,6 @@
-"""The newest entries of the feed, as they were written: those who follow a log ask for little else.
+"""An in-memory buffer of the latest feed entries.
 
-To read them back from the store would take as long as several writes.
+Most feed reads request only these, and reading them from the store costs as much as several writes.
 """
 
 from __future__ import annotations
@@ -14,27 +14,27 @@ from landed.log.storage.group_commit.group import Group
 from landed.log.storage.interface import Staged
 
 BYTES_MAX: Final = 2 * 1024 * 1024
-"""What is kept at most, about: a tenth of a second of a busy log. Never more than an answer has room for."""
+"""Approximate buffer size: 0.1 s of a busy log. The response size limit also applies."""
 _ENTRY_BYTES: Final = 256
-"""What an entry takes in an answer besides its events, at most."""
+"""Maximum size of an entry in a response, without its events."""
 
 
 class RecentEntries:
-    """What was published since the last trim or delete: of older batches the store says which may still be read."""
+    """Entries published since the last trim or delete. Older entries are read from the store."""
 
-    def __init__(self, position: int, *, answer_bytes: int) -> None:
-        """Begin after a position."""
-        self._bytes_max = min(BYTES_MAX, answer_bytes)
+    def __init__(self, position: int, *, response_bytes: int) -> None:
+        """Create an empty buffer that starts after ``position``."""
+        self._bytes_max = min(BYTES_MAX, response_bytes)
         self._groups: deque[tuple[Sequence[Staged], int]] = deque()
-        """Of each group, and their bytes."""
+        """Each group's changes and their size in bytes."""
         self._after = position
         self._bytes = 0
         self._is_followed = False
-        """Nothing is kept until the feed is first read: to let go of entries later costs writers more than to do so at once."""
+        """Whether the feed has been read. Buffering slows writes, so it starts only then."""
 
     def add(self, group: Group) -> None:
-        """Take in a group that is visible now."""
-        if group.has_ends or not self._is_followed:
+        """Add a newly visible group."""
+        if group.has_removals or not self._is_followed:
             self._groups.clear()
             self._bytes = 0
             self._after = group.staged[-1].position
@@ -48,7 +48,7 @@ class RecentEntries:
             self._after = oldest[-1].position
 
     def page(self, read: FeedRead) -> FeedPage | None:
-        """Entries after a position; None if they are not all here."""
+        """Return the entries after a position, or None if some are not in the buffer."""
         self._is_followed = True
         if read.after < self._after:
             return None

@@ -1,4 +1,4 @@
-"""Dropping dead batches in the background, one bounded slice at a time (rule C13)."""
+"""Incremental background removal of trimmed and deleted batches (rule C13)."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from landed.shared.instrumentation import EventCallback
 
 
 class Reclaimer:
-    """Drop dead batches on the thread of the commits, between two of them."""
+    """Scheduler that removes unreadable batches on the commit thread, between commits."""
 
     def __init__(
         self,
@@ -19,16 +19,16 @@ class Reclaimer:
         *,
         interval_s: float,
         on_event: EventCallback,
-        began: Callable[[], None],
-        settled: Callable[[], None],
+        on_start: Callable[[], None],
+        on_finished: Callable[[], None],
     ) -> None:
-        """``reclaim`` drops one slice; ``began`` and ``settled`` are called around it."""
+        """Create a reclaimer. Each ``reclaim`` call is between ``on_start`` and ``on_finished``."""
         self._reclaim = reclaim
         self._executor = executor
         self._interval_s = interval_s
         self._on_event = on_event
-        self._began = began
-        self._settled = settled
+        self._began = on_start
+        self._on_finished = on_finished
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
         self._running: asyncio.Future[int] | None = None
@@ -38,13 +38,13 @@ class Reclaimer:
 
     @property
     def is_idle(self) -> bool:
-        """Whether no slice is on its way."""
+        """Whether no reclaim step is running."""
         return self._running is None
 
     def expect(self) -> None:
-        """Something died, or may have before the last close: look after it in a while.
+        """Schedule a reclaim step, because there may be unreadable batches.
 
-        A slice that is on its way may have looked before it died, and is no reason not to.
+        A running step may have missed them, so another is scheduled after it.
         """
         if self._running is not None:
             self._is_due = True
@@ -52,14 +52,14 @@ class Reclaimer:
             self._timer = self._loop.call_later(self._interval_s, self._begin)
 
     async def run(self) -> int:
-        """Drop one slice now; returns how many batches it dropped."""
+        """Run one reclaim step now and return the number of batches removed."""
         while self._running is not None:
             await asyncio.wait([self._running])
         self._begin()
         return await asyncio.shield(self._slice())
 
     def close(self) -> None:
-        """Begin nothing more. A slice on its way is finished."""
+        """Stop scheduling steps. A running step completes."""
         self._is_closed = True
         if self._timer is not None:
             self._timer.cancel()
@@ -90,4 +90,4 @@ class Reclaimer:
         elif self._is_due:
             self._is_due = False
             self.expect()
-        self._settled()
+        self._on_finished()

@@ -1,7 +1,7 @@
-"""The uncommitted state: what readers may see, and every admitted change ahead of it.
+"""The writer's in-memory state: visible heads and accepted but uncommitted changes.
 
-Bounded: aggregate states and highest sequences are caches in front of the store, evicted by least
-recent use. What is asked and not here is *cold*, and never guessed.
+Aggregate states and highest sequences are bounded LRU caches in front of the store. A missing entry
+raises ``CacheMiss`` and is never assumed to be empty.
 """
 
 from __future__ import annotations
@@ -28,52 +28,51 @@ from landed.log.rules.judge import AdmittedChanges, check_version_and_sequence
 from landed.log.rules.writes import PlainWrite, keys_of
 from landed.log.storage.aggregate_state import AggregateState
 from landed.log.storage.group_commit.group import Group, WriterOfAggregate
-from landed.log.storage.group_commit.lru import cut
+from landed.log.storage.group_commit.lru import evict_oldest
 from landed.log.storage.interface import Staged, Stored
 from landed.shared.ids import AggregateKey, ClientId
 
-# An enumeration's members are looked up slowly.
+# Enum member lookups are slow.
 _LIVE: Final = Lifecycle.LIVE
 _WRITTEN: Final = FeedKind.WRITTEN
 
 
-class CacheMiss(Exception):  # noqa: N818  # a signal between two modules, not an error
-    """The rules asked for something that is not in memory; nothing was decided."""
+class CacheMiss(Exception):  # noqa: N818  # control flow, not an error
+    """Signal that validation needs state that is not cached. Nothing was changed."""
 
 
 class UncommittedState:
-    """Heads, highest sequences and sequences in flight, as the rules see them; and the visible heads beneath.
+    """Heads and client sequences, both including and excluding uncommitted changes.
 
-    A change is first *ahead* (accepted, in flight) and then *visible*. Heads are replaced, never
-    changed, so "is a change of this aggregate in flight" is a question of identity.
+    A change is first accepted, and becomes visible after its commit. Heads are immutable, so an
+    aggregate has uncommitted changes exactly when ``accepted is not visible``.
 
-    Of each pair the highest sequence is kept in one place only, if it is known: the one that wrote
-    last in the aggregate's aggregate state, every other in ``_sequences``.
+    Each known highest sequence is stored in one place: in the ``AggregateState`` for the last
+    writer, and in ``_sequences`` for other clients.
     """
 
     def __init__(self, *, heads_max: int, sequences_max: int) -> None:
-        # Plain dicts in the order of use, by taking out and putting back: an OrderedDict needs
-        # a hundred bytes more for each aggregate.
+        # Dicts in order of use. An OrderedDict would need 100 more bytes per aggregate.
         self._states: dict[bytes, AggregateState] = {}
         self._sequences: dict[WriterOfAggregate, int] = {}
-        self._flying: deque[Group] = deque()
-        """Groups with accepted changes that are not visible yet, in order."""
+        self._pending: deque[Group] = deque()
+        """Groups of accepted changes that are not yet visible, in order."""
         self._lookups = 0
         self._heads_max = heads_max
         self._sequences_max = sequences_max
         self._published: list[Group] | None = None
 
-    # --- the rules' view
+    # --- state for validation
 
     def head(self, key: AggregateKey) -> Head:
-        """The head with every accepted change in it. Raises CacheMiss."""
+        """Return the head including uncommitted changes. Raises CacheMiss."""
         state = self._states.get(key.packed)
         if state is None:
             raise CacheMiss
         return state.accepted
 
     def highest_seq(self, key: AggregateKey, client_id: ClientId) -> int:
-        """The pair's visible highest sequence, 0 if none. Raises CacheMiss."""
+        """Return the client's highest committed sequence, or 0. Raises CacheMiss."""
         highest_seq = self._known_seq(key.packed, client_id.int)
         if highest_seq is None:
             raise CacheMiss
@@ -87,58 +86,61 @@ class UncommittedState:
         return self._sequences.get((packed, client), 0 if is_new else None)
 
     def in_flight(self, key: AggregateKey, client_id: ClientId) -> int | None:
-        """The highest client_seq of the pair's batches in flight; None if there are none."""
+        """Return the client's highest uncommitted sequence, or None."""
         state = self._states.get(key.packed)
         if state is None or state.accepted is state.visible:
             return None
-        if state.ahead_client == client_id.int:
-            return state.ahead_seq
+        if state.pending_client == client_id.int:
+            return state.pending_seq
         pair = (key.packed, client_id.int)
-        found = [group.highest_seq(pair) for group in self._flying]
+        found = [group.highest_seq(pair) for group in self._pending]
         return max([seq for seq in found if seq is not None], default=None)
 
-    # --- the readers' view
+    # --- state for readers
 
     def visible(self, key: AggregateKey) -> Head:
-        """The head readers may see. Raises CacheMiss."""
+        """Return the head that readers see. Raises CacheMiss."""
         state = self._states.get(key.packed)
         if state is None:
             raise CacheMiss
         self._use(state)
         return state.visible
 
-    def is_ahead(self, key: AggregateKey) -> bool:
-        """Say whether a change of the aggregate is in flight."""
+    def has_pending(self, key: AggregateKey) -> bool:
+        """Return whether the aggregate has uncommitted changes."""
         state = self._states.get(key.packed)
         return state is not None and state.accepted is not state.visible
 
-    def may_withdraw(self, refusal: Rejection, change: Mutation) -> bool:
-        """Say whether a refusal could become untrue if what is in flight is rolled back.
+    def depends_on_uncommitted(self, rejection: Rejection, change: Mutation) -> bool:
+        """Return whether a rollback of uncommitted changes could invalidate a rejection.
 
-        A version conflict stands all the same: the loser appended nothing either way (rule W19).
+        Version conflicts are always final, because the rejected write appended nothing (rule W19).
         """
-        may_change = isinstance(refusal, AggregateClosed | AggregateMissing | TrimBeyondEnd)
-        return may_change and any(map(self.is_ahead, keys_of(change)))
+        may_change = isinstance(rejection, AggregateClosed | AggregateMissing | TrimBeyondEnd)
+        return may_change and any(map(self.has_pending, keys_of(change)))
 
     # --- changes
 
     def begin(self, group: Group) -> None:
-        """Take note of a group: what is accepted from now on is added to it."""
-        self._flying.append(group)
+        """Register the group that receives subsequently accepted changes."""
+        self._pending.append(group)
 
     def accept_plain(
         self, write: PlainWrite, now_ms: int, position: int, seq_jump_max: int
     ) -> Staged | None:
-        """Judge the commonest write and put it ahead in one step.
+        """Validate and accept a single-event write on the fast path.
 
-        It is the first of its aggregate, or goes to a living one from the client that wrote to it
-        last and made all that is in flight there. Any other write, one that is refused, and one
-        whose aggregate is cold, is left to the caller: the answer is None, and nothing has changed.
+        The fast path handles the first write to an aggregate, and writes to a live aggregate from
+        the client that made its last write and all its uncommitted changes.
 
         Args:
-            now_ms: server time to stamp, milliseconds since 1970.
-            position: in the feed, to be taken if the write is admitted.
-            seq_jump_max: as for ``validate_write``.
+            now_ms: Server time in milliseconds since the Unix epoch.
+            position: The feed position to assign.
+            seq_jump_max: The largest allowed jump in the client sequence.
+
+        Returns:
+            The staged change, or None if the write is rejected, uncached or not eligible. In that
+            case nothing has changed and the caller must use the general path.
         """
         state = self._states.get(write.packed_key)
         if state is None:
@@ -151,24 +153,24 @@ class UncommittedState:
             return None
         in_flight = None
         if before is not state.visible:
-            if state.ahead_client != client:
+            if state.pending_client != client:
                 return None
-            in_flight = state.ahead_seq
+            in_flight = state.pending_seq
         seq, _, event_id, event_ms, type_major, type_minor, value, iv = write.event
         if type_major == 0:
             return None
         key, taken = state.key, state.highest_seq
-        refusal = check_version_and_sequence(
+        rejection = check_version_and_sequence(
             key, write.expected_version, version, seq, seq, taken, in_flight, seq_jump_max
         )
-        if refusal is not None:
+        if rejection is not None:
             return None
         event_seq = before.event_seq + 1
         event = (seq, event_seq, event_id, event_ms, type_major, type_minor, value, iv)
         try:
             body = encode_events((event,))
         except (TypeError, OverflowError):
-            return None  # the store says what is wrong with it
+            return None  # the general path reports the error
         if state.used_in != self._lookups:
             self._use(state)
         head = Head(
@@ -184,14 +186,14 @@ class UncommittedState:
             write.user_id,
         )
         state.accepted = head
-        state.ahead_client = client
-        state.ahead_seq = seq
+        state.pending_client = client
+        state.pending_seq = seq
         return Staged(key, _WRITTEN, position, head, body, seq, state)
 
     def accept(self, steps: AdmittedChanges, client_id: ClientId | None) -> list[AggregateState]:
-        """Put admitted steps ahead, which are added to the newest group next; return whose.
+        """Apply accepted steps to the uncommitted state and return the affected aggregates' states.
 
-        ``client_id``: of a write, else None.
+        ``client_id`` is None for a trim or delete. The caller adds the steps to the newest group.
         """
         client = None if client_id is None else client_id.int
         found = []
@@ -199,17 +201,17 @@ class UncommittedState:
             state = self._states[key.packed]
             self._use(state)
             if state.accepted is state.visible:
-                state.ahead_client = client
-            elif state.ahead_client != client or highest_seq < state.ahead_seq:
-                state.ahead_client = None
-            state.ahead_seq = highest_seq
+                state.pending_client = client
+            elif state.pending_client != client or highest_seq < state.pending_seq:
+                state.pending_client = None
+            state.pending_seq = highest_seq
             state.accepted = head
             found.append(state)
         return found
 
     def publish(self, group: Group) -> None:
-        """Make the eldest group visible, all of it in this one call (rules C2, M7)."""
-        self._flying.popleft()
+        """Make the oldest group visible atomically (rules C2, M7)."""
+        self._pending.popleft()
         if self._published is not None:
             self._published.append(group)
         for staged in group.staged:
@@ -217,44 +219,44 @@ class UncommittedState:
             if staged.appended is not None:
                 client_id = head.last_client
                 if state.client != client_id.int:
-                    self._raise_other(state, staged.key, client_id, highest_seq)
+                    self._update_other_client(state, staged.key, client_id, highest_seq)
                 elif highest_seq > state.highest_seq:
                     state.highest_seq = highest_seq
             state.visible = head
 
-    def _raise_other(
+    def _update_other_client(
         self, state: AggregateState, key: AggregateKey, client_id: ClientId, seq: int
     ) -> None:
-        """Raise a highest sequence that is known elsewhere; one that is not stays to be looked up (I5, I18)."""
+        """Increase another client's highest sequence if it is cached (rules I5, I18)."""
         highest_seq = self._sequences.pop((key.packed, client_id.int), None)
         if highest_seq is None:
             if state.visible.lifecycle is not Lifecycle.NEVER:
                 return
             highest_seq = 0
-        self._keep_sequence(state, key, client_id, max(highest_seq, seq))
+        self._cache_sequence(state, key, client_id, max(highest_seq, seq))
 
-    def _keep_sequence(
+    def _cache_sequence(
         self, state: AggregateState, key: AggregateKey, client_id: ClientId, highest_seq: int
     ) -> None:
-        """Keep a pair's highest sequence in the aggregate state, and that of the pair it held among the others."""
+        """Cache a client's highest sequence, moving the previous client's to ``_sequences``."""
         if state.client is not None and state.client != client_id.int:
             self._sequences[key.packed, state.client] = state.highest_seq
         state.client = client_id.int
         state.highest_seq = highest_seq
 
     def roll_back(self) -> None:
-        """Return to the visible state, as if nothing in flight had been sent (rule C6)."""
-        for group in self._flying:
+        """Discard all uncommitted changes (rule C6)."""
+        for group in self._pending:
             for staged in group.staged:
                 staged.state.accepted = staged.state.visible
-        self._flying.clear()
+        self._pending.clear()
 
-    # --- cold and warm
+    # --- caching
 
-    def cold_parts(
+    def uncached_parts(
         self, request: Mutation | PlainWrite
     ) -> tuple[list[AggregateKey], list[tuple[AggregateKey, ClientId]]]:
-        """List what must be looked up before a change can be judged."""
+        """Return the keys and (key, client) pairs to load before a change can be validated."""
         if isinstance(request, PlainWrite):
             state, client_id = self._states.get(request.packed_key), request.client_id
             key = request.key if state is None else state.key
@@ -273,7 +275,10 @@ class UncommittedState:
         return keys, pairs
 
     def _use(self, state: AggregateState) -> None:
-        """Move an aggregate away from eviction. Once after each lookup will do: only lookups fill the cache."""
+        """Mark an aggregate as recently used.
+
+        Once per lookup suffices, as only lookups add entries.
+        """
         if state.used_in != self._lookups:
             state.used_in = self._lookups
             self._states[state.key.packed] = self._states.pop(state.key.packed)
@@ -281,26 +286,26 @@ class UncommittedState:
     def _is_warm(self, key: AggregateKey) -> bool:
         return key.packed in self._states
 
-    def expect(self) -> None:
-        """A lookup starts: remember the sequences that are published while it runs."""
+    def begin_lookup(self) -> None:
+        """Start recording the groups that are published while a lookup runs."""
         self._published = []
 
-    def give_up(self) -> None:
-        """A lookup failed: nothing needs to be remembered for it any more."""
+    def cancel_lookup(self) -> None:
+        """Stop recording published groups after a failed lookup."""
         self._published = None
 
-    def learn(
+    def finish_lookup(
         self,
         keys: Iterable[AggregateKey],
         pairs: Iterable[tuple[AggregateKey, ClientId]],
         stored: Stored,
     ) -> None:
-        """Take in what a lookup found; what it did not find was never written.
+        """Cache the results of a lookup. Keys that were not found have never been written.
 
-        No head changes while it is looked up: it is looked up because it is cold, a change is
-        judged on a warm head only, and no key is looked up twice at once (see ``Loader.want``). A
-        highest sequence may rise meanwhile, since writes that do not enforce their sequence do
-        without it: hence the higher of what was found and what was published.
+        A head cannot change during its lookup, because changes need a cached head and no key is in
+        two lookups at once (see ``CacheLoader.request``). A highest sequence can increase, through
+        writes that do not enforce their sequence. The maximum of the loaded and published values is
+        therefore used.
         """
         self._lookups += 1
         for key in keys:
@@ -317,19 +322,20 @@ class UncommittedState:
                 self._sequences[pair] = highest_seq
             else:
                 self._sequences.pop(pair, None)
-                self._keep_sequence(state, key, client_id, highest_seq)
+                self._cache_sequence(state, key, client_id, highest_seq)
         self._published = None
 
     def evict(self, needed: Iterable[WriterOfAggregate] = ()) -> None:
-        """Drop the least recently used beyond the bounds; never a head with a change in flight.
+        """Evict the least recently used entries that exceed the cache limits.
 
-        ``needed`` by changes that wait stays too: it must still be there when they are judged.
+        Aggregates with uncommitted changes are retained, as are the ``needed`` entries of waiting
+        changes.
         """
-        states = cut(self._states, self._heads_max)
-        sequences = cut(self._sequences, self._sequences_max)
+        states = evict_oldest(self._states, self._heads_max)
+        sequences = evict_oldest(self._sequences, self._sequences_max)
         if states is self._states and sequences is self._sequences:
             return
-        for group in self._flying:
+        for group in self._pending:
             for staged in group.staged:
                 states.setdefault(staged.key.packed, staged.state)
         for pair in needed:

@@ -1,4 +1,4 @@
-"""Changes that were taken but not admitted yet, and how much is queued in all."""
+"""The queue of changes that await validation, and the limits on queued work."""
 
 from __future__ import annotations
 
@@ -12,24 +12,24 @@ from landed.log.limits import Limits
 from landed.log.rules import Mutation
 from landed.log.rules.writes import PlainWrite, keys_of
 from landed.log.storage.group_commit.group import Group, WriterOfAggregate, size_of_change
-from landed.log.storage.interface import OnAnswer
+from landed.log.storage.interface import ResponseCallback
 from landed.shared.ids import AggregateKey
 
 
 class WaitingChange(NamedTuple):
-    """A change whose turn to be judged has not come."""
+    """A submitted change that has not been validated yet."""
 
     change: Mutation
-    done: OnAnswer
-    is_again: bool
-    """It was judged before, on something in flight that has settled since (rule W19)."""
+    done: ResponseCallback
+    is_revalidation: bool
+    """Whether this is a revalidation after the change that it depended on ended (rule W19)."""
 
 
 class WaitingPlain(Struct, frozen=True):
-    """The same of the commonest write, which keeps its short way however long it waits."""
+    """A queued single-event write, which remains eligible for the fast path."""
 
     change: PlainWrite
-    done: OnAnswer
+    done: ResponseCallback
 
 
 Waiting = WaitingChange | WaitingPlain
@@ -37,10 +37,10 @@ _W = TypeVar("_W", bound=Waiting)
 
 
 class WaitingChanges(Generic[_W]):
-    """The order of arrival where it has to wait, and the bounds on everything that waits.
+    """A FIFO queue of changes, with counters for backpressure.
 
-    Counted are changes that wait for a lookup, changes that wait for a flush to be judged again,
-    and admitted changes that are not durable yet.
+    The counters include changes that wait for a lookup, changes that wait for revalidation, and
+    accepted changes that are not yet durable.
     """
 
     def __init__(self, limits: Limits) -> None:
@@ -49,29 +49,34 @@ class WaitingChanges(Generic[_W]):
         self.count = 0
         self.bytes = 0
         self.waiting: deque[_W] = deque()
-        """For a lookup, first come first."""
+        """Changes that wait for a lookup, in order of arrival."""
 
     def is_full(self) -> bool:
-        """Whether the next change is answered with busy."""
+        """Return whether new changes must be rejected with ``Busy``."""
         return self.count >= self._count_max or self.bytes >= self._bytes_max
 
     def wait(self, arrival: _W) -> None:
-        """Queue a change behind everyone who waits."""
+        """Append a change to the queue."""
         self.waiting.append(arrival)
         self._count(arrival.change)
 
     def take(self) -> _W:
-        """Take out whose turn it is."""
+        """Remove and return the first change."""
         arrival = self.waiting.popleft()
         self._uncount(arrival.change)
         return arrival
 
     def take_all(self) -> list[_W]:
-        """Take out everyone, in order."""
+        """Remove and return all changes, in order."""
         return [self.take() for _ in range(len(self.waiting))]
 
-    def take_naming(self, keys: Container[AggregateKey]) -> list[tuple[OnAnswer, AggregateKey]]:
-        """Take out the changes that name one of these aggregates, each with the first it names."""
+    def take_affecting(
+        self, keys: Container[AggregateKey]
+    ) -> list[tuple[ResponseCallback, AggregateKey]]:
+        """Remove the changes that affect ``keys``.
+
+        Return each one's callback and first such key.
+        """
         taken = []
         for arrival in self.take_all():
             if named := [key for key in keys_of(arrival.change) if key in keys]:
@@ -81,21 +86,21 @@ class WaitingChanges(Generic[_W]):
         return taken
 
     def needed(self) -> Iterator[WriterOfAggregate]:
-        """The aggregates that waiting changes name, each with its client."""
+        """Yield the (aggregate, client) pairs that queued changes need."""
         for arrival in self.waiting:
             for key in keys_of(arrival.change):
                 yield key.packed, arrival.change.client_id.int
 
-    def put_off(self, change: Mutation, done: OnAnswer, group: Group) -> None:
-        """Have a change judged again when a group has settled."""
-        group.judged_again.append((change, done))
+    def defer(self, change: Mutation, done: ResponseCallback, group: Group) -> None:
+        """Defer a change for revalidation after a group commits or fails."""
+        group.deferred.append((change, done))
         self._count(change)
 
-    def bring_back(self, group: Group) -> list[WaitingChange]:
-        """Take out what was put off until a group has settled."""
-        for change, _ in group.judged_again:
+    def take_deferred(self, group: Group) -> list[WaitingChange]:
+        """Return the changes that were deferred until the end of a group, and stop counting them."""
+        for change, _ in group.deferred:
             self._uncount(change)
-        return [WaitingChange(change, done, True) for change, done in group.judged_again]
+        return [WaitingChange(change, done, True) for change, done in group.deferred]
 
     def _count(self, change: Mutation | PlainWrite) -> None:
         self.count += 1

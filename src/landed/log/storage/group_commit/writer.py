@@ -1,8 +1,7 @@
-"""The one writer in which every change of a log is judged, staged, flushed, published, answered.
+"""The writer that validates, stages, flushes, publishes and acknowledges every change.
 
-The same for every store. Changes are judged when they are submitted, in the order of arrival,
-against the uncommitted state; one group of admitted changes at a time is on its way to the disk
-while the next one forms. No step overtakes an earlier one (rule C1).
+Changes are validated in order of arrival against the uncommitted state. One group is flushed while
+the next one forms. No step overtakes an earlier one (rule C1).
 """
 
 from __future__ import annotations
@@ -58,16 +57,16 @@ from landed.log.storage.group_commit.waiting import (
     WaitingChanges,
     WaitingPlain,
 )
-from landed.log.storage.interface import LogIdentity, LogStore, OnAnswer
+from landed.log.storage.interface import LogIdentity, LogStore, ResponseCallback
 from landed.shared.clock import Clock, ServerTime, WallMs
 from landed.shared.errors import StorageError
 from landed.shared.instrumentation import EventCallback, ignore_event
 
 
 class GroupCommitWriter:
-    """An engine: one store behind the uncommitted state and the group commit. See ``Engine``.
+    """An ``Engine`` that adds caching and group commit to a ``LogStore``.
 
-    Memory is bounded by the cache and queue limits, not by the size of the log.
+    Its memory use depends on the cache and queue limits, not on the size of the log.
     """
 
     not_leader = None
@@ -80,18 +79,18 @@ class GroupCommitWriter:
         clock: Clock,
         on_event: EventCallback = ignore_event,
     ) -> None:
-        """Nothing is opened yet: ``await open()`` first. The writer owns the store from here on."""
+        """Create a writer that owns ``store``. Call ``await open()`` before using it."""
         self._store = store
         self._limits = limits
         self._clock = clock
         self._on_event = on_event
         self.gate = FlushGate(os.environ)
-        """For tests: hold, slow or fail a flush."""
+        """Test hook to pause, delay or fail a flush."""
         self._uncommitted = UncommittedState(
             heads_max=limits.cached_heads_max, sequences_max=limits.cached_sequences_max
         )
         self._delay = CommitDelay()
-        # Read for every write, and an attribute of an attribute is dearer.
+        # Copied from limits to save an attribute lookup on every write.
         self._writes_max = limits.group_writes_max
         self._bytes_max = limits.group_bytes_max
         self._jump_max = limits.client_seq_jump_max
@@ -101,7 +100,7 @@ class GroupCommitWriter:
             store, self._writer, self.gate, clock=clock, inline_ms=limits.inline_commit_ms
         )
         self._readers = ThreadPoolExecutor(limits.readers_max, "landed-read")
-        # Lookups have a thread of their own: changes must not queue behind large reads.
+        # Lookups have their own thread, so that changes do not queue behind large reads.
         self._lookups = ThreadPoolExecutor(1, "landed-load")
         self._arrivals: WaitingChanges[Waiting] = WaitingChanges(limits)
         self._writers = ClientIdCache()
@@ -113,10 +112,10 @@ class GroupCommitWriter:
         self._closed: asyncio.Future[None] | None = None
 
     async def open(self) -> None:
-        """Open the store and take up where it ended.
+        """Open the store and continue from its last position.
 
         Raises:
-            StorageInUseError, StorageForeignError, StorageDamagedError: the file is not usable.
+            StorageInUseError, IncompatibleStorageError, StorageDamagedError: The store cannot be used.
         """
         self._loop = asyncio.get_running_loop()
         try:
@@ -127,7 +126,7 @@ class GroupCommitWriter:
         self._position = position
         self._time = ServerTime(self._clock, not_below=WallMs(last_ms))
         self._now_ms = 0
-        """The stamp that the next plain write shares, if any."""
+        """The timestamp shared by fast-path writes in this loop iteration, or 0."""
         self._loader = CacheLoader(
             self._store,
             self._uncommitted,
@@ -143,7 +142,7 @@ class GroupCommitWriter:
             self._readers,
             limits=self._limits,
             on_event=self._on_event,
-            settled=self._check_drained,
+            on_finished=self._check_drained,
             position=position,
         )
         self._reclaimer = Reclaimer(
@@ -151,26 +150,27 @@ class GroupCommitWriter:
             self._writer,
             interval_s=self._limits.reclaim_after_s,
             on_event=self._on_event,
-            began=self._reads.reclaiming,
-            settled=self._check_drained,
+            on_start=self._reads.reclaiming,
+            on_finished=self._check_drained,
         )
 
     @property
     def identity(self) -> LogIdentity:
+        """The log's id and restore epoch."""
         return self._store.identity
 
     @property
     def position(self) -> int:
-        """The newest feed position that is durable and visible; 0 of an empty log."""
+        """Position of the latest durable and visible feed entry, or 0 for an empty log."""
         return self._reads.position
 
     @property
     def is_stopped(self) -> bool:
-        """A commit's outcome is unknown; every answer is ``Unknown`` from then on (C7)."""
+        """Whether a commit's outcome is unknown. All later responses are ``Unknown`` (rule C7)."""
         return self._stopped is not None
 
-    def submit(self, request: Request, done: OnAnswer, /) -> None:
-        """Take a request; call ``done`` exactly once with its answer. See ``Engine.submit``."""
+    def submit(self, request: Request, done: ResponseCallback, /) -> None:
+        """Submit a request and call ``done`` once with the response. See ``Engine.submit``."""
         if type(request) is Write and len(parts := request.parts) == 1:
             part = parts[0]
             if len(events := part.events) == 1 and part.enforce_sequence:
@@ -188,23 +188,23 @@ class GroupCommitWriter:
         self._submit_any(request, done)
 
     def submit_plain(
-        self, write: PlainWrite, done: OnAnswer, whole: Write | None = None, /
+        self, write: PlainWrite, done: ResponseCallback, whole: Write | None = None, /
     ) -> None:
-        """Judge and stage it in one step if that can be done. See ``Engine.submit_plain``.
+        """Submit a single-event write, using the fast path if possible.
 
-        ``whole`` is ``write.as_write()``, if that is at hand.
+        Pass ``write.as_write()`` as ``whole`` if it is already available.
         """
         arrivals, is_large = self._arrivals, len(write.event[VALUE]) > self._value_max
         if self._stopped or self._closed or is_large or arrivals.is_full():
             self._submit_any(whole or write.as_write(), done)
         elif arrivals.waiting or not self._stage_plain(write, done):
-            if self._loader.want_for(write) or arrivals.waiting:
+            if self._loader.request_for(write) or arrivals.waiting:
                 arrivals.wait(WaitingPlain(write, done))
             else:
-                self._judge(whole or write.as_write(), done, is_again=False)
+                self._validate(whole or write.as_write(), done, is_revalidation=False)
 
     async def close(self) -> None:
-        """Finish what was submitted, then let go of the store. Idempotent."""
+        """Complete pending requests, then close the store. Idempotent."""
         self._closed = self._closed or self._loop.create_task(self._close())
         if not self._closed.done():
             await asyncio.shield(self._closed)
@@ -222,20 +222,20 @@ class GroupCommitWriter:
             self._shut_down()
 
     async def reclaim(self) -> int:
-        """Free the space of dead batches, a bounded slice; returns how many it dropped (C13)."""
+        """Remove a limited number of unreadable batches and return how many (rule C13)."""
         return await self._reclaimer.run()
 
-    # --- judging
+    # --- validation
 
-    def _stamp_turn(self) -> int:
-        """Look at the clock once for a turn of the loop: that takes as long as judging a write."""
+    def _cached_timestamp(self) -> int:
+        """Return a timestamp, cached for one loop iteration because reading the clock is costly."""
         if not self._is_flushing:
-            return self._time.stamp()  # perhaps it stays alone
+            return self._time.stamp()  # probably a single write
         self._now_ms = self._time.stamp()
         self._loop.call_soon(setattr, self, "_now_ms", 0)
         return self._now_ms
 
-    def _submit_any(self, request: Request, done: OnAnswer) -> None:
+    def _submit_any(self, request: Request, done: ResponseCallback) -> None:
         if self._stopped is not None or self._closed is not None:
             done(self._stopped or Busy())
         elif isinstance(request, (Write, Trim, Delete)):
@@ -243,35 +243,35 @@ class GroupCommitWriter:
         else:
             self._reads.submit(request, done)
 
-    def _submit_change(self, change: Mutation, done: OnAnswer) -> None:
+    def _submit_change(self, change: Mutation, done: ResponseCallback) -> None:
         arrivals = self._arrivals
-        refusal: Rejection | None = None
+        rejection: Rejection | None = None
         if not isinstance(change, Trim) and len(change.parts) != 1:
-            refusal = check_routing(change, self._limits)
-        if refusal is None:
-            refusal = too_large(change, self._limits)
-        if refusal is None and arrivals.is_full():
-            refusal = Busy()
-        if refusal is not None:
-            done(refusal)
+            rejection = check_routing(change, self._limits)
+        if rejection is None:
+            rejection = too_large(change, self._limits)
+        if rejection is None and arrivals.is_full():
+            rejection = Busy()
+        if rejection is not None:
+            done(rejection)
             return
         if not arrivals.waiting:
             try:
-                self._judge(change, done, is_again=False)
+                self._validate(change, done, is_revalidation=False)
             except CacheMiss:
                 pass
             else:
                 return
-        self._wait(WaitingChange(change, done, is_again=False))
+        self._wait(WaitingChange(change, done, is_revalidation=False))
 
     def _wait(self, arrival: WaitingChange) -> None:
-        """Queue a change for a lookup, or behind one that waits: none overtakes another."""
+        """Queue a change behind other waiting changes and request the state that it needs."""
         self._arrivals.wait(arrival)
-        self._loader.want_for(arrival.change)
+        self._loader.request_for(arrival.change)
 
-    def _judge(self, change: Mutation, done: OnAnswer, *, is_again: bool) -> None:
-        """Judge one change and stage it, in one step (rule W16). Raises CacheMiss."""
-        now_ms, self._now_ms = self._time.stamp(), 0  # no later write has an earlier stamp
+    def _validate(self, change: Mutation, done: ResponseCallback, *, is_revalidation: bool) -> None:
+        """Validate and stage a change in one step (rule W16). Raises CacheMiss."""
+        now_ms, self._now_ms = self._time.stamp(), 0  # keeps timestamps monotonic
         result: AdmittedChanges | Rejection
         if isinstance(change, Write):
             change = self._writers.shared(change)
@@ -283,70 +283,80 @@ class GroupCommitWriter:
         else:
             result = validate_delete(change, self._uncommitted, now_ms=now_ms)
         if type(result) is not tuple:
-            self._refuse(change, cast("Rejection", result), done, is_again=is_again)
+            self._reject(change, cast("Rejection", result), done, is_revalidation=is_revalidation)
         elif result:
             self._stage(change, cast("AdmittedChanges", result), done)
         else:
-            self._leave(cast("Trim", change), done)
+            self._acknowledge_noop_trim(cast("Trim", change), done)
 
-    def _refuse(
-        self, change: Mutation, refusal: Rejection, done: OnAnswer, *, is_again: bool
+    def _reject(
+        self,
+        change: Mutation,
+        rejection: Rejection,
+        done: ResponseCallback,
+        *,
+        is_revalidation: bool,
     ) -> None:
-        if not is_again and self._uncommitted.may_withdraw(refusal, change):
-            self._arrivals.put_off(change, done, self._groups[-1])
+        if not is_revalidation and self._uncommitted.depends_on_uncommitted(rejection, change):
+            self._arrivals.defer(change, done, self._groups[-1])
         else:
-            self._answer([(done, refusal)])
+            self._respond([(done, rejection)])
 
-    def _leave(self, trim: Trim, done: OnAnswer) -> None:
-        """Answer a trim that changes nothing, once the first version it rests on is durable (C5, T3)."""
+    def _acknowledge_noop_trim(self, trim: Trim, done: ResponseCallback) -> None:
+        """Acknowledge a no-op trim once the trim that it duplicates is durable (rules C5, T3)."""
         visible = self._uncommitted.visible(trim.key)
         if visible.lifecycle is Lifecycle.LIVE and trim.keep_from <= visible.first_version:
-            self._answer([(done, Trimmed())])
+            self._respond([(done, Trimmed())])
         else:
-            self._arrivals.put_off(trim, done, self._groups[-1])
+            self._arrivals.defer(trim, done, self._groups[-1])
 
-    def _judge_again(self, groups: Iterable[Group]) -> None:
+    def _revalidate(self, groups: Iterable[Group]) -> None:
         for group in groups:
-            for arrival in self._arrivals.bring_back(group):
+            for arrival in self._arrivals.take_deferred(group):
                 self._wait(arrival)
-        self._judge_waiting()
+        self._validate_waiting()
 
     def _loaded(self, error: BaseException | None, damaged: Damaged) -> None:
-        """Go on where the order of arrival stopped for a lookup."""
+        """Resume the requests that were waiting for a lookup."""
         self._reads.loaded(error, damaged)
         if error is None:
             if damaged:
-                self._refuse_damaged(damaged)
-            self._judge_waiting()
+                self._reject_damaged(damaged)
+            self._validate_waiting()
         else:
             failed = self._arrivals.take_all()
             self._on_event("writer.load_failed", {"error": repr(error), "changes": len(failed)})
-            self._answer([(arrival.done, Busy()) for arrival in failed])
+            self._respond([(arrival.done, Busy()) for arrival in failed])
         self._check_drained()
 
-    def _refuse_damaged(self, damaged: Damaged) -> None:
-        """Tell the requests that need what is damaged; sending it again would not help (rule C12)."""
-        refused = self._arrivals.take_naming(damaged)
-        told = "; ".join(map(str, damaged.values()))
-        self._on_event("writer.load_failed", {"error": told, "changes": len(refused)})
-        self._answer([(done, NotLoaded(str(damaged[key]))) for done, key in refused])
+    def _reject_damaged(self, damaged: Damaged) -> None:
+        """Fail the requests that need corrupt aggregates. A retry would not help (rule C12)."""
+        refused = self._arrivals.take_affecting(damaged)
+        message = "; ".join(map(str, damaged.values()))
+        self._on_event("writer.load_failed", {"error": message, "changes": len(refused)})
+        self._respond([(done, NotLoaded(str(damaged[key]))) for done, key in refused])
 
-    def _judge_waiting(self) -> None:
-        """Judge the requests that wait, in order, up to the first that must wait on."""
+    def _validate_waiting(self) -> None:
+        """Validate queued changes in order, stopping at the first that needs a lookup."""
         waiting = self._arrivals.waiting
-        while waiting and not self._loader.want_for(waiting[0].change):
+        while waiting and not self._loader.request_for(waiting[0].change):
             arrival = self._arrivals.take()
             if not isinstance(arrival, WaitingPlain):
-                self._judge(arrival.change, arrival.done, is_again=arrival.is_again)
+                self._validate(
+                    arrival.change, arrival.done, is_revalidation=arrival.is_revalidation
+                )
             elif not self._stage_plain(arrival.change, arrival.done):
-                self._judge(arrival.change.as_write(), arrival.done, is_again=False)
+                self._validate(arrival.change.as_write(), arrival.done, is_revalidation=False)
         self._uncommitted.evict(self._arrivals.needed())
 
     # --- staging and flushing
 
-    def _stage_plain(self, write: PlainWrite, done: OnAnswer) -> bool:
-        """Judge and stage the commonest write; False if it is not one for ``accept_plain``."""
-        now_ms = self._now_ms or self._stamp_turn()
+    def _stage_plain(self, write: PlainWrite, done: ResponseCallback) -> bool:
+        """Validate and stage a write on the fast path.
+
+        Return False if it needs the general path.
+        """
+        now_ms = self._now_ms or self._cached_timestamp()
         staged = self._uncommitted.accept_plain(write, now_ms, self._position + 1, self._jump_max)
         if staged is None:
             return False
@@ -354,8 +364,8 @@ class GroupCommitWriter:
         size = len(write.event[VALUE]) + EVENT_OVERHEAD
         group, arrivals = self._open_group(), self._arrivals
         group.staged.append(staged)
-        group.answers.append(appended(staged.head.version))
-        group.dones.append(done)
+        group.responses.append(appended(staged.head.version))
+        group.callbacks.append(done)
         group.bytes += size
         arrivals.count += 1
         arrivals.bytes += size
@@ -363,20 +373,20 @@ class GroupCommitWriter:
             self._begin_flushing()
         return True
 
-    def _stage(self, change: Mutation, steps: AdmittedChanges, done: OnAnswer) -> None:
+    def _stage(self, change: Mutation, steps: AdmittedChanges, done: ResponseCallback) -> None:
         group = self._open_group()
         before = group.bytes
-        answer: LogResponse
+        response: LogResponse
         if isinstance(change, Write):
             states = self._uncommitted.accept(steps, change.client_id)
             self._position = group.add_write(change, steps, states, self._position)
-            answer = Appended(tuple([step.head.version for step in steps]))
+            response = Appended(tuple([step.head.version for step in steps]))
         else:
             states = self._uncommitted.accept(steps, None)
             self._position = group.add_other(change, steps, states, self._position)
-            answer = Trimmed() if isinstance(change, Trim) else Deleted()
-        group.answers.append(answer)
-        group.dones.append(done)
+            response = Trimmed() if isinstance(change, Trim) else Deleted()
+        group.responses.append(response)
+        group.callbacks.append(done)
         arrivals = self._arrivals
         arrivals.count += len(steps)
         arrivals.bytes += group.bytes - before
@@ -384,7 +394,7 @@ class GroupCommitWriter:
             self._begin_flushing()
 
     def _open_group(self) -> Group:
-        """The group that is forming, or a new one if there is none or it is full."""
+        """Return the current group, starting a new one if there is none or it is full."""
         group = self._forming
         if group is None or len(group.staged) >= self._writes_max or group.bytes >= self._bytes_max:
             group = self._forming = Group()
@@ -393,9 +403,9 @@ class GroupCommitWriter:
         return group
 
     def _begin_flushing(self) -> None:
-        """Flush at the end of this loop turn.
+        """Schedule a flush for the end of this loop iteration.
 
-        What arrives together shares a flush, and a lone write waits for no other (rule C4).
+        Changes that arrive together share a flush, and a single write is not delayed (rule C4).
         """
         self._is_flushing = True
         self._delay.begin()
@@ -425,72 +435,78 @@ class GroupCommitWriter:
         self._check_drained()
 
     def _publish(self) -> None:
-        """Make the group visible, answer what waits, and see to the next one (C1, C2)."""
+        """Make the committed group visible, send its responses and start the next one (C1, C2)."""
         group = self._groups.popleft()
         self._uncommitted.publish(group)
-        self._settled(group)
-        if group.has_ends:
+        self._on_finished(group)
+        if group.has_removals:
             self._reclaimer.expect()
         self._delay.last_count = count = len(group.staged)
-        # Under load the disk is kept busy. But a commit on this thread would hold up the answers.
+        # Under load, start the next flush first, unless it would run on this thread and delay the
+        # responses.
         is_due = bool(self._groups) and len(self._groups[0].staged) >= count
         if is_begun := is_due and not self._committer.timing.is_fast:
             self.gate.enter(self._loop, self._flush)
         try:
             self._on_event("writer.committed", {"changes": count, "bytes": group.bytes})
             self._reads.published(group)
-            self._answer(zip(group.dones, group.answers, strict=True))
-            self._judge_again([group])
-        finally:  # those call others' code, whose fault must not end all flushing
+            self._respond(zip(group.callbacks, group.responses, strict=True))
+            self._revalidate([group])
+        finally:  # an exception in a callback must not stop flushing
             if not self._groups:
                 self._is_flushing = False
             elif not is_begun:
                 self._begin_flushing()
 
     def _roll_back(self, error: StorageError) -> None:
-        """Fail the group and everything judged on top of it; the numbers are free again (C6)."""
+        """Fail the group and all later groups, and release their versions and sequences (rule C6)."""
         groups = self._take_groups()
         self._uncommitted.roll_back()
         self._is_flushing = False
         failed = sum(len(group.staged) for group in groups)
         self._on_event("writer.flush_failed", {"error": str(error), "changes": failed})
         unknown = Unknown(f"the flush failed: {error}")
-        self._answer([(done, unknown) for group in groups for done in group.dones])
-        self._judge_again(groups)
+        self._respond([(done, unknown) for group in groups for done in group.callbacks])
+        self._revalidate(groups)
 
     def _stop(self, error: BaseException) -> None:
-        """Nobody knows what the commit left behind: take nothing more, claim nothing more (C7)."""
-        self._stopped = Unknown(f"the engine stopped, its last commit is in doubt: {error}")
+        """Stop permanently after a commit with an unknown outcome (rule C7)."""
+        self._stopped = Unknown(
+            f"The engine stopped because the outcome of its last commit is unknown: {error}"
+        )
         self._on_event("writer.stopped", {"error": repr(error)})
         groups = self._take_groups()
-        dones = [done for group in groups for done in group.dones]
+        callbacks = [done for group in groups for done in group.callbacks]
         for group in groups:
-            dones += [arrival.done for arrival in self._arrivals.bring_back(group)]
-        dones += [arrival.done for arrival in self._arrivals.take_all()]
+            callbacks += [arrival.done for arrival in self._arrivals.take_deferred(group)]
+        callbacks += [arrival.done for arrival in self._arrivals.take_all()]
         self._reads.end_waiting()
         self._reclaimer.close()
-        self._answer([(done, self._stopped) for done in dones])
+        self._respond([(done, self._stopped) for done in callbacks])
 
     def _take_groups(self) -> Iterable[Group]:
         groups, self._groups, self._forming = self._groups, deque(), None
         for group in groups:
-            self._settled(group)
+            self._on_finished(group)
         return groups
 
-    def _settled(self, group: Group) -> None:
+    def _on_finished(self, group: Group) -> None:
         self._arrivals.count -= len(group.staged)
         self._arrivals.bytes -= group.bytes
 
-    def _answer(self, answers: Iterable[tuple[OnAnswer, LogResponse]]) -> None:
-        """Answer in order. A ``done`` that raises is told to the loop, and delays no other answer."""
-        for done, answer in answers:
+    def _respond(self, responses: Iterable[tuple[ResponseCallback, LogResponse]]) -> None:
+        """Call the callbacks in order. Exceptions go to the event loop's exception handler."""
+        for done, response in responses:
             try:
-                done(answer)
-            except Exception as error:  # noqa: BLE001  # its caller's fault
-                context = {"message": "an answer was not taken", "exception": error}
+                done(response)
+            except Exception as error:  # noqa: BLE001  # raised by the caller's callback
+                context = {
+                    "message": "A log response callback raised an exception",
+                    "exception": error,
+                }
                 self._loop.call_exception_handler(context)
 
-    # --- the end
+    # --- shutdown
 
     def _is_idle(self) -> bool:
         return (

@@ -1,4 +1,4 @@
-"""A log on NATS JetStream: replicated by its servers, and kept whole in a SQLite file of each node.
+"""NATS JetStream storage. The servers replicate the log, and each node has a SQLite copy.
 
 Start with store.py.
 """
@@ -22,24 +22,29 @@ __all__ = ["JetStreamEngine", "open_jetstream"]
 GROUP_BYTES_MAX: Final = 4 * MIB
 HEADERS_BYTES: Final = 64 * 1024
 CHANGE_BYTES: Final = 2_000
-"""Of a message's room for each change of a group: several times what one takes besides its events."""
+"""Message space reserved per change, well above the size of its metadata."""
 
 
 async def open_jetstream(
     address: StreamAddress, *, limits: Limits, clock: Clock, on_event: EventCallback = ignore_event
 ) -> JetStreamEngine:
-    """Take part in the log of a stream, or create it; any number of nodes may.
+    """Join or create the log in a stream and return this node's engine.
 
     Raises:
-        ConfigurationError: the servers or the stream could lose what they acknowledge, or are too old.
-        StorageForeignError: the file belongs to another log, or holds what the stream lacks.
-        StorageInUseError: another process has the file open.
-        StorageError: the servers do not answer.
+        ConfigurationError: The servers are too old, or they or the stream can lose acknowledged
+            writes.
+        IncompatibleStorageError: The local file belongs to another log or is ahead of the stream.
+        StorageInUseError: Another process has the local file open.
+        StorageError: The servers did not respond.
     """
     await asyncio.to_thread(check_flushing, address)
     servers = await asyncio.to_thread(Servers, address)
     engine = JetStreamEngine(
-        servers, address, limits=fitted(limits, servers.payload_max), clock=clock, on_event=on_event
+        servers,
+        address,
+        limits=fit_limits(limits, servers.payload_max),
+        clock=clock,
+        on_event=on_event,
     )
     try:
         await engine.open()
@@ -49,16 +54,16 @@ async def open_jetstream(
     return engine
 
 
-def fitted(limits: Limits, payload_max: int) -> Limits:
-    """Bounds with which every group fits one message of the stream.
+def fit_limits(limits: Limits, payload_max: int) -> Limits:
+    """Return the limits, lowered so that every group fits in one stream message.
 
-    A group is closed by the change that fills it, so it needs room for one more, the largest there may be;
-    and what many small changes take besides their events is more than what a request takes for them.
+    A group can exceed its byte limit by one maximum-size request. Each change also needs more
+    metadata in a message than in a request.
     """
     room = payload_max - HEADERS_BYTES
     return replace(
         limits,
-        inline_commit_ms=0,  # a commit waits for the network, which the event loop must not
+        inline_commit_ms=0,  # commits wait for the network, so never run them on the loop
         max_request_size=min(limits.max_request_size, room // 3),
         group_bytes_max=min(limits.group_bytes_max, GROUP_BYTES_MAX, room // 8),
         group_writes_max=min(limits.group_writes_max, room // CHANGE_BYTES),

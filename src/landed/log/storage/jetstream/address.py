@@ -1,4 +1,4 @@
-"""Where a log on JetStream is: its URL, taken apart."""
+"""Parsing of ``nats://`` log URLs."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from landed.shared.redaction import redacted
 PORT: Final = 4222
 MONITOR_PORT: Final = 8222
 LEASE_S: Final = 3.0
-_HOW: Final = "a log on JetStream is named nats://host[:port][,host…]/NAME?file=PATH"
+_HOW: Final = "A JetStream URL must have the form nats://host[:port][,host…]/NAME?file=PATH"
 _OPTIONS: Final = (
     "file",
     "monitor",
@@ -31,20 +31,20 @@ _OPTIONS: Final = (
 
 
 class StreamAddress(NamedTuple):
-    """Which stream, on which servers, and how to get in."""
+    """The servers, stream name and options of a JetStream log."""
 
     hosts: tuple[str, ...]
-    """``host:port`` of each server that was named."""
+    """``host:port`` of each server in the URL."""
     name: str
-    """Of the stream."""
+    """The stream name."""
     file: Path
-    """This node's own copy of the log."""
+    """Path of this node's copy of the log."""
     monitors: tuple[str, ...]
-    """``host:port`` at which each server tells its settings, in the order of ``hosts``."""
+    """``host:port`` of each server's monitoring endpoint, in the order of ``hosts``."""
     lease_s: float = LEASE_S
-    """How long a writer may be silent before another node takes over."""
+    """Seconds without a commit from the leader before another node takes over."""
     advertise: str = ""
-    """Where clients reach this node when it writes."""
+    """The address at which clients can reach this node while it is the leader."""
     accepts_data_loss: bool = False
     credentials: str = ""
     user: str = ""
@@ -59,56 +59,58 @@ class StreamAddress(NamedTuple):
 
 
 def parse_address(address: str, options: Mapping[str, object]) -> StreamAddress:
-    """Take apart what stands between ``nats:`` and the question mark, and the options.
+    """Parse the part of a URL between ``nats:`` and ``?``, together with its options.
 
     Raises:
-        ConfigurationError: it cannot be one; with how it is written.
+        ConfigurationError: The address or an option is invalid.
     """
     hosts, _, name = address.removeprefix("//").partition("/")
     if "@" in hosts:
         raise ConfigurationError(
-            "a password does not belong in a URL, where process lists show it: use "
-            "?credentials=FILE, or ?user=NAME&password_file=FILE"
+            "The URL must not contain a password, because process lists would show it. Use "
+            "?credentials=FILE, or ?user=NAME&password_file=FILE."
         )
     if not address.startswith("//") or not hosts or not name:
         raise ConfigurationError(f"{_HOW}, not {redacted('nats:' + address)!r}")
     if not name.replace("_", "").replace("-", "").isalnum() or name.endswith("_snapshot"):
         raise ConfigurationError(
-            f"the stream's name is made of letters, digits, - and _, and does not end with _snapshot: {name!r}"
+            f"Invalid stream name {name!r}. Use only letters, digits, - and _, and do not "
+            "end it with _snapshot."
         )
     if unknown := [each for each in options if each not in _OPTIONS]:
         raise ConfigurationError(
-            f"{unknown[0]!r} is no option of this engine; there are: {', '.join(_OPTIONS)}"
+            f"Unknown JetStream option {unknown[0]!r}. Valid options: {', '.join(_OPTIONS)}."
         )
-    told = {each: str(value) for each, value in options.items()}
-    if not told.get("file"):
+    values = {each: str(value) for each, value in options.items()}
+    if not values.get("file"):
         raise ConfigurationError(
-            "each node keeps the log in a file of its own: say which, ?file=orders.db"
+            "The URL must specify a local file for this node's copy of the log, such as "
+            "?file=orders.db"
         )
     named = tuple(_with_port(host, PORT) for host in hosts.split(","))
     return StreamAddress(
         named,
         name,
-        Path(told["file"]),
-        _monitors(named, told.get("monitor", str(MONITOR_PORT))),
-        lease_s=_seconds(told.get("lease_s", str(LEASE_S))),
-        advertise=told.get("advertise", ""),
-        accepts_data_loss=_is_true(told, "accept_data_loss"),
-        credentials=told.get("credentials", ""),
-        user=told.get("user", ""),
-        password_file=told.get("password_file", ""),
-        uses_tls=_is_true(told, "tls") or bool(told.get("tls_ca") or told.get("tls_cert")),
-        tls_ca=told.get("tls_ca", ""),
-        tls_cert=told.get("tls_cert", ""),
-        tls_key=told.get("tls_key", ""),
+        Path(values["file"]),
+        _monitors(named, values.get("monitor", str(MONITOR_PORT))),
+        lease_s=_seconds(values.get("lease_s", str(LEASE_S))),
+        advertise=values.get("advertise", ""),
+        accepts_data_loss=_is_true(values, "accept_data_loss"),
+        credentials=values.get("credentials", ""),
+        user=values.get("user", ""),
+        password_file=values.get("password_file", ""),
+        uses_tls=_is_true(values, "tls") or bool(values.get("tls_ca") or values.get("tls_cert")),
+        tls_ca=values.get("tls_ca", ""),
+        tls_cert=values.get("tls_cert", ""),
+        tls_key=values.get("tls_key", ""),
     )
 
 
 def parse_url(url: str) -> StreamAddress:
-    """The same of a whole URL.
+    """Parse a complete ``nats://`` URL.
 
     Raises:
-        ConfigurationError: it cannot be one.
+        ConfigurationError: The URL is invalid.
     """
     address, _, query = url.removeprefix("nats:").partition("?")
     return parse_address(address, dict(parse_qsl(query, keep_blank_values=True)))
@@ -117,19 +119,20 @@ def parse_url(url: str) -> StreamAddress:
 def _with_port(host: str, port: int) -> str:
     name, colon, number = host.rpartition(":")
     if not host or (colon and not (name and number.isdigit())):
-        raise ConfigurationError(f"a server is named host or host:port, not {host!r}")
+        raise ConfigurationError(f"Invalid server address {host!r}. Use host or host:port.")
     return host if colon else f"{host}:{port}"
 
 
-def _monitors(hosts: tuple[str, ...], told: str) -> tuple[str, ...]:
-    """One port for all servers, or ``host:port`` of each."""
-    if told.isdigit():
-        return tuple(f"{host.rpartition(':')[0]}:{told}" for host in hosts)
-    monitors = tuple(_with_port(each, MONITOR_PORT) for each in told.split(","))
+def _monitors(hosts: tuple[str, ...], values: str) -> tuple[str, ...]:
+    """Parse the ``monitor`` option: one port for all servers, or ``host:port`` for each."""
+    if values.isdigit():
+        return tuple(f"{host.rpartition(':')[0]}:{values}" for host in hosts)
+    monitors = tuple(_with_port(each, MONITOR_PORT) for each in values.split(","))
     if len(monitors) != len(hosts):
         raise ConfigurationError(
-            f"monitor is the port at which every server tells its settings (http: {MONITOR_PORT} in its "
-            "configuration), or host:port of each server in the order of the URL"
+            "Option monitor must be one monitoring port for all servers (http: "
+            f"{MONITOR_PORT} in their configuration), or one host:port per server, in the "
+            "order of the URL."
         )
     return monitors
 
@@ -140,12 +143,14 @@ def _seconds(text: str) -> float:
     except ValueError:
         seconds = 0.0
     if not 0.1 <= seconds <= 3600:
-        raise ConfigurationError(f"lease_s is a number of seconds from 0.1 to 3600: {text!r}")
+        raise ConfigurationError(
+            f"Option lease_s must be a number of seconds from 0.1 to 3600, not {text!r}."
+        )
     return seconds
 
 
-def _is_true(told: Mapping[str, str], name: str) -> bool:
-    value = told.get(name, "false").lower()
+def _is_true(values: Mapping[str, str], name: str) -> bool:
+    value = values.get(name, "false").lower()
     if value not in ("true", "false"):
-        raise ConfigurationError(f"{name} is true or false: {value!r}")
+        raise ConfigurationError(f"Option {name} must be true or false, not {value!r}.")
     return value == "true"

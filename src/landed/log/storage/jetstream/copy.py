@@ -1,4 +1,4 @@
-"""A log on JetStream as one side of a copy: its nodes keep it in a SQLite file, so that is what is copied."""
+"""A JetStream log as the source or target of ``copy_log``, through a node's SQLite file."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from contextlib import contextmanager
 from landed.log.limits import Limits
 from landed.log.storage.interface import LogIdentity
 from landed.log.storage.jetstream.address import StreamAddress
-from landed.log.storage.jetstream.examine import nodes_of
+from landed.log.storage.jetstream.examine import query_nodes
 from landed.log.storage.jetstream.flushing import check_flushing
 from landed.log.storage.jetstream.servers import Servers
 from landed.log.storage.jetstream.snapshots import Snapshots
-from landed.log.storage.jetstream.store import JetStreamStore, metadata_of
+from landed.log.storage.jetstream.store import JetStreamStore, build_metadata
 from landed.log.storage.jetstream.stream import Stream
 from landed.log.storage.sqlite import SqliteStore
 from landed.log.storage.sqlite.tools.copy import FileSource, FileTarget
@@ -21,23 +21,26 @@ from landed.shared.errors import ConfigurationError
 
 @contextmanager
 def stream_source(address: StreamAddress) -> Iterator[FileSource]:
-    """Take over what the stream has into the file of the address, and read that.
+    """Update the local file from the stream and yield it as a copy source.
 
     Raises:
-        ConfigurationError: a node writes, so that a copy would lack what comes next.
-        StorageError: as for a node that starts.
+        ConfigurationError: A leader is active, or the stream does not exist.
+        StorageError: As for ``open_jetstream``.
     """
     servers = Servers(address)
     try:
         if writer := next(
-            (node["address"] for node in nodes_of(servers, address) if node["writes"]), ""
+            (node["address"] for node in query_nodes(servers, address) if node["writes"]), ""
         ):
             raise ConfigurationError(
-                f"{writer} writes to this log: stop `landed serve` on every node first"
+                f"Node {writer} is writing to this log. Stop `landed log serve` on every "
+                "node first."
             )
         found = Stream(servers, address.name, []).state()
         if found is None:
-            raise ConfigurationError(f"there is no stream {address.name}, or it has no leader now")
+            raise ConfigurationError(
+                f"Stream {address.name} does not exist or currently has no leader."
+            )
         frozen = Limits(
             num_shards=int(found.metadata["num_shards"]),
             routing_rule=found.metadata["routing_rule"],
@@ -58,17 +61,18 @@ def stream_source(address: StreamAddress) -> Iterator[FileSource]:
 
 @contextmanager
 def stream_target(address: StreamAddress) -> Iterator[FileTarget]:
-    """Make the copy in the file of the address, and a stream from it at last.
+    """Yield a copy target that fills the local file and then creates the stream from it.
 
     Raises:
-        ConfigurationError: the stream is there already, or its servers could lose what they acknowledge.
+        ConfigurationError: The stream already exists, or the servers can lose acknowledged writes.
     """
     check_flushing(address)
     servers = Servers(address)
     try:
         if Stream(servers, address.name, []).exists():
             raise ConfigurationError(
-                f"the stream {address.name} is there already, and nothing is copied over a log: name another"
+                f"Stream {address.name} already exists, and a copy never overwrites a log. "
+                "Specify another stream."
             )
         target = _StreamTarget(servers, address)
         try:
@@ -86,7 +90,7 @@ class _StreamTarget(FileTarget):
         self._address = address
 
     def publish(self) -> LogIdentity:
-        """See ``CopyTarget.publish``. The stream is made last: without it the snapshot means nothing."""
+        """Publish the file as a snapshot, then create the stream, which completes the copy."""
         frozen = self._frozen
         identity = super().publish()
         self.close()
@@ -96,6 +100,6 @@ class _StreamTarget(FileTarget):
         file.close()
         name = self._address.name
         Snapshots(self._servers, name).add(self._address.file, position=position, sequence=0)
-        metadata = metadata_of(identity.log_id, limits, position)
+        metadata = build_metadata(identity.log_id, limits, position)
         Stream(self._servers, name, [f"landed.{name}"]).open(metadata)
         return identity

@@ -1,6 +1,6 @@
-"""One of several nodes: it follows the log, or writes it, and tells callers who writes.
+"""The JetStream engine, which acts as either leader or follower.
 
-Which of the two is decided by committed messages alone. Nodes do not vote, and compare no clocks.
+Committed messages alone determine the leader. Nodes do not vote or compare clocks.
 """
 
 from __future__ import annotations
@@ -17,25 +17,28 @@ from landed.log.limits import Limits
 from landed.log.rules import Appended, LogResponse, NotLeader, Request, Unknown
 from landed.log.rules.writes import PlainWrite
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.log.storage.interface import LogIdentity, OnAnswer
+from landed.log.storage.interface import LogIdentity, ResponseCallback
 from landed.log.storage.jetstream.address import StreamAddress
 from landed.log.storage.jetstream.background import SnapshotProcess
-from landed.log.storage.jetstream.examine import nodes_of, subject_of_nodes
+from landed.log.storage.jetstream.examine import query_nodes, status_subject
 from landed.log.storage.jetstream.finding import AheadOfStreamError
-from landed.log.storage.jetstream.rules import LOOK_SHARE, RENEW_SHARE, may_answer, may_claim
+from landed.log.storage.jetstream.rules import POLL_SHARE, RENEW_SHARE, may_claim, may_respond
 from landed.log.storage.jetstream.servers import Servers
-from landed.log.storage.jetstream.store import DeposedError, JetStreamStore, awake_s
+from landed.log.storage.jetstream.store import DeposedError, JetStreamStore, boot_time_s
 from landed.shared.clock import Clock
 from landed.shared.errors import IncompatibleStorageError, LandedError, StorageError
 from landed.shared.instrumentation import EventCallback
 
 START_S: Final = 15.0
-"""How long a start waits for the stream to have a leader."""
+"""Seconds to wait at startup for the stream to have a leader."""
 _T = TypeVar("_T")
 
 
 class JetStreamEngine:
-    """See ``Engine``. Changes and reads are answered by the node that writes; others name it."""
+    """An ``Engine`` for one node.
+
+    The leader handles requests, and followers return ``NotLeader``.
+    """
 
     def __init__(
         self,
@@ -46,7 +49,7 @@ class JetStreamEngine:
         clock: Clock,
         on_event: EventCallback,
     ) -> None:
-        """``await open()`` first. The engine owns the connection from here on."""
+        """Create an engine that owns ``servers``. Call ``await open()`` before using it."""
         self._servers = servers
         self._address = address
         self._limits = limits
@@ -57,17 +60,18 @@ class JetStreamEngine:
         self._thread = ThreadPoolExecutor(1, "landed-follow")
         self._closing = asyncio.Event()
         self._role: asyncio.Task[None] | None = None
-        self._told = ""
+        self._last_error = ""
         self._is_closed = False
 
     async def open(self) -> None:
-        """Take over what the stream has; then follow it, and write when no other node does.
+        """Catch up with the stream, then follow it and take over if there is no leader.
 
         Raises:
-            ConfigurationError, StorageForeignError: this file and this stream do not go together.
-            StorageError: the servers do not answer.
+            ConfigurationError, IncompatibleStorageError: The stream is misconfigured or does not
+            match the file.
+            StorageError: The servers did not respond.
         """
-        until = awake_s() + START_S
+        until = boot_time_s() + START_S
         while True:
             try:
                 await self._run(self._store.follow)
@@ -76,66 +80,69 @@ class JetStreamEngine:
                 is_final = isinstance(error, IncompatibleStorageError) and not isinstance(
                     error, AheadOfStreamError
                 )
-                if is_final or awake_s() >= until:
+                if is_final or boot_time_s() >= until:
                     raise
                 await asyncio.sleep(0.1)
             else:
                 break
-        await self._run(
-            partial(self._servers.answer, subject_of_nodes(self._address), self._report)
-        )
-        self._role = asyncio.create_task(self._take_turns())
+        await self._run(partial(self._servers.serve, status_subject(self._address), self._report))
+        self._role = asyncio.create_task(self._run_roles())
 
     @property
     def identity(self) -> LogIdentity:
+        """The log's id and restore epoch."""
         return self._store.identity
 
     @property
     def position(self) -> int:
-        """Of the newest entry that this node has."""
+        """Position of the latest entry on this node."""
         return self._store.position if self._writer is None else self._writer.position
 
     @property
     def is_stopped(self) -> bool:
-        """After a commit in doubt it follows again, and learns what became of it."""
+        """Always False.
+
+        After a commit with an unknown outcome, the node follows the stream again.
+        """
         return False
 
     @property
     def not_leader(self) -> NotLeader | None:
-        """What to answer while another node writes; None while this one does."""
+        """The response to send while this node is a follower, or None while it is the leader."""
         if self._writer is not None and self._store.ended is None:
             return None
         writer = self._store.writer
         return NotLeader(None if writer == self._address.advertise else writer)
 
-    def submit(self, request: Request, done: OnAnswer, /) -> None:
-        """See ``Engine.submit``."""
-        refusal = self.not_leader
-        if refusal is not None:
-            done(refusal)
+    def submit(self, request: Request, done: ResponseCallback, /) -> None:
+        """Submit a request and call ``done`` once with the response. See ``Engine.submit``."""
+        rejection = self.not_leader
+        if rejection is not None:
+            done(rejection)
         else:
             assert self._writer is not None, "this node writes"
-            self._writer.submit(request, partial(self._answer, done))
+            self._writer.submit(request, partial(self._respond, done))
 
-    def _answer(self, done: OnAnswer, answer: LogResponse) -> None:
-        """Pass on what is true now (rule J4).
+    def _respond(self, done: ResponseCallback, response: LogResponse) -> None:
+        """Forward a response, or send ``NotLeader`` if it may be stale (rule J4).
 
-        What waited for a commit when another node took over did not land, and is told so (rule J2).
+        Changes that were pending when another node took over were not stored, and also get
+        ``NotLeader`` (rule J2).
         """
-        if type(answer) is not Appended:
+        if type(response) is not Appended:
             store = self._store
-            if type(answer) is Unknown and isinstance(store.ended, DeposedError):
-                answer = self.not_leader or answer
-            elif not may_answer(answer, store.committed_s, awake_s(), self._address.lease_s):
-                answer = NotLeader(None)
-        done(answer)
+            if type(response) is Unknown and isinstance(store.ended, DeposedError):
+                response = self.not_leader or response
+            elif not may_respond(response, store.committed_s, boot_time_s(), self._address.lease_s):
+                response = NotLeader(None)
+        done(response)
 
-    def submit_plain(self, write: PlainWrite, done: OnAnswer, /) -> None:
-        """See ``Engine.submit_plain``."""
+    def submit_plain(self, write: PlainWrite, done: ResponseCallback, /) -> None:
+        """Submit a single-event write. Equivalent to ``submit``."""
         self.submit(write.as_write(), done)
 
     async def close(self) -> None:
-        """Finish what was submitted, step down, and let go of the file. Idempotent."""
+        """Complete pending requests, step down and close the file. Idempotent."""
         self._closing.set()
         if self._role is not None:
             await asyncio.shield(self._role)
@@ -147,23 +154,23 @@ class JetStreamEngine:
 
     # --- roles
 
-    async def _take_turns(self) -> None:
+    async def _run_roles(self) -> None:
         while not self._closing.is_set():
             try:
                 if await self._follow():
                     await self._write()
-            except Exception as error:  # noqa: BLE001  # whatever it is, this node follows again
-                self._tell(error)
-                await self._rest(self._address.lease_s)
+            except Exception as error:  # noqa: BLE001  # on any error, become a follower again
+                self._log_error(error)
+                await self._sleep(self._address.lease_s)
 
     async def _follow(self) -> bool:
-        """Follow until this node is the writer; False if it is closed before."""
+        """Follow the stream. Return True on becoming the leader, or False on close."""
         lease_s = self._address.lease_s
-        newest_since_s = reclaimed_s = awake_s()
+        newest_since_s = reclaimed_s = boot_time_s()
         while not self._closing.is_set():
             try:
                 is_new = await self._run(self._store.follow)
-                now_s = awake_s()
+                now_s = boot_time_s()
                 if is_new:
                     newest_since_s = now_s
                 if self._store.is_vacant or may_claim(newest_since_s, now_s, lease_s):
@@ -174,31 +181,31 @@ class JetStreamEngine:
                     reclaimed_s = now_s
                     while await self._run(self._store.reclaim):
                         pass
-                self._told = ""
+                self._last_error = ""
             except LandedError as error:
-                # While the stream has no leader nobody can write, which says nothing about the writer.
-                newest_since_s = awake_s()
-                self._tell(error)
-            await self._rest(lease_s * LOOK_SHARE)
+                # No node can write while the stream is unavailable, so restart the lease timer.
+                newest_since_s = boot_time_s()
+                self._log_error(error)
+            await self._sleep(lease_s * POLL_SHARE)
         return False
 
     def _claim(self) -> bool:
         store = self._store
         if store.is_new and (ahead := self._nodes_ahead()):
             raise StorageError(
-                f"{ahead} has changes that the stream lacks: stop every node, and make the stream anew "
-                "from that node's file with landed copy"
+                f"{ahead} has changes that the stream lacks. Stop every node and recreate "
+                "the stream from that file with `landed log copy`."
             )
         store.is_new = False
         return store.claim()
 
     def _nodes_ahead(self) -> str:
-        """A node whose file holds more than the stream; a new file cannot tell (rule J7)."""
-        nodes = nodes_of(self._servers, self._address)
+        """Return the file of a node that is ahead of the stream, or "" (rule J7)."""
+        nodes = query_nodes(self._servers, self._address)
         return next((n["file"] for n in nodes if n["position"] > self._store.position), "")
 
     async def _write(self) -> None:
-        """Write until another node does, or the outcome of a commit is unknown."""
+        """Act as leader until another node takes over or a commit's outcome is unknown."""
         lease_s, store = self._address.lease_s, self._store
         writer = GroupCommitWriter(
             store, limits=self._limits, clock=self._clock, on_event=self._on_event
@@ -210,8 +217,8 @@ class JetStreamEngine:
         try:
             while store.ended is None and not self._closing.is_set():
                 snapshots.start_if_due()
-                await self._rest(lease_s * LOOK_SHARE)
-                with suppress(StorageError):  # `ended` says it
+                await self._sleep(lease_s * POLL_SHARE)
+                with suppress(StorageError):  # recorded in store.ended
                     await self._run(partial(store.renew, lease_s * RENEW_SHARE))
         finally:
             self._on_event("jetstream.steps_down", {"reason": str(store.ended or "closed")})
@@ -219,21 +226,21 @@ class JetStreamEngine:
             await writer.close()
             self._writer = None
 
-    def _tell(self, error: Exception) -> None:
-        """Note what keeps this node from taking part, once."""
-        told = str(error) if isinstance(error, LandedError) else repr(error)
-        if told != self._told:
-            self._told = told
-            self._on_event("jetstream.cannot_follow", {"error": told})
+    def _log_error(self, error: Exception) -> None:
+        """Log an error, unless it is the same as the previous one."""
+        message = str(error) if isinstance(error, LandedError) else repr(error)
+        if message != self._last_error:
+            self._last_error = message
+            self._on_event("jetstream.cannot_follow", {"error": message})
 
-    async def _rest(self, seconds: float) -> None:
+    async def _sleep(self, seconds: float) -> None:
         with suppress(TimeoutError):
             await asyncio.wait_for(self._closing.wait(), seconds)
 
     async def _run(self, work: Callable[[], _T]) -> _T:
         return await asyncio.get_running_loop().run_in_executor(self._thread, work)
 
-    # --- what other nodes and the operator ask
+    # --- status requests
 
     def _report(self) -> bytes:
         store = self._store

@@ -1,4 +1,4 @@
-"""How a log on JetStream is doing: its servers, its stream and its nodes. Changes nothing."""
+"""Read-only health check of a JetStream log's servers, stream and nodes."""
 
 from __future__ import annotations
 
@@ -6,54 +6,57 @@ import json
 from typing import Any, NamedTuple
 
 from landed.log.storage.jetstream.address import StreamAddress
-from landed.log.storage.jetstream.flushing import flushing_of, losing
-from landed.log.storage.jetstream.rules import faults_of_stream
+from landed.log.storage.jetstream.flushing import describe_data_loss, query_flushing
+from landed.log.storage.jetstream.rules import find_config_problems
 from landed.log.storage.jetstream.servers import Servers
 from landed.log.storage.jetstream.snapshots import Snapshots
 from landed.log.storage.jetstream.stream import Stream
 
 NODES_S = 0.5
-"""How long nodes have to answer."""
+"""Seconds to wait for the nodes' status replies."""
 
 
-class Examined(NamedTuple):
-    """What was found."""
+class StreamHealth(NamedTuple):
+    """The result of a health check."""
 
     flushes: dict[str, bool | None]
-    """For each server by its monitoring address; None: it does not say."""
+    """Whether each server flushes before acknowledging, by monitoring address. None if unknown."""
     last: int | None
-    """The newest message's sequence; None if the stream has no leader, or is not there."""
+    """Sequence of the latest message, or None if the stream is missing or has no leader."""
     snapshot: int | None
-    """Position of the newest snapshot."""
+    """Position of the latest snapshot, if any."""
     nodes: list[dict[str, Any]]
-    """``address``, ``file``, ``position``, ``sequence`` and ``writes`` of each."""
+    """Each node's ``address``, ``file``, ``position``, ``sequence`` and ``writes``."""
     faults: list[str]
-    """What could lose data, or keeps the log from being written."""
+    """Problems that could lose data or prevent writes."""
 
 
-def examine(address: StreamAddress) -> Examined:
-    """Ask the servers and the nodes.
+def check_health(address: StreamAddress) -> StreamHealth:
+    """Query the servers and nodes, and return their status.
 
     Raises:
-        StorageError: no server answers.
+        StorageError: No server is reachable.
     """
-    flushes = flushing_of(address)
-    faults = [why] if (why := losing(flushes)) else []
+    flushes = query_flushing(address)
+    faults = [why] if (why := describe_data_loss(flushes)) else []
     servers = Servers(address)
     try:
         stream = Stream(servers, address.name, [f"landed.{address.name}"])
         state = stream.state()
         if state is None:
-            faults.append(f"the stream {address.name} is not there, or has no leader now")
+            faults.append(f"Stream {address.name} does not exist or currently has no leader.")
         else:
-            faults += faults_of_stream(state.config, [f"landed.{address.name}"])
+            faults += find_config_problems(state.config, [f"landed.{address.name}"])
         snapshot = Snapshots(servers, address.name).newest()
-        nodes = nodes_of(servers, address)
+        nodes = query_nodes(servers, address)
     finally:
         servers.close()
     if not any(node["writes"] for node in nodes):
-        faults.append("no node writes: is `landed serve` running, and can it reach the servers?")
-    return Examined(
+        faults.append(
+            "No node is the leader. Check that `landed log serve` is running and can reach the "
+            "servers."
+        )
+    return StreamHealth(
         flushes,
         None if state is None else state.last,
         None if snapshot is None else snapshot.position,
@@ -62,14 +65,14 @@ def examine(address: StreamAddress) -> Examined:
     )
 
 
-def nodes_of(servers: Servers, address: StreamAddress) -> list[dict[str, Any]]:
-    """What each running node says of itself, by address."""
-    replies = servers.ask_for_many(
-        subject_of_nodes(address), b"", lambda reply: "Status" in reply.headers, within_s=NODES_S
+def query_nodes(servers: Servers, address: StreamAddress) -> list[dict[str, Any]]:
+    """Return the status of each running node, sorted by address."""
+    replies = servers.request_many(
+        status_subject(address), b"", lambda reply: "Status" in reply.headers, within_s=NODES_S
     )
     return sorted((json.loads(reply.data) for reply in replies), key=lambda node: node["address"])
 
 
-def subject_of_nodes(address: StreamAddress) -> str:
-    """Where nodes are asked how far they are."""
+def status_subject(address: StreamAddress) -> str:
+    """Return the NATS subject for node status requests."""
     return f"landed.{address.name}.nodes"

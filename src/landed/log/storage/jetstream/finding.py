@@ -1,7 +1,7 @@
-"""Where in the stream a file stands.
+"""Finding the stream sequence that corresponds to a local file.
 
-The file does not say: each message names the log's position before its group, so the sequence is found by
-halving. Nothing has to be written down that could disagree with what the file holds.
+Each message contains its log position, so a binary search finds the sequence. The sequence is not
+stored, and so cannot become inconsistent with the file.
 """
 
 from __future__ import annotations
@@ -20,21 +20,21 @@ TRY_AGAIN_S: Final = 0.1
 
 
 class AheadOfStreamError(IncompatibleStorageError):
-    """The file holds what the stream lacks: the servers lost changes that were acknowledged."""
+    """The local file has changes that the stream lacks, so the servers lost acknowledged data."""
 
 
-def sequence_of(stream: Stream, state: StreamState, position: int, last_ms: int) -> int:
-    """The sequence of the last message whose changes a file holds (rule J7).
+def find_sequence(stream: Stream, state: StreamState, position: int, last_ms: int) -> int:
+    """Return the sequence of the last message whose changes are in the file (rule J7).
 
     Args:
-        stream: of the same log.
-        state: of the stream, now.
-        position: the newest in the file.
-        last_ms: the server time of that entry.
+        stream: The log's stream.
+        state: The stream's current state.
+        position: The last position in the file.
+        last_ms: The server time of that entry.
 
     Raises:
-        AheadOfStreamError: the stream ends before the file does, or went on in another way.
-        StorageError: the servers do not answer.
+        AheadOfStreamError: The stream ends before the file does, or has diverged from it.
+        StorageError: The servers did not respond.
     """
 
     @cache
@@ -46,20 +46,22 @@ def sequence_of(stream: Stream, state: StreamState, position: int, last_ms: int)
     all_left = range(state.first, state.last + 1) if state.messages else range(0)
     following = bisect_right(all_left, position, key=lambda each: message(each).position)
     if following == len(all_left) and (not all_left or message(state.last).position < position):
-        raise AheadOfStreamError(f"it ends at position {position}, and the stream before that")
+        raise AheadOfStreamError(
+            f"the file ends at position {position}, after the end of the stream"
+        )
     newest = bisect_left(all_left, position, key=lambda each: message(each).position)
     if newest < following:
         found = message(all_left[newest])
         if found.rows and found.rows[-1].server_ms != last_ms:
-            raise AheadOfStreamError(f"the stream has another change at position {position}")
+            raise AheadOfStreamError(f"the stream has a different change at position {position}")
     return state.first + following - 1
 
 
 def next_message(stream: Stream, sequence: int) -> GroupMessage:
-    """The first message from a sequence on that a replica has.
+    """Return the first available message at or after a sequence.
 
     Raises:
-        StorageError: there is none, or no answer.
+        StorageError: No server returned one.
     """
     for _ in range(TRIES):
         if found := stream.read(sequence, 1):

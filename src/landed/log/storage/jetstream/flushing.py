@@ -1,4 +1,4 @@
-"""Whether the servers flush before they acknowledge. Only their monitoring port tells."""
+"""A check, through the monitoring port, that NATS servers flush before acknowledging."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from landed.shared.errors import ConfigurationError
 ASK_S: Final = 2.0
 
 
-def flushing_of(address: StreamAddress) -> dict[str, bool | None]:
-    """For each server by its monitoring address: whether it flushes; None if it does not say."""
+def query_flushing(address: StreamAddress) -> dict[str, bool | None]:
+    """Return whether each server flushes, by monitoring address. None means no valid response."""
     return {monitor: _flushes(monitor) for monitor in address.monitors}
 
 
@@ -30,29 +30,29 @@ def _flushes(monitor: str) -> bool | None:
         connection.close()
 
 
-def losing(flushing: Mapping[str, bool | None]) -> str:
-    """Why a power cut could take what was acknowledged; empty if it could not (rule J9).
+def describe_data_loss(flushing: Mapping[str, bool | None]) -> str:
+    """Return why acknowledged writes could be lost on power failure, or "" (rule J9).
 
-    A server that is down now may be one that is being restarted, so one answer is enough.
+    One responding server is enough, because the others may be restarting.
     """
     if lazy := [monitor for monitor, flushes in flushing.items() if flushes is False]:
         return (
-            f"{', '.join(lazy)}: the server acknowledges before it flushes, so a power cut takes the log: set "
-            "`jetstream { sync_interval: always }` in its configuration"
+            f"{', '.join(lazy)}: the server acknowledges writes before flushing them, so a power failure can lose data. Set `jetstream "
+            "{ sync_interval: always }` in its configuration"
         )
     if not any(flushing.values()):
         return (
-            f"no server says at {', '.join(flushing)} whether it flushes: set `http: 8222` in its "
-            "configuration, or name the port with ?monitor=PORT"
+            f"No server at {', '.join(flushing)} reported whether it flushes writes. Set "
+            "`http: 8222` in its configuration, or specify the port with ?monitor=PORT"
         )
     return ""
 
 
 def check_flushing(address: StreamAddress) -> None:
-    """Refuse servers that could lose what they acknowledge.
+    """Check that the servers flush before acknowledging, unless data loss is accepted.
 
     Raises:
-        ConfigurationError: with the line to change.
+        ConfigurationError: They do not, or none responded. The message includes the fix.
     """
-    if not address.accepts_data_loss and (why := losing(flushing_of(address))):
-        raise ConfigurationError(f"{why}. Or accept it with --accept-data-loss")
+    if not address.accepts_data_loss and (why := describe_data_loss(query_flushing(address))):
+        raise ConfigurationError(f"{why}. To accept the risk, pass --accept-data-loss.")

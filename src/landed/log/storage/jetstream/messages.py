@@ -1,4 +1,4 @@
-"""One group of changes as one message of the stream, and back."""
+"""Encoding of a group of changes as one stream message."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _CONTINUATION: Final = 2
 
 
 class ChangeRow(msgspec.Struct, array_like=True, frozen=True):
-    """One ``Staged``; its position follows from where it stands in the message."""
+    """An encoded ``Staged``. Its index in the message determines its position."""
 
     key: bytes
     kind: int
@@ -38,19 +38,19 @@ class ChangeRow(msgspec.Struct, array_like=True, frozen=True):
 
 
 class GroupMessage(msgspec.Struct, array_like=True, frozen=True):
-    """What one message says. Without rows it says only who writes."""
+    """A stream message. One without rows only claims, renews or releases leadership."""
 
     token: bytes
-    """Drawn for this message; tells it from any other."""
+    """A random id that is unique to this message."""
     writer: str
-    """The address at which its node can be reached; may be empty."""
+    """The advertised address of the publishing node. May be empty."""
     after: int
     """The log's position before this group."""
     first: int
-    """The position of the first row. A group that failed leaves its positions unused."""
+    """Position of the first row. The positions of a failed group are not reused."""
     rows: tuple[ChangeRow, ...]
     is_last: bool = False
-    """Its node writes no more: another one need not wait for a lease."""
+    """Whether the node is stepping down, so that another can take over immediately."""
 
     @property
     def position(self) -> int:
@@ -63,22 +63,22 @@ _decode: Final = msgspec.msgpack.Decoder(GroupMessage).decode
 
 
 def decode(data: bytes) -> GroupMessage:
-    """Read a message.
+    """Decode a stream message.
 
     Raises:
-        StorageDamagedError: something else was published to the stream.
+        StorageDamagedError: Landed did not publish the message.
     """
     try:
         return _decode(data)
     except msgspec.DecodeError as error:
         raise StorageDamagedError(
-            f"the stream holds a message that is not Landed's ({error}): give Landed an account of its "
-            "own, so that nothing else can publish there"
+            f"The stream contains a message that is not Landed's ({error}). Give Landed its "
+            "own NATS account, so that nothing else can publish to the stream."
         ) from None
 
 
-def rows_of(group: Sequence[Staged]) -> tuple[ChangeRow, ...]:
-    """Write down a group."""
+def encode_rows(group: Sequence[Staged]) -> tuple[ChangeRow, ...]:
+    """Convert a group of changes to message rows."""
     return tuple([_row(staged) for staged in group])
 
 
@@ -102,8 +102,10 @@ def _row(staged: Staged) -> ChangeRow:
     )
 
 
-def group_of(message: GroupMessage, state_of: Callable[[bytes], AggregateState]) -> list[Staged]:
-    """Make the group again that a message holds, for a file to take."""
+def decode_group(
+    message: GroupMessage, state_of: Callable[[bytes], AggregateState]
+) -> list[Staged]:
+    """Convert a message back to a group of changes."""
     return [
         Staged(
             AggregateKey.from_packed(row.key),

@@ -1,4 +1,4 @@
-"""What follows from an answer of the stream, from a clock, and from a setting. Pure functions and tables."""
+"""Pure rules for publish outcomes, leases, stream settings and snapshot timing."""
 
 from __future__ import annotations
 
@@ -10,95 +10,101 @@ from landed.log.limits import MIB
 from landed.log.rules import Appended, Deleted, LogResponse, Trimmed, Unknown
 
 
-class Published(Enum):
-    """What the stream said to one try to publish a message right behind the newest one known."""
+class PublishResult(Enum):
+    """The stream's response to one conditional publish attempt."""
 
     ACKNOWLEDGED = auto()
-    REFUSED = auto()
-    """Before it was handed to any replica."""
+    REJECTED = auto()
+    """Rejected before it reached any replica."""
     OTHER_SEQUENCE = auto()
-    """The stream's last sequence is another one: ours of an earlier try, another writer's, or a leader
-    that has not caught up."""
-    NO_ANSWER = auto()
+    """The stream's last sequence was not the expected one.
+
+    The cause may be an earlier attempt, another node's message, or a stream leader that has not
+    caught up.
+    """
+    NO_RESPONSE = auto()
 
 
-class Found(Enum):
-    """Whose message has the sequence that ours was to have."""
+class SequenceOwner(Enum):
+    """The owner of the message at the sequence that this node tried to publish to."""
 
     OURS = auto()
-    ANOTHERS = auto()
+    OTHER_NODE = auto()
     NONE = auto()
-    """None that could be read."""
+    """No message could be read."""
 
 
 class Outcome(Enum):
-    """What became of a message."""
+    """The outcome of publishing a message."""
 
     LANDED = auto()
     DEPOSED = auto()
-    """Another writer's message has its sequence, so it did not land and never will."""
+    """Another node's message has the sequence, so this message can never be stored."""
     NOT_STORED = auto()
-    IN_DOUBT = auto()
-    """Ask again, with the same bytes for the same sequence."""
+    UNKNOWN = auto()
+    """The outcome is unknown. Retry with the same bytes and expected sequence."""
 
 
-def outcome_of(said: Published, found: Found, *, was_in_doubt: bool) -> Outcome:
-    """What became of a message after one more try (rule J1).
+def classify_publish(result: PublishResult, found: SequenceOwner, *, was_unknown: bool) -> Outcome:
+    """Return the outcome of a message after a publish attempt (rule J1).
 
-    After a try without an answer no refusal proves that the message did not land: the earlier try may
-    still be on its way. Only another message with its sequence does.
+    After an attempt with no response, a rejection proves nothing, because the earlier attempt may
+    still arrive. Only another message at the same sequence proves failure.
     """
-    if said is Published.ACKNOWLEDGED:
+    if result is PublishResult.ACKNOWLEDGED:
         return Outcome.LANDED
-    if said is Published.OTHER_SEQUENCE:
+    if result is PublishResult.OTHER_SEQUENCE:
         return _OF_SEQUENCE[found]
-    if said is Published.REFUSED and not was_in_doubt:
+    if result is PublishResult.REJECTED and not was_unknown:
         return Outcome.NOT_STORED
-    return Outcome.IN_DOUBT
+    return Outcome.UNKNOWN
 
 
 _OF_SEQUENCE: Final = {
-    Found.OURS: Outcome.LANDED,
-    Found.ANOTHERS: Outcome.DEPOSED,
-    Found.NONE: Outcome.IN_DOUBT,
+    SequenceOwner.OURS: Outcome.LANDED,
+    SequenceOwner.OTHER_NODE: Outcome.DEPOSED,
+    SequenceOwner.NONE: Outcome.UNKNOWN,
 }
 
-REFUSALS: Final = frozenset({10002, 10023, 10054})
-"""Errors of JetStream that come before a message is handed to any replica: the account's or the server's
-room is used up, or the message is too large. All others may come after it."""
+REJECTION_CODES: Final = frozenset({10002, 10023, 10054})
+"""JetStream error codes that occur before replication: account or server storage is full, or the
+message is too large.
+
+All other errors may occur after replication.
+"""
 OTHER_SEQUENCE: Final = 10071
 
 
-# --- Who writes -----------------------------------------------------------------------------------
+# --- Leadership
 
-ANSWER_SHARE: Final = 0.9
-"""Of a lease, for which the writer answers what is no commit; the rest is for clocks that run unevenly."""
+RESPONSE_SHARE: Final = 0.9
+"""Fraction of a lease during which the leader serves reads. The rest allows for clock drift."""
 RENEW_SHARE: Final = 0.25
-"""Of a lease, after which a writer without work commits an empty message."""
-LOOK_SHARE: Final = 0.1
-"""Of a lease, after which a follower looks for news."""
+"""Fraction of a lease after which an idle leader commits an empty message."""
+POLL_SHARE: Final = 0.1
+"""A follower's polling interval, as a fraction of the lease."""
 
 _COMMITS: Final = (Appended, Trimmed, Deleted, Unknown)
 
 
 def may_claim(newest_since_s: float, now_s: float, lease_s: float) -> bool:
-    """Whether a node may try to become the writer (rule J3).
+    """Return whether a node may try to become the leader (rule J3).
 
     Args:
-        newest_since_s: since when it has known that nothing is newer than what it has.
-        now_s: the time now, on the same clock.
-        lease_s: how long a writer may be silent.
+        newest_since_s: When the node last saw a new message.
+        now_s: The current time on the same clock.
+        lease_s: The lease duration.
     """
     return now_s - newest_since_s >= lease_s
 
 
-def may_answer(answer: LogResponse, committed_s: float, now_s: float, lease_s: float) -> bool:
-    """Whether an answer may leave, although another node may have become the writer (rule J4).
+def may_respond(response: LogResponse, committed_s: float, now_s: float, lease_s: float) -> bool:
+    """Return whether a response is safe to send, given that leadership may have changed (rule J4).
 
-    A commit proves itself. A read or a refusal is true only while no other node can have written, and none
-    can before a lease has passed since the start of this node's last commit.
+    A commit's result is always valid. A read or rejection is valid only within one lease from the
+    start of this node's last commit, because no other node can write until then.
     """
-    return isinstance(answer, _COMMITS) or now_s - committed_s < ANSWER_SHARE * lease_s
+    return isinstance(response, _COMMITS) or now_s - committed_s < RESPONSE_SHARE * lease_s
 
 
 # --- Settings that lose data ----------------------------------------------------------------------
@@ -115,11 +121,11 @@ STREAM: Final[Mapping[str, Any]] = {
     "max_msgs_per_subject": -1,
     "allow_direct": True,
 }
-"""What a stream must be set to, or it drops what was acknowledged (rule J8)."""
+"""Stream settings that are required to retain acknowledged messages (rule J8)."""
 
 
-def faults_of_stream(config: Mapping[str, Any], subjects: list[str]) -> list[str]:
-    """The settings of a stream with which a log would lose data, each with the right value."""
+def find_config_problems(config: Mapping[str, Any], subjects: list[str]) -> list[str]:
+    """Return a message for each stream setting that could lose data, with its required value."""
     wanted = {**STREAM, "subjects": subjects}
     return [
         f"{name}={config.get(name)!r} must be {value!r}"
@@ -131,12 +137,14 @@ def faults_of_stream(config: Mapping[str, Any], subjects: list[str]) -> list[str
 # --- Snapshots ------------------------------------------------------------------------------------
 
 _DUE: Final = ((0.0, 4, 64 * MIB), (600.0, 16, 1), (86_400.0, 1 << 30, 1))
-"""Seconds since the last snapshot, and how much must have changed since: one part of the file in so many,
-and at least so many bytes. A snapshot is a copy of the whole file, so a large log makes fewer."""
+"""Snapshot thresholds: (seconds since the last snapshot, file size divisor, minimum bytes changed).
+
+A snapshot copies the whole file, so larger logs take them less often.
+"""
 
 
 def is_snapshot_due(changed_bytes: int, file_bytes: int, since_s: float) -> bool:
-    """Whether enough has changed for another snapshot (rule J10)."""
+    """Return whether enough data has changed for a new snapshot (rule J10)."""
     return any(
         since_s >= after_s and changed_bytes >= max(file_bytes // share, least)
         for after_s, share, least in _DUE

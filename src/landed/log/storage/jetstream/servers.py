@@ -1,4 +1,4 @@
-"""The connection to the NATS servers: asked from any thread, and each answer waited for with a bound."""
+"""A blocking, thread-safe NATS client with a timeout on every request."""
 
 from __future__ import annotations
 
@@ -21,29 +21,29 @@ from landed.shared.forks import OwnedByProcess
 from landed.shared.tls import client_context
 
 VERSION_MIN: Final = (2, 15)
-"""The oldest release of the server that the tests were run on."""
+"""The oldest nats-server version that has been tested."""
 CONNECT_S: Final = 10.0
 _LATE_S: Final = 0.5
-"""What a thread waits longer than the event loop, so that the loop's own timeout comes first."""
+"""Extra time that a calling thread waits, so that the event loop's timeout fires first."""
 _T = TypeVar("_T")
 
 
 class Reply(NamedTuple):
-    """What a server or a node answered."""
+    """A reply from a server or node."""
 
     headers: dict[str, str]
     data: bytes
 
 
 class Servers(OwnedByProcess):
-    """One connection, to one server after the other, with an event loop on a thread of its own."""
+    """A NATS connection with failover between servers. It runs an event loop on its own thread."""
 
     def __init__(self, address: StreamAddress) -> None:
-        """Connect to the first server that answers.
+        """Connect to the first reachable server.
 
         Raises:
-            StorageError: none does.
-            ConfigurationError: a file of credentials cannot be read, or the server is too old.
+            StorageError: No server is reachable.
+            ConfigurationError: A credentials file cannot be read, or the server is too old.
         """
         self.address = address
         options = _options(address)
@@ -60,7 +60,7 @@ class Servers(OwnedByProcess):
         except (NatsError, OSError, TimeoutError, FutureTimeoutError) as error:
             self.close()
             raise StorageError(
-                f"no server of {address} can be reached: {str(error) or type(error).__name__}"
+                f"No server of {address} can be reached: {str(error) or type(error).__name__}"
             ) from None
         except BaseException:
             self.close()
@@ -68,10 +68,10 @@ class Servers(OwnedByProcess):
 
     @property
     def payload_max(self) -> int:
-        """Bytes that a message may have."""
+        """Maximum message size in bytes."""
         return int(self._client.max_payload)
 
-    def ask(
+    def request(
         self,
         subject: str,
         data: bytes = b"",
@@ -79,19 +79,19 @@ class Servers(OwnedByProcess):
         within_s: float,
         headers: dict[str, str] | None = None,
     ) -> Reply | None:
-        """Ask for one answer; None if there was none, for whatever reason."""
+        """Send a request and return the reply, or None on a timeout or error."""
         try:
-            answer = self._do(
+            response = self._do(
                 self._client.request(subject, data, timeout=within_s, headers=headers), within_s
             )
         except (NatsError, OSError, TimeoutError, FutureTimeoutError):
             return None
-        return _reply(answer)
+        return _reply(response)
 
-    def ask_for_many(
+    def request_many(
         self, subject: str, data: bytes, is_last: Callable[[Reply], bool], *, within_s: float
     ) -> list[Reply]:
-        """Ask for several answers. Returns those that came before the last one, or in time."""
+        """Send a request and return the replies received before ``is_last`` or the timeout."""
         with suppress(NatsError, OSError, TimeoutError, FutureTimeoutError):
             return self._do(self._gather(subject, data, is_last, within_s), 2 * within_s)
         return []
@@ -114,21 +114,21 @@ class Servers(OwnedByProcess):
                 await subscription.unsubscribe()
         return found
 
-    def answer(self, subject: str, say: Callable[[], bytes]) -> None:
-        """Answer what other nodes ask on a subject, from now on."""
+    def serve(self, subject: str, build_reply: Callable[[], bytes]) -> None:
+        """Subscribe to a subject and reply to each request with the result of ``build_reply``."""
 
-        async def told(message: Msg) -> None:
+        async def on_request(message: Msg) -> None:
             if message.reply:
-                await message.respond(say())
+                await message.respond(build_reply())
 
         with suppress(NatsError, OSError, TimeoutError, FutureTimeoutError):
-            self._do(self._client.subscribe(subject, cb=told), CONNECT_S)
+            self._do(self._client.subscribe(subject, cb=on_request), CONNECT_S)
 
     def close(self) -> None:
-        """Hang up. Idempotent."""
+        """Close the connection and stop its thread. Idempotent."""
         if self._loop.is_closed():
             return
-        with suppress(Exception):  # whatever it is, there is nothing left to do about it
+        with suppress(Exception):  # errors while closing are not actionable
             self._do(self._client.close(), 2.0)
         self._loop.call_soon_threadsafe(self._loop.stop)
         self._thread.join(5.0)
@@ -148,7 +148,7 @@ def _check_version(client: Client) -> None:
     version = client.connected_server_version
     if (version.major, version.minor) < VERSION_MIN:
         raise ConfigurationError(
-            f"nats-server {version.major}.{version.minor} is too old: install 2.15 or newer"
+            f"nats-server {version.major}.{version.minor} is too old. Install 2.15 or newer."
         )
 
 
@@ -157,7 +157,7 @@ def _reply(message: Msg) -> Reply:
 
 
 async def _ignore(_error: Exception) -> None:
-    """A lost connection is made anew, and the request that it took with it is known to its caller."""
+    """Ignore a connection error. The client reconnects, and callers see their requests fail."""
 
 
 def _options(address: StreamAddress) -> dict[str, Any]:
@@ -184,13 +184,14 @@ def _options(address: StreamAddress) -> dict[str, Any]:
             options["tls"] = client_context(ca=ca, certificate=certificate, key=key)
     except OSError as error:
         raise ConfigurationError(
-            f"cannot read what opens {address}: {error.filename or ''} {error.strerror}"
+            f"Cannot read the credentials or TLS files for {address}: {error.filename or ''} "
+            f"{error.strerror}"
         ) from None
     return options
 
 
 def from_json(reply: Reply | None) -> dict[str, Any] | None:
-    """The object in an answer of JetStream's API; None if there is none."""
+    """Return the JSON object in a JetStream API reply, or None if there is none."""
     if reply is None:
         return None
     try:

@@ -1,7 +1,7 @@
-"""Copies of the whole log, as messages of a second stream.
+"""Snapshots of the whole log, stored in a second stream.
 
-The first stream holds what was committed lately, and this one everything before. A snapshot is made from a
-node's own file and not from the stream, so it also closes gaps there.
+The main stream holds only recent commits. Snapshots are taken from a node's file, so they also
+cover gaps in the main stream.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Final
 import msgspec
 
 from landed.log.limits import MIB
-from landed.log.storage.jetstream.rules import Published
+from landed.log.storage.jetstream.rules import PublishResult
 from landed.log.storage.jetstream.servers import Servers
 from landed.log.storage.jetstream.stream import Stream
 from landed.shared.errors import StorageDamagedError, StorageError
@@ -30,27 +30,27 @@ _DIGEST_BYTES: Final = 16
 
 
 class Snapshot(msgspec.Struct, array_like=True, frozen=True):
-    """What is known of one copy. It is published when the copy is whole and was read back."""
+    """A snapshot's manifest, published after all its parts have been read back."""
 
     first: int
-    """Sequence of its first part, in the stream of the snapshots."""
+    """Sequence of the first part in the snapshot stream."""
     parts: int
     digest: bytes
     position: int
-    """Of the newest entry in it."""
+    """The last log position in the snapshot."""
     sequence: int
-    """Of the newest message of the log's own stream that it covers."""
+    """Sequence of the last message of the main stream that the snapshot covers."""
     first_before: int = 0
-    """``first`` of the snapshot before this one; 0 if there is none."""
+    """``first`` of the previous snapshot, or 0 if there is none."""
     sequence_before: int = 0
-    """``sequence`` of the snapshot before this one."""
+    """``sequence`` of the previous snapshot."""
 
 
 _decode: Final = msgspec.msgpack.Decoder(Snapshot).decode
 
 
 class Snapshots:
-    """The snapshots of one log; the last two are kept."""
+    """The snapshot stream of one log. It retains the last two snapshots."""
 
     def __init__(self, servers: Servers, name: str) -> None:
         self._part = f"landed.{name}.part"
@@ -59,25 +59,25 @@ class Snapshots:
         self._part_bytes = min(PART_BYTES, servers.payload_max - HEADERS_BYTES)
 
     def newest(self) -> Snapshot | None:
-        """The newest one that is whole; None if there is none, or no answer."""
+        """Return the latest complete snapshot, or None if there is none or no server responded."""
         found = self._stream.newest(self._whole)
         return None if found is None else _decode(found.data)
 
     def add(self, file: Path, *, position: int, sequence: int) -> Snapshot:
-        """Publish a copy, read it back, and only then say that it is there.
+        """Publish a file in parts, verify them, then publish and return the manifest.
 
-        Parts of an attempt that a kill or another node ended mean nothing, and go with the next purge.
+        Parts from interrupted attempts are ignored and removed by a later purge.
 
         Raises:
-            StorageError: it is not there; the one before still is.
+            StorageError: The snapshot failed. The previous snapshot is unaffected.
         """
-        # Looked at first: if another node publishes one from now on, this attempt ends.
+        # Read first, so that this attempt fails if another node publishes after this point.
         last = self._stream.open({}).last
         before = self.newest()
         if before is not None and before.position >= position:
             if before.position == position:
                 return before
-            raise StorageError("another node has published a newer snapshot meanwhile")
+            raise StorageError("Another node has already published a newer snapshot.")
         digest = blake2b(digest_size=_DIGEST_BYTES)
         count = 0
         for part in _parts(file, self._part_bytes):
@@ -99,10 +99,10 @@ class Snapshots:
         return snapshot
 
     def fetch(self, snapshot: Snapshot, file: Path) -> None:
-        """Put a snapshot in the place of a file that is closed.
+        """Download a snapshot and atomically replace a closed file with it.
 
         Raises:
-            StorageError: it cannot be read whole; the file is as it was.
+            StorageError: The download failed. The file is unchanged.
         """
         draft = file.with_name(file.name + ".fetching")
         draft.unlink(missing_ok=True)
@@ -122,20 +122,20 @@ class Snapshots:
             draft.unlink(missing_ok=True)
 
     def purge_before(self, snapshot: Snapshot) -> None:
-        """Drop what is older than the snapshot before this one."""
+        """Delete the snapshots that are older than this one's predecessor."""
         self._stream.purge(snapshot.first_before)
 
     def _publish(self, data: bytes, expected_last: int, subject: str) -> None:
-        said = self._stream.publish(
+        result = self._stream.publish(
             data, expected_last=expected_last, within_s=PART_S, subject=subject
         )
-        if said is not Published.ACKNOWLEDGED:
+        if result is not PublishResult.ACKNOWLEDGED:
             raise StorageError(
-                f"the snapshot was given up at part {expected_last}: {said.name.lower()}"
+                f"Publishing the snapshot failed at part {expected_last}: {result.name.lower()}"
             )
 
     def _read(self, snapshot: Snapshot) -> Iterator[bytes]:
-        """Every part in order; after the last one it is known whether they are what was published."""
+        """Yield the parts in order, and verify the digest after the last one."""
         digest = blake2b(digest_size=_DIGEST_BYTES)
         following, end = snapshot.first, snapshot.first + snapshot.parts
         reads = 0
@@ -151,7 +151,7 @@ class Snapshots:
             if reads == _READS_MAX:
                 raise StorageError(f"no server has part {following} of the snapshot")
         if digest.digest() != snapshot.digest:
-            raise StorageDamagedError("the snapshot is not what was published")
+            raise StorageDamagedError("The snapshot does not match its digest.")
 
 
 def _parts(file: Path, size: int) -> Iterator[bytes]:

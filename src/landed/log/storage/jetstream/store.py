@@ -1,7 +1,7 @@
-"""A store whose commits are messages of a replicated stream; the log itself is in a file of each node.
+"""A ``LogStore`` that commits to a replicated stream and reads from a local SQLite file.
 
-The stream decides what was committed, and in which order. Each node takes it over into a SQLite file, from
-which everything is read.
+The stream determines which changes are committed and in what order. Each node applies them to its
+file.
 """
 
 from __future__ import annotations
@@ -27,9 +27,20 @@ from landed.log.rules import (
 from landed.log.storage.aggregate_state import AggregateState
 from landed.log.storage.interface import LogIdentity, Staged, Stored
 from landed.log.storage.jetstream.address import StreamAddress
-from landed.log.storage.jetstream.finding import AheadOfStreamError, sequence_of
-from landed.log.storage.jetstream.messages import GroupMessage, decode, encode, group_of, rows_of
-from landed.log.storage.jetstream.rules import Found, Outcome, Published, outcome_of
+from landed.log.storage.jetstream.finding import AheadOfStreamError, find_sequence
+from landed.log.storage.jetstream.messages import (
+    GroupMessage,
+    decode,
+    decode_group,
+    encode,
+    encode_rows,
+)
+from landed.log.storage.jetstream.rules import (
+    Outcome,
+    PublishResult,
+    SequenceOwner,
+    classify_publish,
+)
 from landed.log.storage.jetstream.servers import Servers
 from landed.log.storage.jetstream.snapshots import Snapshots
 from landed.log.storage.jetstream.stream import StoredMessage, Stream, StreamState
@@ -37,30 +48,29 @@ from landed.log.storage.sqlite import SqliteStore
 from landed.shared.errors import IncompatibleStorageError, StorageError
 from landed.shared.ids import AggregateKey, ClientId
 
-PATIENCE_S: Final = 15.0
-"""How long a group is published again: longer than JetStream takes to elect another leader (4 to 10 s)."""
+PUBLISH_TIMEOUT_S: Final = 15.0
+"""Time for which a publish is retried. It exceeds a JetStream leader election (4 to 10 s)."""
 TRY_S: Final = 1.5
 WAIT_MAX_S: Final = 0.2
 READS_MAX: Final = 20
-"""Times that missing messages are asked for: any replica may answer, and a damaged one leaves out what the
-others have."""
+"""Attempts to read a missing message. Any replica may respond, and a damaged one omits messages."""
 STATES_MAX: Final = 100_000
 
 _CLOCK: Final = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 
 
-def awake_s() -> float:
-    """Seconds on a clock that goes on while the machine is suspended: a lease runs out meanwhile."""
+def boot_time_s() -> float:
+    """Return monotonic seconds, including time during suspend, when leases also expire."""
     return time.clock_gettime(_CLOCK)
 
 
-def metadata_of(log_id: UUID, limits: Limits, position: int = 0) -> dict[str, str]:
-    """What a stream says of its log.
+def build_metadata(log_id: UUID, limits: Limits, position: int = 0) -> dict[str, str]:
+    """Return the stream metadata that identifies a log.
 
     Args:
-        log_id: which log it is.
-        limits: how its keys are placed.
-        position: of the newest entry before the first message.
+        log_id: The log's id.
+        limits: The sharding settings.
+        position: The last log position before the stream's first message.
     """
     return {
         "landed_log_id": str(log_id),
@@ -71,21 +81,21 @@ def metadata_of(log_id: UUID, limits: Limits, position: int = 0) -> dict[str, st
 
 
 class DeposedError(StorageError):
-    """Another node writes: its message has the sequence that ours was to have, and ours landed nowhere."""
+    """Another node became the leader. This node's message was not stored."""
 
 
-class MissingError(StorageError):
-    """No server has messages that the file still needs."""
+class MissingMessagesError(StorageError):
+    """No server has the next messages that the local file needs."""
 
 
 class JetStreamStore:
-    """One node's copy of a log, and the way to change it. See ``LogStore``.
+    """A ``LogStore`` for one node of a JetStream log.
 
-    ``follow`` and ``claim`` are for a node that does not write yet. What changes the file holds the lock.
+    Followers use ``follow`` and ``claim``. All changes to the file are made under one lock.
     """
 
     def __init__(self, servers: Servers, address: StreamAddress, *, limits: Limits) -> None:
-        """Nothing is opened yet."""
+        """Create the store without opening the file or stream."""
         self._servers = servers
         self._address = address
         self._limits = limits
@@ -98,43 +108,45 @@ class JetStreamStore:
         self._is_writer = False
         self._last_ms = 0
         self.is_new = False
-        """The file was made by this process: it cannot tell whether the stream lost anything."""
+        """Whether this process created the file, which then cannot reveal data loss in the stream.
+        """
         self.is_vacant = False
-        """The node that committed last has stepped down by itself."""
+        """Whether the last leader stepped down voluntarily."""
         self.sequence = 0
-        """Of the newest message that the file holds."""
+        """Sequence of the last message applied to the file."""
         self.position = 0
-        """Of the newest entry that the file holds."""
+        """Position of the last entry in the file."""
         self.writer = ""
         """The address of the node that committed last."""
         self.committed_s = float("-inf")
-        """When the last commit of this node began, by ``awake_s``."""
+        """When this node's last commit started, according to ``boot_time_s``."""
         self.changed_bytes = 0
-        """Published since the last snapshot, as far as this node knows."""
+        """Bytes that this node has published since the last snapshot."""
         self.ended: StorageError | None = None
-        """Why this node writes no more; None while it does."""
+        """The error that ended this node's leadership, if any."""
 
     @property
     def identity(self) -> LogIdentity:
-        assert self._identity is not None, "open it first"
+        """The log's id and restore epoch."""
+        assert self._identity is not None, "call open() first"
         return self._identity
 
     @property
     def file(self) -> SqliteStore:
-        """The node's own copy."""
-        assert self._file is not None, "open it first"
+        """The node's local copy of the log."""
+        assert self._file is not None, "call open() first"
         return self._file
 
     # --- following
 
     def follow(self) -> bool:
-        """Take over what the stream has and the file lacks. Returns whether there was something new.
+        """Apply new messages from the stream to the file. Return whether there were any.
 
         Raises:
-            ConfigurationError: the stream's settings would lose data.
-            StorageForeignError: the file belongs to another log, or holds what the stream lacks.
-            MissingError: no server has what comes next.
-            StorageError: the stream has no leader now, or cannot be reached.
+            ConfigurationError: The stream's settings could lose data.
+            IncompatibleStorageError: The file belongs to another log or is ahead of the stream.
+            MissingMessagesError: No server has the next message.
+            StorageError: The stream has no leader or is unreachable.
         """
         with self._lock:
             is_new = self._file is None
@@ -142,10 +154,11 @@ class JetStreamStore:
                 self._open_file()
             state = self._stream.state()
             if state is None:
-                raise StorageError(f"the stream {self._stream.name} has no leader now")
+                raise StorageError(f"Stream {self._stream.name} currently has no leader.")
             if state.last < self.sequence:
                 raise AheadOfStreamError(
-                    f"{self._address.file} holds message {self.sequence}, and the stream ends at {state.last}"
+                    f"{self._address.file} contains message {self.sequence}, but the stream "
+                    f"ends at {state.last}."
                 )
             is_new |= self.sequence < state.last
             self._catch_up(state.last)
@@ -153,7 +166,7 @@ class JetStreamStore:
 
     def _open_file(self) -> None:
         if self._address.file.exists() and not self._stream.exists():
-            raise self._ahead("there is no such stream")  # before another one is made
+            raise self._ahead("there is no such stream")  # before a new one is created
         state = self._find_stream()
         log_id = UUID(state.metadata["landed_log_id"])
         if not self._address.file.exists():
@@ -164,7 +177,7 @@ class JetStreamStore:
         position, self._last_ms = file.open()
         try:
             self._check_log(file.identity, log_id)
-            self.sequence = sequence_of(self._stream, state, position, self._last_ms)
+            self.sequence = find_sequence(self._stream, state, position, self._last_ms)
         except AheadOfStreamError as error:
             file.close()
             raise self._ahead(str(error)) from None
@@ -179,33 +192,35 @@ class JetStreamStore:
 
     def _ahead(self, why: str) -> AheadOfStreamError:
         return AheadOfStreamError(
-            f"the stream {self._stream.name} lost changes that {self._address.file} has ({why}): "
-            "stop every node, then make the stream anew from the file that has most: "
-            f"landed copy sqlite:///{self._address.file} 'nats://…/NEW_NAME?file=NEW_FILE'"
+            f"Stream {self._stream.name} lost changes that {self._address.file} has ({why}). "
+            "Stop every node, then recreate the stream from the most complete file: landed "
+            f"log copy sqlite:///{self._address.file} 'nats://…/NEW_NAME?file=NEW_FILE'"
         )
 
     def _check_log(self, identity: LogIdentity, log_id: UUID) -> None:
         if identity.log_id != log_id:
             raise IncompatibleStorageError(
-                f"{self._address.file} belongs to another log than the stream {self._stream.name}: name "
-                "another file, or remove this one if its log is not needed any more"
+                f"{self._address.file} belongs to another log than stream "
+                f"{self._stream.name}. Specify another file, or remove this one if you no "
+                "longer need its log."
             )
 
     def _find_stream(self) -> StreamState:
         limits = self._limits
-        wanted = metadata_of(uuid4(), limits)
+        wanted = build_metadata(uuid4(), limits)
         state = self._stream.open(wanted)
         for name in ("num_shards", "routing_rule"):
             value = wanted[name]
             if (found := state.metadata.get(name)) != value:
                 raise IncompatibleStorageError(
-                    f"the stream {self._stream.name} was made with {name}={found}, not {value}; that is "
-                    f"frozen: start with --set {name}={found}"
+                    f"Stream {self._stream.name} was created with {name}={found}, not "
+                    f"{value}, and this setting cannot change. Start with --set "
+                    f"{name}={found}"
                 )
         return state
 
     def _catch_up(self, last: int) -> None:
-        """Apply every message up to one. None is ever skipped (rule J5)."""
+        """Apply all messages up to sequence ``last``, without skipping any (rule J5)."""
         reads = 0
         while self.sequence < last:
             before = self.sequence
@@ -213,18 +228,18 @@ class JetStreamStore:
                 if not self._apply(stored):
                     break
             reads = 0 if self.sequence > before else reads + 1
-            if reads == READS_MAX // 4 and self._begin_anew():
+            if reads == READS_MAX // 4 and self._restore_snapshot():
                 reads = 0
             if reads == READS_MAX:
-                raise MissingError(
+                raise MissingMessagesError(
                     f"no server has message {before + 1} of the stream {self._stream.name}, which ends at "
                     f"{last}; the next snapshot closes the gap"
                 )
             if reads:
                 time.sleep(0.01 * reads)
 
-    def _begin_anew(self) -> bool:
-        """Take the newest snapshot in place of the file, if it has more: the rest may have been purged."""
+    def _restore_snapshot(self) -> bool:
+        """Replace the file with the latest snapshot if that is newer. Return whether it was."""
         snapshot = self._snapshots.newest()
         if snapshot is None or snapshot.position <= self.position:
             return False
@@ -234,21 +249,21 @@ class JetStreamStore:
         return True
 
     def _apply(self, stored: StoredMessage) -> bool:
-        """Take over one message, if nothing is missing before it."""
+        """Apply one message. Return False if an earlier message is missing."""
         message = decode(stored.data)
-        # One that the file ends with comes again if a server lacked it when the file was opened.
+        # A message may already be in the file if a server lacked it when the file was opened.
         if message.position > self.position:
             if message.after != self.position:
                 return False
             try:
-                self.file.commit(group_of(message, self._state_of))
+                self.file.commit(decode_group(message, self._state_of))
             except StorageError:
-                self._close_file()  # opened again, it is what the disk has
+                self._close_file()  # reopening reads the actual state from disk
                 raise
-        self._took(message, stored.sequence)
+        self._record_applied(message, stored.sequence)
         return True
 
-    def _took(self, message: GroupMessage, sequence: int) -> None:
+    def _record_applied(self, message: GroupMessage, sequence: int) -> None:
         self.sequence = sequence
         self.writer = message.writer
         self.is_vacant = message.is_last
@@ -268,10 +283,10 @@ class JetStreamStore:
     # --- writing
 
     def claim(self) -> bool:
-        """Try to become the writer, right behind the newest message known. False: another one wrote.
+        """Try to become the leader. Return False if another node published first.
 
         Raises:
-            StorageError: nobody knows; the stream will tell.
+            StorageError: The publish failed or its outcome is unknown.
         """
         with self._lock:
             try:
@@ -283,24 +298,24 @@ class JetStreamStore:
             return True
 
     def renew(self, after_s: float) -> None:
-        """Commit an empty message if nothing was committed for so long, so that no other node claims."""
+        """Renew the lease with an empty message if there was no commit for ``after_s`` seconds."""
         with self._lock:
-            if self.ended is None and awake_s() - self.committed_s >= after_s:
+            if self.ended is None and boot_time_s() - self.committed_s >= after_s:
                 self._commit(())
 
     def open(self) -> tuple[int, int]:
-        """Become the writer if this node is not. See ``LogStore.open``."""
+        """Become the leader, then return the last position and server time."""
         while not self._is_writer:
             self.follow()
             self.claim()
         return self.position, self._last_ms
 
     def prepare(self, _group: Sequence[Staged], /) -> bool:
-        """Nothing is done ahead: the stream has a group before the file does."""
+        """Return True. The file is written only after the stream has stored the group."""
         return True
 
     def commit(self, group: Sequence[Staged]) -> None:
-        """Make a group durable on most servers, then take it into the file. See ``LogStore.commit``."""
+        """Store a group on a majority of the servers, then apply it to the file."""
         with self._lock:
             self._commit(group)
 
@@ -318,93 +333,119 @@ class JetStreamStore:
         try:
             self.file.commit(group)
         except StorageError as error:
-            # It landed, whatever the file says: opened again, the file takes it from the stream.
+            # The group is committed. The file catches up from the stream when it is reopened.
             self.ended = StorageError(
-                f"committed, but not in the file: {error}", is_outcome_known=False
+                (
+                    "The changes were committed to the stream, but writing the local file "
+                    f"failed: {error}"
+                ),
+                is_outcome_known=False,
             )
             raise self.ended from error
 
     def _publish(
-        self, group: Sequence[Staged], *, is_last: bool = False, patience_s: float = PATIENCE_S
+        self,
+        group: Sequence[Staged],
+        *,
+        is_last: bool = False,
+        timeout_s: float = PUBLISH_TIMEOUT_S,
     ) -> None:
-        """Publish one message until it is known what became of it (rule J1).
+        """Publish one message, retrying until its outcome is known (rule J1).
 
         Raises:
-            DeposedError: another node writes; nothing of it landed.
-            StorageError: nothing of it is stored, or nobody can say.
+            DeposedError: Another node is the leader. The message was not stored.
+            StorageError: The message was rejected, or its outcome is still unknown after
+                ``timeout_s``.
         """
         first = group[0].position if group else 0
         message = GroupMessage(
-            uuid4().bytes, self._address.advertise, self.position, first, rows_of(group), is_last
+            uuid4().bytes,
+            self._address.advertise,
+            self.position,
+            first,
+            encode_rows(group),
+            is_last,
         )
         data = encode(message)
         if len(data) > self._servers.payload_max:
-            raise StorageError(f"{len(data)} bytes do not fit a message of the stream")
-        until, tries, was_in_doubt = awake_s() + patience_s, 0, False
+            raise StorageError(
+                f"A group of {len(data)} bytes exceeds the stream's maximum message size."
+            )
+        until, tries, was_unknown = boot_time_s() + timeout_s, 0, False
         while True:
-            began_s = awake_s()
-            said = self._stream.publish(data, expected_last=self.sequence, within_s=TRY_S)
-            found = self._whose(message) if said is Published.OTHER_SEQUENCE else Found.NONE
-            outcome = outcome_of(said, found, was_in_doubt=was_in_doubt)
+            began_s = boot_time_s()
+            result = self._stream.publish(data, expected_last=self.sequence, within_s=TRY_S)
+            found = (
+                self._find_owner(message)
+                if result is PublishResult.OTHER_SEQUENCE
+                else SequenceOwner.NONE
+            )
+            outcome = classify_publish(result, found, was_unknown=was_unknown)
             if outcome is Outcome.LANDED:
-                if said is Published.ACKNOWLEDGED:
+                if result is PublishResult.ACKNOWLEDGED:
                     self.committed_s = began_s
-                self._took(message, self.sequence + 1)
+                self._record_applied(message, self.sequence + 1)
                 self.changed_bytes += len(data) if group else 0
                 return
             if outcome is Outcome.DEPOSED:
-                raise DeposedError("another node writes to this log now", is_outcome_known=False)
-            if outcome is Outcome.NOT_STORED:
-                raise StorageError("the servers have no room for it: make some")
-            if awake_s() >= until:
-                raise StorageError(
-                    "the servers did not say what became of it", is_outcome_known=False
+                raise DeposedError(
+                    "Another node is now the leader of this log.", is_outcome_known=False
                 )
-            was_in_doubt = True
+            if outcome is Outcome.NOT_STORED:
+                raise StorageError(
+                    "The NATS servers have no room for the message. Free some space or raise "
+                    "their limits."
+                )
+            if boot_time_s() >= until:
+                raise StorageError(
+                    "The NATS servers did not confirm the commit, so its outcome is unknown.",
+                    is_outcome_known=False,
+                )
+            was_unknown = True
             tries += 1
             time.sleep(min(0.02 * tries, WAIT_MAX_S))
 
-    def _whose(self, message: GroupMessage) -> Found:
-        """Whose message has the sequence that this one was to have."""
+    def _find_owner(self, message: GroupMessage) -> SequenceOwner:
+        """Return the owner of the message at the sequence that ``message`` was published to."""
         sequence = self.sequence + 1
         stored = self._stream.read(sequence, 1)
         if not stored or stored[0].sequence != sequence:
-            return Found.NONE
+            return SequenceOwner.NONE
         found = decode(stored[0].data)
         if found.token == message.token:
-            return Found.OURS
+            return SequenceOwner.OURS
         self.writer = found.writer
-        return Found.ANOTHERS
+        return SequenceOwner.OTHER_NODE
 
     # --- reading, from the file
 
     def load(
         self, keys: Sequence[AggregateKey], pairs: Sequence[tuple[AggregateKey, ClientId]]
     ) -> Stored:
-        """See ``LogStore.load``."""
+        """Return heads and highest sequences from the local file."""
         return self.file.load(keys, pairs)
 
     def read(
         self, read: Read, head: Head, budget: int
     ) -> Page | BelowFirstVersion | AggregateMissing:
-        """See ``LogStore.read``."""
+        """Return one page of an aggregate from the local file."""
         return self.file.read(read, head, budget)
 
     def feed(self, read: FeedRead, budget: int) -> FeedPage:
-        """See ``LogStore.feed``."""
+        """Return feed entries from the local file."""
         return self.file.feed(read, budget)
 
     def reclaim(self) -> int:
-        """Free space in this node's file; each node does so by itself."""
+        """Remove unreadable batches from the local file and return how many."""
         with self._lock:
             return self.file.reclaim()
 
     def close(self) -> None:
-        """Step down, and let go of the file; ``follow`` opens it again. Idempotent."""
+        """Step down and close the file. Idempotent. ``follow`` reopens it."""
         with self._lock:
             if self._is_writer and self.ended is None:
-                with suppress(StorageError):  # then the others wait for a lease
-                    self._publish((), is_last=True, patience_s=TRY_S)
+                with suppress(StorageError):  # the other nodes then wait for the lease to expire
+                    self._publish((), is_last=True, timeout_s=TRY_S)
             self._is_writer = False
             self._close_file()
 

@@ -1,4 +1,4 @@
-"""A log in PostgreSQL, written by many processes at once.
+"""PostgreSQL storage for the event log. Many processes can write concurrently.
 
 Start with commit.py.
 """
@@ -23,18 +23,20 @@ async def open_postgres(
     on_event: EventCallback = ignore_event,
     accept_data_loss: bool = False,
 ) -> PostgresEngine:
-    """Open the log in a database, or make its tables there. Any number of processes may have it open.
+    """Open the log in a database, creating its tables if needed, and return its engine.
+
+    Any number of processes can open the same log.
 
     Args:
-        dsn: from ``parse_dsn(url, own=OPTIONS)``.
-        limits: of this process.
-        clock: of this process.
-        accept_data_loss: also where the server may lose what it acknowledged.
+        dsn: The result of ``parse_dsn(url, own=OPTIONS)``.
+        limits: This process's limits and sharding settings.
+        clock: The source of server timestamps.
+        accept_data_loss: Allow server settings that can lose acknowledged writes.
 
     Raises:
-        ConfigurationError: the server is too old, takes no writes, or may lose acknowledged writes.
-        StorageForeignError: the tables are a newer version's, or placed by other shards.
-        StorageError: no connection, a right is missing, or the database failed.
+        ConfigurationError: The server is too old, is read-only, or can lose acknowledged writes.
+        IncompatibleStorageError: The schema is newer, or the sharding settings differ.
+        StorageError: The connection failed, a privilege is missing, or a query failed.
     """
     sessions = Sessions(dsn, limits=limits, on_event=on_event, accept_data_loss=accept_data_loss)
     engine = PostgresEngine(sessions, limits=limits, clock=clock, on_event=on_event)

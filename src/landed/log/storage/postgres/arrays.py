@@ -1,6 +1,6 @@
-"""Columns of many rows as PostgreSQL's binary arrays: one parameter a column, whatever the number.
+"""Encoding of columns as PostgreSQL binary arrays, one parameter per column.
 
-The driver would turn each value over by itself, which costs more than judging the change did.
+The driver adapts each value separately, which costs more than validating the change.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ _SIZE: Final = struct.Struct(">i")
 
 
 def ints(values: Sequence[int]) -> bytes:
-    """Encode numbers of -2^63 to 2^63 - 1 as ``bigint[]``.
+    """Encode signed 64-bit integers as ``bigint[]``.
 
     Raises:
-        struct.error: one is beyond.
+        struct.error: A value is out of range.
     """
     count = len(values)
     parts = [8] * (2 * count)
@@ -32,14 +32,14 @@ def ints(values: Sequence[int]) -> bytes:
 
 
 def blobs(values: Sequence[bytes | None]) -> bytes:
-    """Encode byte strings as ``bytea[]``; None is NULL."""
+    """Encode byte strings as ``bytea[]``, with None as NULL."""
     size = _SIZE.pack
     parts = [_NULL if value is None else size(len(value)) + value for value in values]
     return b"".join([_header(len(parts), _BYTEA), *parts])
 
 
 def uuids(values: Sequence[bytes | None]) -> bytes:
-    """Encode UUIDs, given as their 16 bytes, as ``uuid[]``; None is NULL."""
+    """Encode 16-byte UUIDs as ``uuid[]``, with None as NULL."""
     parts = [_NULL if value is None else _UUID_SIZE + value for value in values]
     return b"".join([_header(len(parts), _UUID), *parts])
 

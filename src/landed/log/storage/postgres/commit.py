@@ -1,10 +1,10 @@
-"""One group, one transaction: lock, load and judge in one round trip, write and commit in a second.
+"""Group commit on PostgreSQL, in one transaction and two round trips.
 
-Many processes write one log, so nothing is trusted from memory. The locks of all aggregates of a
-group come first, in one order in every process, so that they never wait in a circle; then a statement of
-its own loads what is stored, which therefore includes all that was committed before the locks were
-had. Only now the transaction gets its id, so transaction ids agree with the versions of every
-aggregate, and the feed's order with both.
+The first round trip locks and loads the group's aggregates. The second writes and commits. No state
+is cached, because other processes write to the same log. All processes acquire locks in the same
+order to prevent deadlocks. The load is a separate statement, so it sees everything committed before
+the locks were acquired. The transaction id is assigned only then, so transaction ids and feed
+positions follow each aggregate's version order.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ from landed.log.storage.group_commit.flush_gate import FlushGate
 from landed.log.storage.group_commit.waiting import WaitingChange
 from landed.log.storage.interface import LogIdentity, Stored
 from landed.log.storage.postgres.arrays import blobs, ints, uuids
-from landed.log.storage.postgres.feed_positions import TIMELINE, settle_place
+from landed.log.storage.postgres.feed_positions import TIMELINE, sync_identity
 from landed.log.storage.postgres.judge_group import (
-    AnswerWhen,
-    ChangeVerdict,
-    Judged,
+    ChangeResult,
     Pairs,
-    judge,
-    pairs_of,
+    ResponseTiming,
+    ValidatedGroup,
+    collect_pairs,
+    validate_group,
 )
 from landed.log.storage.postgres.pages import NEWEST
 from landed.log.storage.postgres.pipeline import (
@@ -42,19 +42,24 @@ from landed.log.storage.postgres.pipeline import (
 from landed.log.storage.postgres.rows import (
     HEAD_COLUMNS,
     HEAD_WIDTH,
-    entries_of,
-    head_of,
-    heads_of,
-    sequence_of,
-    sequences_of,
+    decode_head,
+    decode_sequence,
+    encode_entries,
+    encode_heads,
+    encode_sequences,
 )
-from landed.log.storage.postgres.schema import ORDINAL_BITS, TURNS_MAX
+from landed.log.storage.postgres.schema import ORDINAL_BITS, TRANSACTIONS_MAX
 from landed.log.storage.postgres.sessions import Sessions
 from landed.shared.clock import Clock, ServerTime, WallMs
 from landed.shared.errors import StorageDamagedError, StorageError
 from landed.shared.ids import AggregateKey, ClientId
 from landed.shared.instrumentation import EventCallback
-from landed.shared.postgres.failures import FailureKind, TransactionPhase, explain, storage_error
+from landed.shared.postgres.failures import (
+    FailureKind,
+    TransactionPhase,
+    classify_error,
+    storage_error,
+)
 from landed.shared.postgres.settings import SET_LOCALLY, transaction
 
 LOCKS_MAX: Final = 256
@@ -64,14 +69,14 @@ _LOG_LOCK: Final = -(2**63) + 0x4C4F47
 """Lock of the whole log, which sorts before the aggregates' locks. A write to more than ``LOCKS_MAX``
 aggregates takes only this lock, exclusively. Every other transaction takes it in shared mode."""
 _STUCK_MAX: Final = 1_000
-"""Stuck locks that are remembered. A log with more of them waits for each once more."""
+"""Maximum number of timed-out locks to remember. Beyond it, each is waited for again."""
 
 
 def _columns(first: int, kinds: Sequence[str]) -> str:
-    """Rows from parameters that are arrays, a column each.
+    """Return a select list that turns array parameters into columns.
 
-    In the target list they advance together and one by one; in FROM, the server would first copy
-    each of them into a store of its own, which costs a lone write more than its inserts.
+    In the select list, ``unnest`` calls advance together. In FROM, the server would materialize
+    each array first, which costs a single write more than its inserts.
     """
     return ", ".join(f"unnest(${at}::{kind}[])" for at, kind in enumerate(kinds, first))
 
@@ -99,9 +104,11 @@ SETTINGS: Final = Statement(
         }.items()
     )
 )
-"""For this transaction alone, so that it holds behind a pooler too. Each lock has its bound and all
-of them together twice that; a process that stands still loses its locks. The plans are index
-lookups, whatever the planner believes to know of a table that was empty a minute ago."""
+"""Transaction-local settings, which also work behind a connection pooler.
+
+Each lock wait has a timeout, and all waits together have twice that. A stalled process loses its
+locks. Plans use indexes even if the table statistics are outdated.
+"""
 LOCK: Final = Statement(
     "SELECT count(CASE WHEN k = ANY($2::bigint[]) THEN pg_advisory_xact_lock_shared(k) "
     "ELSE pg_advisory_xact_lock(k) END) FROM unnest($1::bigint[]) AS k"
@@ -122,9 +129,11 @@ LOAD: Final = Statement(
     "LEFT JOIN landed.landed_log_sequences AS m ON m.number = h.number AND m.client = p.client "
     "ORDER BY p.nth"
 )
-"""The transaction gets its id here, after the locks. And their bound ends here: a large group may
-take longer to be written. ``only_row`` is there for the planner: it reads the one row by its
-index."""
+"""Loads the state and assigns the transaction id, after the locks are held.
+
+It also clears the statement timeout, because a large group may take longer to write. ``only_row``
+lets the planner use the index.
+"""
 WRITE: Final = Statement(
     "WITH entries AS (INSERT INTO landed.landed_log_entries "
     f"SELECT {_columns(1, _ENTRY_KINDS)}), "
@@ -142,33 +151,36 @@ COMMIT: Final = Statement("COMMIT")
 ROLLBACK: Final = Statement("ROLLBACK")
 
 _ATTEMPTS: Final = 4
-"""For one group: a dead connection, a position that moved, a lock that was not had, a pooler that lost
-a statement, in some order."""
+"""Attempts per group.
+
+They allow for a dead connection, a failover, a lock timeout and a prepared statement lost by a
+pooler.
+"""
 
 
-class GroupEnd(NamedTuple):
-    """How a group ended."""
+class CommitResult(NamedTuple):
+    """The result of committing a group."""
 
     error: StorageError | None
-    """Why its admitted changes did not land, or may not have."""
+    """The error if the commit failed or its outcome is unknown."""
     position: int
-    """The newest of the group, if it landed."""
+    """The group's last position if it was committed."""
 
 
 class EpochChangedError(StorageError):
     """The log was restored after the pending writes were submitted. None of them was applied."""
 
 
-class _ElsewhereError(Exception):
+class _ServerChangedError(Exception):
     """A standby was promoted, or the restore epoch was raised, while this connection was open."""
 
 
 class _LockTimeoutError(Exception):
-    """Another session kept a lock for too long."""
+    """Another session held a lock for too long."""
 
 
 class Committer:
-    """The committing side: one connection, used by one thread."""
+    """The write path of the PostgreSQL engine. One thread uses it, with one connection."""
 
     def __init__(
         self,
@@ -190,55 +202,56 @@ class Committer:
         self._numbers: dict[bytes, int] = {}
         self._sequences: dict[tuple[AggregateKey, ClientId], int] = {}
         self._stuck: set[int] = set()
-        """Locks that were not had in time: they are tried, not waited for, until one is had."""
+        """Locks that timed out. They are tried without waiting until they are acquired again."""
         self._silence_s = 2 * limits.lock_wait_s + limits.commit_wait_s
-        """A server that has been silent longer than its own bounds allow is given up; never one
-        that was told to commit."""
+        """Client-side timeout for an unresponsive server. It never applies to a COMMIT."""
         self._warnings: list[str] = []
         self.identity: LogIdentity | None = None
-        """Of the log that the newest connection leads to."""
-        self._judged_in: LogIdentity | None = None
-        """The identity when the previous group was judged."""
+        """The identity of the log, as read by the latest connection."""
+        self._validated_in: LogIdentity | None = None
+        """The identity when the previous group was validated."""
 
-    def judge(self, arrivals: Sequence[WaitingChange]) -> Judged:
-        """Begin the transaction of a group and judge it: first round trip.
+    def validate_group(self, arrivals: Sequence[WaitingChange]) -> ValidatedGroup:
+        """Begin a transaction, then lock, load and validate a group (first round trip).
 
-        Changes on an aggregate whose lock is not to be had in time are busy; the others go on. The
-        transaction stays open if anything was admitted, for ``commit``.
+        Changes whose locks time out get ``Busy``, and the others proceed. If any change is
+        accepted, the transaction stays open for ``commit``.
 
         Raises:
-            StorageError: it failed, and nothing was sent that could be committed.
+            StorageError: The database failed. Nothing was written.
         """
         tries_all = False
         for attempt in range(_ATTEMPTS):
             try:
-                return self._judge(arrivals, tries_all=tries_all)
+                return self._validate(arrivals, tries_all=tries_all)
             except _LockTimeoutError:
                 self._roll_back()
                 tries_all = True
-            except _ElsewhereError:
+            except _ServerChangedError:
                 self._roll_back()
-                self._settle_place()
+                self._sync_identity()
             except LOST_STATEMENT:
                 self._roll_back()
                 self._sessions.stop_preparing()
                 self.close()
             except psycopg.Error as error:
-                kind = explain(error, TransactionPhase.WORKING).kind
+                kind = classify_error(error, TransactionPhase.WORKING).kind
                 self._roll_back()
                 if kind is not FailureKind.NOT_SENT or attempt + 1 == _ATTEMPTS:
                     raise storage_error(
                         error, TransactionPhase.WORKING, doing="beginning a commit"
                     ) from error
-                # It may be alive and lead to what is a standby now.
+                # The connection may be alive, but to a server that is now a standby.
                 self.close()
             except BaseException:
                 self._roll_back()
                 raise
-        raise StorageError("beginning a commit: the database moved under every attempt")
+        raise StorageError(
+            "Could not begin a commit, because the database server changed during every attempt."
+        )
 
-    def commit(self, judged: Judged) -> GroupEnd:
-        """Write what was admitted and commit it: second round trip. Never raises.
+    def commit(self, validated: ValidatedGroup) -> CommitResult:
+        """Write and commit the accepted changes (second round trip). Never raises.
 
         Transaction: every entry, head, highest sequence and dead range of the group, or none.
         """
@@ -246,10 +259,10 @@ class Committer:
             self._gate.raise_if_failing()
         except StorageError as error:
             self._roll_back()
-            return GroupEnd(StorageError(str(error), is_outcome_known=False), 0)
+            return CommitResult(StorageError(str(error), is_outcome_known=False), 0)
         phase = TransactionPhase.WORKING
         try:
-            parameters, dead = self._drafted(judged)
+            parameters, dead = self._encode_group(validated)
             phase = TransactionPhase.COMMITTING
             self._write(parameters, dead)
         except psycopg.Error as error:
@@ -257,26 +270,26 @@ class Committer:
             if isinstance(error, LOST_STATEMENT):
                 self._sessions.stop_preparing()
                 self.close()
-            return GroupEnd(storage_error(error, phase, doing="the commit failed"), 0)
-        except Exception as error:  # noqa: BLE001  # whatever it is, it must not be told as a no
+            return CommitResult(storage_error(error, phase, doing="the commit failed"), 0)
+        except Exception as error:  # noqa: BLE001  # must not be reported as a rejection
             self.close()
             is_known = phase is TransactionPhase.WORKING
             text = f"the commit failed: {error!r}"
-            return GroupEnd(StorageError(text, is_outcome_known=is_known), 0)
+            return CommitResult(StorageError(text, is_outcome_known=is_known), 0)
         if self._warnings:
-            # The wait for a standby was cancelled: it is committed here and nowhere else.
-            text = f"the commit came with a warning: {self._warnings[0]}"
-            return GroupEnd(StorageError(text, is_outcome_known=False), 0)
-        return GroupEnd(None, judged.group.staged[-1].position)
+            # The wait for a standby was cancelled, so the commit exists only on the primary.
+            text = f"the commit returned a warning: {self._warnings[0]}"
+            return CommitResult(StorageError(text, is_outcome_known=False), 0)
+        return CommitResult(None, validated.group.staged[-1].position)
 
     def open(self) -> int:
-        """Connect, and take up where the log ends; returns its newest position, 0 if empty.
+        """Connect and return the log's last position, or 0 if it is empty.
 
         Raises:
-            ConfigurationError, StorageError: see ``Sessions.open_writer``.
+            ConfigurationError, StorageError: See ``Sessions.open_writer``.
         """
         connection = self.connect()
-        self._judged_in = self.identity
+        self._validated_in = self.identity
         try:
             with transaction(connection):
                 row = connection.execute(NEWEST).fetchone()
@@ -284,69 +297,69 @@ class Committer:
             self.close()
             raise storage_error(error, TransactionPhase.WORKING, doing="opening the log") from error
         position, last_ms = (0, 0) if row is None else row
-        # No stamp is below the newest one stored.
+        # New timestamps must not precede the latest stored one.
         self._time = ServerTime(self._clock, not_below=WallMs(last_ms))
         return int(position)
 
-    def hang_up(self) -> None:
-        """Hang up under the thread that waits; from any thread. See ``StatementPipeline.hang_up``."""
+    def interrupt(self) -> None:
+        """Interrupt the waiting thread by shutting down the socket. Thread-safe."""
         if self._exchange is not None:
-            self._exchange.hang_up()
+            self._exchange.interrupt()
 
     def close(self) -> None:
-        """Let go of the connection. Idempotent."""
+        """Close the connection. Idempotent."""
         connection, self._connection, self._exchange = self._connection, None, None
         if connection is not None:
             connection.close()
 
     def connect(self) -> psycopg.Connection[Any]:
-        """Open the connection, if there is none.
+        """Return the connection, opening it if needed.
 
         Raises:
-            ConfigurationError, StorageError: see ``Sessions.open_writer``.
+            ConfigurationError, StorageError: See ``Sessions.open_writer``.
         """
         if self._connection is None or self._connection.closed:
             connection, self.identity, self._commits = self._sessions.open_writer()
-            connection.add_notice_handler(self._noticed)
+            connection.add_notice_handler(self._on_notice)
             self._connection = connection
             self._exchange = StatementPipeline(connection, prepares=self._sessions.prepares)
         return self._connection
 
     # --- the first round trip
 
-    def _judge(self, arrivals: Sequence[WaitingChange], *, tries_all: bool) -> Judged:
+    def _validate(self, arrivals: Sequence[WaitingChange], *, tries_all: bool) -> ValidatedGroup:
         keys = list({key: None for arrival in arrivals for key in keys_of(arrival.change)})
-        pairs = pairs_of([arrival.change for arrival in arrivals])
+        pairs = collect_pairs([arrival.change for arrival in arrivals])
         is_exclusive = len(keys) > LOCKS_MAX
         locks = {key: _LOG_LOCK if is_exclusive else self._lock_of(key) for key in keys}
         every = [_LOG_LOCK, *sorted(set(locks.values()) - {_LOG_LOCK})]
         tried = every if tries_all else [lock for lock in every if lock in self._stuck]
         waited = [] if tries_all else [lock for lock in every if lock not in self._stuck]
         found, had = self._begin(keys, pairs, waited, tried, is_exclusive=is_exclusive)
-        if self._judged_in != self.identity:
-            self._judged_in = self.identity
+        if self._validated_in != self.identity:
+            self._validated_in = self.identity
             raise EpochChangedError("The log was restored. Send the write again.")
-        missed = {lock for lock, is_had in zip(tried, had, strict=True) if not is_had}
+        missed = {lock for lock, is_acquired in zip(tried, had, strict=True) if not is_acquired}
         self._stuck = (self._stuck - set(tried)) | missed
         if len(self._stuck) > _STUCK_MAX:
             self._stuck.clear()
         if _LOG_LOCK in missed:
             missed = set(every)
-        position, stored = self._taken(found, pairs)
+        position, stored = self._decode_loaded(found, pairs)
         left = [
             arrival
             for arrival in arrivals
             if not missed or not any(locks[key] in missed for key in keys_of(arrival.change))
         ]
-        judged = judge(
+        validated = validate_group(
             left, keys, pairs, stored, time=self._time, limits=self._limits, position=position
         )
         if len(left) != len(arrivals):
             self._on_event("engine.locks_missed", {"changes": len(arrivals) - len(left)})
-            judged = judged._replace(verdicts=_with_busy(arrivals, judged.verdicts))
-        if not judged.group.staged:
+            validated = validated._replace(results=_with_busy(arrivals, validated.results))
+        if not validated.group.staged:
             self._roll_back()
-        return judged
+        return validated
 
     def _begin(
         self,
@@ -357,7 +370,7 @@ class Committer:
         *,
         is_exclusive: bool,
     ) -> tuple[list[Any], list[bool]]:
-        """Begin, lock and load: as many statements, one round trip."""
+        """Begin, lock and load in one round trip. Return the rows and the try-lock results."""
         self.connect()
         assert self.identity is not None
         limits = self._limits
@@ -368,11 +381,11 @@ class Committer:
             self._commits.encode(),
         )
         named = {key for key, _ in pairs}
-        asked: list[tuple[bytes, bytes | None]] = [
+        request: list[tuple[bytes, bytes | None]] = [
             *[(key.packed, client.bytes) for key, client in pairs],
             *[(key.packed, None) for key in keys if key not in named],
         ]
-        load = (blobs([key for key, _ in asked]), uuids([client for _, client in asked]))
+        load = (blobs([key for key, _ in request]), uuids([client for _, client in request]))
         calls = [BoundStatement(BEGIN), BoundStatement(SETTINGS, settings)]
         shared = ints([0 if is_exclusive else _LOG_LOCK])
         if waited:
@@ -386,26 +399,28 @@ class Committer:
             raise _LockTimeoutError from None
         return rows[-1], [row[0] for row in rows[-2]] if tried else []
 
-    def _taken(self, rows: Sequence[Any], pairs: Pairs) -> tuple[int, Stored]:
-        """Take apart what was loaded: where the group's positions begin, heads and highest sequences."""
+    def _decode_loaded(self, rows: Sequence[Any], pairs: Pairs) -> tuple[int, Stored]:
+        """Decode the loaded rows. Return the group's base position and the stored state."""
         xid, shift, is_here = rows[0][:3]
         if not is_here:
-            raise _ElsewhereError
-        turn = xid + shift
-        if turn > TURNS_MAX:
-            raise StorageError("this log has used up the positions of its feed")
+            raise _ServerChangedError
+        transaction_number = xid + shift
+        if transaction_number > TRANSACTIONS_MAX:
+            raise StorageError("This log has exhausted its feed positions.")
         heads: dict[AggregateKey, Head] = {}
         sequences: dict[tuple[AggregateKey, ClientId], int] = {}
         numbers: dict[bytes, int] = {}
         for at, row in enumerate(rows):
             if row[3] is None:
                 continue
-            found = head_of(row[3 : 3 + HEAD_WIDTH])
+            found = decode_head(row[3 : 3 + HEAD_WIDTH])
             if at < len(pairs):
                 key, client = pairs[at]
                 highest_seq, row_check = row[3 + HEAD_WIDTH :]
                 if highest_seq is not None:
-                    sequences[pairs[at]] = sequence_of(found.number, client, highest_seq, row_check)
+                    sequences[pairs[at]] = decode_sequence(
+                        found.number, client, highest_seq, row_check
+                    )
             else:
                 key = found.key
             if found.key != key:
@@ -414,18 +429,18 @@ class Committer:
             numbers[key.packed] = found.number
         self._numbers = numbers
         self._sequences = sequences
-        return turn << ORDINAL_BITS, Stored(heads, sequences)
+        return transaction_number << ORDINAL_BITS, Stored(heads, sequences)
 
     def _lock_of(self, key: AggregateKey) -> int:
-        """The lock of an aggregate: the same in every process, another in every log."""
-        assert self.identity is not None, "connect first"
+        """Return an aggregate's advisory lock key, derived from its key and the log id."""
+        assert self.identity is not None, "call connect() first"
         digest = blake2b(key.packed, digest_size=8, key=self.identity.log_id.bytes).digest()
         return int.from_bytes(digest, signed=True)
 
     # --- the second round trip
 
-    def _drafted(self, judged: Judged) -> tuple[list[bytes], list[bytes]]:
-        group, numbers = judged.group, self._numbers
+    def _encode_group(self, validated: ValidatedGroup) -> tuple[list[bytes], list[bytes]]:
+        group, numbers = validated.group, self._numbers
         raised: dict[tuple[int, bytes], int] = {}
         dead: list[tuple[int, int, int, int]] = []
         for staged in group.staged:
@@ -436,17 +451,17 @@ class Committer:
                 highest_seq = raised.get(pair) or self._sequences.get(
                     (staged.key, staged.client_id), 0
                 )
-                # A store never lowers a highest sequence: a batch may hold lower numbers than an
-                # earlier (I5).
+                # A batch may have lower sequences than an earlier one, but the highest sequence
+                # never decreases (rule I5).
                 if staged.highest_seq > highest_seq:
                     raised[pair] = staged.highest_seq
             if staged.kind is not FeedKind.WRITTEN:
                 below = head.first_version if staged.kind is FeedKind.TRIMMED else head.version + 1
                 dead.append((staged.position, number, head.generation, below))
         parameters = [
-            *entries_of(group.staged, numbers),
-            *heads_of(group.heads, numbers),
-            *sequences_of(raised),
+            *encode_entries(group.staged, numbers),
+            *encode_heads(group.heads, numbers),
+            *encode_sequences(raised),
         ]
         return parameters, [ints(column) for column in zip(*dead, strict=True)]
 
@@ -462,15 +477,15 @@ class Committer:
     def _run(
         self, calls: Sequence[BoundStatement], *, within_s: float | None = None
     ) -> list[list[tuple[Any, ...]]]:
-        assert self._exchange is not None, "connect first"
+        assert self._exchange is not None, "call connect() first"
         return self._exchange.run(calls, within_s=within_s)
 
-    def _noticed(self, diagnostic: psycopg.errors.Diagnostic) -> None:
+    def _on_notice(self, diagnostic: psycopg.errors.Diagnostic) -> None:
         if diagnostic.severity_nonlocalized == "WARNING":
             self._warnings.append(diagnostic.message_primary or "no text")
 
     def _roll_back(self) -> None:
-        """End the transaction, or the connection if that is not possible."""
+        """Roll back the transaction, or close the connection if that fails."""
         connection = self._connection
         if connection is None:
             return
@@ -480,10 +495,10 @@ class Committer:
                 return
         self.close()
 
-    def _settle_place(self) -> None:
+    def _sync_identity(self) -> None:
         connection = self.connect()
         try:
-            self.identity = settle_place(connection, self._limits)
+            self.identity = sync_identity(connection, self._limits)
         except StorageError:
             self.close()
             raise
@@ -491,21 +506,21 @@ class Committer:
 
 
 def _ms(seconds: float) -> bytes:
-    """A setting of the server; at least one, since 0 is no bound at all."""
+    """Format a timeout setting. The minimum is 1 ms, because 0 disables the timeout."""
     return b"%dms" % max(seconds * 1000, 1)
 
 
 def _with_busy(
-    arrivals: Sequence[WaitingChange], verdicts: Sequence[ChangeVerdict]
-) -> list[ChangeVerdict]:
-    """Add an answer of busy for every change that was left out, in the order of arrival."""
-    judged = iter(verdicts)
-    following = next(judged, None)
+    arrivals: Sequence[WaitingChange], results: Sequence[ChangeResult]
+) -> list[ChangeResult]:
+    """Return the results in order of arrival, with ``Busy`` for each skipped change."""
+    validated = iter(results)
+    following = next(validated, None)
     every = []
     for arrival in arrivals:
         if following is not None and following.arrival is arrival:
             every.append(following)
-            following = next(judged, None)
+            following = next(validated, None)
         else:
-            every.append(ChangeVerdict(arrival, Busy(), AnswerWhen.REFUSED))
+            every.append(ChangeResult(arrival, Busy(), ResponseTiming.IMMEDIATE))
     return every

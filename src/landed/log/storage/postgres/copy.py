@@ -1,7 +1,7 @@
-"""The log in PostgreSQL, as one side of a copy. See ``log/storage/copy.py``.
+"""A PostgreSQL log as the source or target of ``copy_log``.
 
-A copy is made in the log's own tables. Until it is whole their one row says so, and every engine
-refuses to open them (``feed_positions.py``).
+The copy is written to the log's regular tables. Until it is complete, ``landed_log`` marks it as
+unfinished and engines do not open it.
 """
 
 from __future__ import annotations
@@ -14,24 +14,31 @@ import psycopg
 
 from landed.log.limits import Limits
 from landed.log.rules import FeedKind
-from landed.log.storage.copy import RECORDS, CopiedEntry, CopiedSequence, Frozen, HeadOf, same_log
+from landed.log.storage.copy import (
+    RECORDS,
+    CopiedEntry,
+    CopiedHead,
+    CopiedSequence,
+    ShardingSettings,
+    check_same_log,
+)
 from landed.log.storage.interface import LogIdentity
 from landed.log.storage.postgres.arrays import blobs, ints, uuids
-from landed.log.storage.postgres.feed_positions import UNFINISHED, settle_place
+from landed.log.storage.postgres.feed_positions import UNFINISHED, sync_identity
 from landed.log.storage.postgres.pipeline import BoundStatement, Statement, StatementPipeline
 from landed.log.storage.postgres.rows import (
     ENTRY_COLUMNS,
     HEAD_COLUMNS,
     HEAD_WIDTH,
+    decode_head,
+    decode_sequence,
+    encode_heads,
+    encode_sequences,
     entry_check,
-    head_of,
-    heads_of,
-    sequence_of,
-    sequences_of,
 )
 from landed.log.storage.postgres.schema import HALF, PART, STEPS
 from landed.shared.errors import ConfigurationError, StorageDamagedError
-from landed.shared.postgres.checks import check, look, open_connection
+from landed.shared.postgres.checks import check_server, open_connection, query_settings
 from landed.shared.postgres.dsn import Dsn
 from landed.shared.postgres.failures import TransactionPhase, storage_error
 from landed.shared.postgres.migrate import migrate
@@ -41,22 +48,22 @@ _T = TypeVar("_T")
 
 _SETTINGS: Final = {
     **SESSION,
-    # The server's own bounds are for short transactions; a lock is waited for so long.
+    # The server's timeouts are meant for short transactions.
     "statement_timeout": "0",
     "idle_in_transaction_session_timeout": "0",
-    # Writers wait for this session. If its machine vanishes they do so for 25 s, not for two hours.
+    # Writers wait for this session. If its host disappears, they wait 25 s instead of two hours.
     "tcp_keepalives_idle": "10",
     "tcp_keepalives_interval": "5",
     "tcp_keepalives_count": "3",
     "lock_timeout": "10s",
     "synchronous_commit": "on",
-    # Each page is a walk along an index, whatever the planner knows of tables just filled.
+    # Use indexes even if the statistics of newly filled tables are outdated.
     "enable_seqscan": "off",
     "enable_hashjoin": "off",
     "enable_mergejoin": "off",
 }
 _COPY_KEY: Final = 0x6C64_6C6F_6763_6F70
-"""Of the lock that a copy into a database holds."""
+"""The advisory lock held while copying into a database."""
 
 
 def _arrays(first: int, kinds: Sequence[str]) -> str:
@@ -67,8 +74,10 @@ _BEGIN: Final = Statement("BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE")
 _COMMIT: Final = Statement("COMMIT")
 _HOLD: Final = Statement("BEGIN ISOLATION LEVEL REPEATABLE READ READ WRITE")
 _LOCK: Final = Statement("LOCK TABLE landed.landed_log_entries IN SHARE MODE")
-"""Before the snapshot is taken: every writer has finished then, or waits. So everything that is
-seen is all there is, and no entry comes later with a lower position."""
+"""Taken before the snapshot, so that every writer has finished or is blocked.
+
+No entry can then appear later at a lower position.
+"""
 _ENTRIES: Final = Statement(
     "SELECT "
     + ", ".join(f"e.{name}" for name in ENTRY_COLUMNS[:13])
@@ -118,47 +127,50 @@ _COUNT: Final = (
 
 
 class SourceTables:
-    """A log's tables, read in order on one connection."""
+    """A ``ReadableLog`` on one PostgreSQL connection."""
 
     def __init__(self, dsn: Dsn) -> None:
         self.name = dsn.label
-        """For messages."""
+        """The database's name for use in messages."""
         self._connection = open_connection(dsn.with_settings(_SETTINGS))
         self._exchange = StatementPipeline(self._connection, prepares=False)
 
     def entries(self, after: int) -> Iterator[CopiedEntry]:
-        while rows := self._ask(_ENTRIES, _int(after)):
+        """Yield all trims, deletes and readable batches after a position."""
+        while rows := self._query(_ENTRIES, _int(after)):
             for row in rows:
                 yield _entry_of(row)
             after = rows[-1][0]
 
-    def heads(self) -> Iterator[HeadOf]:
+    def heads(self) -> Iterator[CopiedHead]:
+        """Yield all heads, ordered by aggregate number."""
         after = 0
-        while rows := self._ask(_HEADS, _int(after)):
+        while rows := self._query(_HEADS, _int(after)):
             for row in rows:
-                found = head_of(row[:HEAD_WIDTH])
-                yield HeadOf(found.number, found.key.packed, found.head, row[HEAD_WIDTH] or 0)
+                found = decode_head(row[:HEAD_WIDTH])
+                yield CopiedHead(found.number, found.key.packed, found.head, row[HEAD_WIDTH] or 0)
             after = rows[-1][1]
 
     def sequences(self) -> Iterator[CopiedSequence]:
+        """Yield all highest sequences, ordered by aggregate number and client."""
         after = (_int(0), bytes(16))
-        while rows := self._ask(_SEQUENCES, *after):
+        while rows := self._query(_SEQUENCES, *after):
             for row in rows:
-                if highest_seq := sequence_of(*row):
+                if highest_seq := decode_sequence(*row):
                     yield CopiedSequence(row[0], row[1].bytes, highest_seq)
             after = (_int(rows[-1][0]), rows[-1][1].bytes)
 
     def close(self) -> None:
-        """Let go of the connection, and of what it had locked. Idempotent."""
+        """Close the connection, which releases its locks. Idempotent."""
         self._connection.close()
 
-    def _ask(self, statement: Statement, *values: bytes) -> list[tuple[Any, ...]]:
-        return self._trying(
+    def _query(self, statement: Statement, *values: bytes) -> list[tuple[Any, ...]]:
+        return self._call(
             "reading", lambda: self._exchange.run([BoundStatement(statement, values)])[0]
         )
 
-    def _found(self) -> tuple[LogIdentity, Frozen, bool] | None:
-        """Which log the tables hold, and whether it is whole; None if there is none."""
+    def _found(self) -> tuple[LogIdentity, ShardingSettings, bool] | None:
+        """Return the log's identity, its settings and whether it is complete, or None."""
         row = self._connection.execute(
             "SELECT to_regclass('landed.landed_log') IS NOT NULL"
         ).fetchone()
@@ -169,98 +181,103 @@ class SourceTables:
             return None
         log_id, epoch, num_shards, routing_rule, cluster = row
         identity = LogIdentity(UUID(str(log_id)), epoch)
-        return identity, Frozen(num_shards, routing_rule), cluster != UNFINISHED
+        return identity, ShardingSettings(num_shards, routing_rule), cluster != UNFINISHED
 
-    def _trying(
-        self, doing: str, work: Callable[[], _T], phase: TransactionPhase = TransactionPhase.WORKING
+    def _call(
+        self,
+        action: str,
+        work: Callable[[], _T],
+        phase: TransactionPhase = TransactionPhase.WORKING,
     ) -> _T:
         try:
             return work()
         except psycopg.Error as error:
-            raise storage_error(error, phase, doing=f"{doing} {self.name}") from error
+            raise storage_error(error, phase, doing=f"{action} {self.name}") from error
 
 
 class TablesSource(SourceTables):
-    """A log in a database. Writers wait, and are told busy, until ``close``."""
+    """A ``CopySource`` for a PostgreSQL log. Writers block or get ``Busy`` until ``close``."""
 
     def __init__(self, dsn: Dsn) -> None:
-        """Hold every writer off and look at the log at that moment.
+        """Lock out writers and take a snapshot of the log.
 
         Raises:
-            ConfigurationError: there is no log, or an unfinished copy of one.
-            StorageError: no connection, a right is missing, or the writers cannot be held off.
+            ConfigurationError: The database has no log, or only an incomplete copy.
+            StorageError: The connection failed, a privilege is missing, or the lock timed out.
         """
         super().__init__(dsn)
         try:
-            self.identity, self.frozen = self._trying("reading", self._hold)
+            self.identity, self.frozen = self._call("reading", self._hold)
         except BaseException:
             self.close()
             raise
 
-    def _hold(self) -> tuple[LogIdentity, Frozen]:
+    def _hold(self) -> tuple[LogIdentity, ShardingSettings]:
         if self._found() is not None:
             self._exchange.run([BoundStatement(_HOLD), BoundStatement(_LOCK)])
         found = self._found()
         if found is None or not found[2]:
-            what = "no log" if found is None else "only the unfinished copy of a log"
+            what = "no log" if found is None else "only an incomplete copy of a log"
             raise ConfigurationError(f"there is {what} in {self.name}")
         return found[:2]
 
     def count(self) -> int:
-        """Records in all."""
-        row = self._trying("reading", lambda: self._connection.execute(_COUNT).fetchone())
+        """Return the total number of records."""
+        row = self._call("reading", lambda: self._connection.execute(_COUNT).fetchone())
         return 0 if row is None else int(row[0])
 
 
 class TablesTarget(SourceTables):
-    """Tables that are being filled. Another copy into the same database waits, and then fails."""
+    """A ``CopyTarget`` for PostgreSQL. A concurrent copy to the same database times out."""
 
     def __init__(self, dsn: Dsn) -> None:
-        """Look whether a log can be made there; nothing is made before ``begin``.
+        """Lock the database for copying and check that it has no log. ``begin`` creates the tables.
 
         Raises:
-            ConfigurationError: there is a log already, or the server is no good for one.
-            StorageError: no connection, or another copy is being made there.
+            ConfigurationError: The database already has a log, or the server is unsuitable.
+            StorageError: The connection failed, or another copy is in progress.
         """
         super().__init__(dsn)
         try:
-            check(look(self._connection))
-            self._trying("waiting for another copy into", self._look)
+            check_server(query_settings(self._connection))
+            self._call("waiting for another copy into", self._lock_target)
         except BaseException:
             self.close()
             raise
 
-    def _look(self) -> None:
+    def _lock_target(self) -> None:
         self._connection.execute("SELECT pg_advisory_lock(%s)", (_COPY_KEY,))
         found = self._found()
         if found is not None and found[2]:
             raise ConfigurationError(
-                f"there is a log in {self.name} already ({found[0].log_id}, restore epoch "
-                f"{found[0].restore_epoch}), and nothing is copied over a log: name another "
-                "database"
+                f"{self.name} already contains a log ({found[0].log_id}, restore epoch "
+                f"{found[0].restore_epoch}), and a copy never overwrites a log. Specify "
+                "another database."
             )
 
-    def begin(self, identity: LogIdentity, frozen: Frozen) -> int:
+    def begin(self, identity: LogIdentity, frozen: ShardingSettings) -> int:
+        """Create the tables if needed, and return the last position already copied."""
         migrate(self._connection, PART, STEPS)
         self._frozen = frozen
-        return self._trying("preparing", lambda: self._prepare(identity, frozen))
+        return self._call("preparing", lambda: self._prepare(identity, frozen))
 
-    def _prepare(self, identity: LogIdentity, frozen: Frozen) -> int:
+    def _prepare(self, identity: LogIdentity, frozen: ShardingSettings) -> int:
         found = self._found()
         if found is None:
             self._connection.execute(
                 "INSERT INTO landed.landed_log (log_id, restore_epoch, num_shards, routing_rule, cluster,"
-                " made_as, timeline, shift) VALUES (%s, %s, %s, %s, %s, 0, '', 0)",
+                " table_oid, timeline, shift) VALUES (%s, %s, %s, %s, %s, 0, '', 0)",
                 (*identity, *frozen, UNFINISHED),
             )
             return 0
-        same_log(found[0], identity, self.name)
+        check_same_log(found[0], identity, self.name)
         row = self._connection.execute(
             "SELECT max(position) FROM landed.landed_log_entries"
         ).fetchone()
         return 0 if row is None or row[0] is None else int(row[0])
 
     def add_entries(self, entries: list[CopiedEntry]) -> None:
+        """Store entries in one transaction."""
         rows = []
         for entry in entries:
             low, high = entry.min_seq - HALF, entry.max_seq - HALF
@@ -278,44 +295,48 @@ class TablesTarget(SourceTables):
             ],
         )
 
-    def forget_heads(self) -> None:
+    def clear_heads(self) -> None:
+        """Delete the heads and highest sequences left by an earlier attempt."""
+
         def forget() -> None:
             with self._connection.transaction():
                 self._connection.execute("DELETE FROM landed.landed_log_heads")
                 self._connection.execute("DELETE FROM landed.landed_log_sequences")
 
-        self._trying("writing to", forget)
+        self._call("writing to", forget)
 
-    def add_heads(self, heads: list[HeadOf]) -> None:
+    def add_heads(self, heads: list[CopiedHead]) -> None:
+        """Store heads in one transaction."""
         numbers = {one.key: one.number for one in heads}
-        self._add(_ADD_HEADS, heads_of({one.key: one.head for one in heads}, numbers))
+        self._add(_ADD_HEADS, encode_heads({one.key: one.head for one in heads}, numbers))
 
     def add_sequences(self, sequences: list[CopiedSequence]) -> None:
+        """Store highest sequences in one transaction."""
         self._add(
             _ADD_SEQUENCES,
-            sequences_of({(one.number, one.client): one.highest_seq for one in sequences}),
+            encode_sequences({(one.number, one.client): one.highest_seq for one in sequences}),
         )
 
-    def tidy(self) -> None:
-        self._trying("writing to", lambda: self._connection.execute(_DEAD))
+    def remove_unreadable(self) -> None:
+        """Delete batches that are no longer readable."""
+        self._call("writing to", lambda: self._connection.execute(_DEAD))
 
     def publish(self) -> LogIdentity:
-        """See ``Target.publish``.
+        """Mark the copy as complete and return its identity.
 
-        What comes from elsewhere is noticed when it is opened, and that raises the epoch and lifts
-        the positions to come above all that are there (``feed_positions.py``). So nothing is left
-        to do here but to say that it is whole; the rest happens now, or at the first opening.
+        ``sync_identity`` then treats it as a restored log: it increments the epoch and moves new
+        positions above the existing ones. After a crash at this point, the next open does so.
         """
-        self._trying(
+        self._call(
             "finishing the copy in",
             lambda: self._connection.execute("UPDATE landed.landed_log SET cluster = ''"),
         )
         limits = Limits(num_shards=self._frozen.num_shards, routing_rule=self._frozen.routing_rule)
-        return settle_place(self._connection, limits)
+        return sync_identity(self._connection, limits)
 
     def _add(self, statement: Statement, values: Sequence[bytes]) -> None:
         calls = [BoundStatement(_BEGIN), BoundStatement(statement, values), BoundStatement(_COMMIT)]
-        self._trying("writing to", lambda: self._exchange.run(calls))
+        self._call("writing to", lambda: self._exchange.run(calls))
 
 
 def _int(number: int) -> bytes:
@@ -323,18 +344,18 @@ def _int(number: int) -> bytes:
 
 
 def _entry_of(row: Sequence[Any]) -> CopiedEntry:
-    """Check a row of ``_ENTRIES`` and take it apart.
+    """Verify and decode a row of ``_ENTRIES``.
 
     Raises:
-        StorageDamagedError: it is not what was written.
+        StorageDamagedError: The row is corrupt.
     """
     client, user, body, previous = row[13:]
     if entry_check(row[:12], client, user, body) != row[12] or (row[2] == FeedKind.WRITTEN) == (
         body is None
     ):
         raise StorageDamagedError(
-            f"the entry at position {row[0]} is not what was written; it is not copied. "
-            "Restore the log from a backup"
+            f"The entry at position {row[0]} is corrupt and cannot be copied. Restore the "
+            "log from a backup."
         )
     low, high = row[9] + HALF, row[10] + HALF
     return CopiedEntry._make((*row[:9], low, high, client, user, body, previous or 0))

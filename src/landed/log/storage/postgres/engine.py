@@ -1,8 +1,7 @@
-"""The log in PostgreSQL: an engine that many processes run on one database at once.
+"""The event loop side of the PostgreSQL engine.
 
-This is the side of the event loop: changes queue in the order of arrival, one group at a time is on
-its way on the committing thread, and answers come back in order. What the rules need to know is
-read under locks, inside the group's transaction (commit.py); nothing is trusted from memory.
+Changes queue in order of arrival. The commit thread processes one group at a time, and responses
+are sent in order. Validation uses state that is read under locks in the group's transaction.
 """
 
 from __future__ import annotations
@@ -36,9 +35,9 @@ from landed.log.storage.group_commit.group import size_of_change, too_large
 from landed.log.storage.group_commit.reclaim import Reclaimer
 from landed.log.storage.group_commit.uncommitted import CacheMiss, UncommittedState
 from landed.log.storage.group_commit.waiting import WaitingChange, WaitingChanges
-from landed.log.storage.interface import LogIdentity, OnAnswer
-from landed.log.storage.postgres.commit import LOCKS_MAX, Committer, EpochChangedError, GroupEnd
-from landed.log.storage.postgres.judge_group import AnswerWhen, ChangeVerdict, Judged
+from landed.log.storage.interface import LogIdentity, ResponseCallback
+from landed.log.storage.postgres.commit import LOCKS_MAX, CommitResult, Committer, EpochChangedError
+from landed.log.storage.postgres.judge_group import ChangeResult, ResponseTiming, ValidatedGroup
 from landed.log.storage.postgres.reads import Readers
 from landed.log.storage.postgres.reclaim import reclaim
 from landed.log.storage.postgres.schema import PARTS_MAX
@@ -55,7 +54,7 @@ from landed.shared.ids import AggregateKey
 from landed.shared.instrumentation import EventCallback
 
 _SLOW_S: Final = 0.05
-"""A commit that takes longer may take for ever: then what can be answered does not wait."""
+"""After a commit has run this long, queued changes that can be rejected stop waiting for it."""
 
 
 _LASTING: Final = (
@@ -66,16 +65,16 @@ _LASTING: Final = (
 )
 
 
-def _refusal_for(error: BaseException) -> Busy | NotLoaded:
-    """Nothing was kept: busy if that may pass by itself, and otherwise what is to be changed."""
+def _rejection_for(error: BaseException) -> Busy | NotLoaded:
+    """Return the response for a change that was not stored: ``Busy`` if a retry may succeed."""
     return NotLoaded(str(error)) if isinstance(error, _LASTING) else Busy()
 
 
 class PostgresEngine:
-    """An engine on one PostgreSQL database. See ``Engine``.
+    """An ``Engine`` for a PostgreSQL database.
 
-    It never stops for good: after a lost connection the next group opens another one, and begins by
-    reading what is true. A commit whose answer was lost is unknown to those who asked for it.
+    It never stops permanently. After a lost connection, the next group reconnects and reads the
+    current state. If the response to a COMMIT is lost, that group's changes get ``Unknown``.
     """
 
     not_leader = None
@@ -83,18 +82,18 @@ class PostgresEngine:
     def __init__(
         self, sessions: Sessions, *, limits: Limits, clock: Clock, on_event: EventCallback
     ) -> None:
-        """Nothing is opened yet: ``await open()`` first."""
+        """Create the engine. Call ``await open()`` before using it."""
         self._sessions = sessions
         self._limits = limits
         self._clock = clock
         self._on_event = on_event
         self.gate = FlushGate(os.environ)
-        """For tests: hold, slow or fail a commit."""
+        """Test hook to pause, delay or fail a commit."""
         self._writer = ThreadPoolExecutor(1, "landed-commit")
         self._arrivals: WaitingChanges[WaitingChange] = WaitingChanges(limits)
         self._running: list[WaitingChange] = []
         self._uncommitted: UncommittedState | None = None
-        """Of the group under way, once it is judged."""
+        """The state including the current group, once that group has been validated."""
         self._is_running = False
         self._is_slow = False
         self._is_stuck = False
@@ -103,20 +102,21 @@ class PostgresEngine:
         self._closed: asyncio.Future[None] | None = None
 
     async def open(self) -> None:
-        """Connect, make or migrate the tables, and take up where the log ends.
+        """Connect, create or migrate the tables, and read the last position.
 
         Raises:
-            ConfigurationError: the server is too old, read-only, or may lose acknowledged writes.
-            StorageForeignError: the tables are a newer version's, or placed by other shards.
-            StorageError: no connection, a right is missing, or the database failed.
+            ConfigurationError: The server is too old, is read-only, or can lose acknowledged
+                writes.
+            IncompatibleStorageError: The schema is newer, or the sharding settings differ.
+            StorageError: The connection failed, a privilege is missing, or a query failed.
         """
         self._loop = asyncio.get_running_loop()
         self._readers = Readers(
             self._sessions,
             limits=self._limits,
             on_event=self._on_event,
-            settled=self._check_drained,
-            told=self._show,
+            on_finished=self._check_drained,
+            on_position=self._advance_position,
         )
         self._committer = Committer(
             self._sessions,
@@ -136,27 +136,28 @@ class PostgresEngine:
             self._writer,
             interval_s=self._limits.reclaim_after_s,
             on_event=self._on_event,
-            began=lambda: None,
-            settled=self._check_drained,
+            on_start=lambda: None,
+            on_finished=self._check_drained,
         )
 
     @property
     def identity(self) -> LogIdentity:
-        assert self._committer.identity is not None, "open it first"
+        """The log's id and restore epoch."""
+        assert self._committer.identity is not None, "call open() first"
         return self._committer.identity
 
     @property
     def position(self) -> int:
-        """The newest feed position that this process committed or was shown; 0 of an empty log."""
+        """The latest feed position that this process has committed or read, or 0."""
         return self._position
 
     @property
     def is_stopped(self) -> bool:
-        """Never: what is true is in the database, and every group begins by reading it."""
+        """Always False, because every group reads the current state from the database."""
         return False
 
-    def submit(self, request: Request, done: OnAnswer, /) -> None:
-        """Take a request; call ``done`` exactly once with its answer. See ``Engine.submit``."""
+    def submit(self, request: Request, done: ResponseCallback, /) -> None:
+        """Submit a request and call ``done`` once with the response. See ``Engine.submit``."""
         if self._closed is not None:
             done(Busy())
         elif isinstance(request, (Write, Trim, Delete)):
@@ -166,25 +167,24 @@ class PostgresEngine:
                     done(checked)
                     return
                 request = checked
-            refusal = self._refusal(request)
-            if refusal is not None:
-                done(refusal)
+            rejection = self._rejection(request)
+            if rejection is not None:
+                done(rejection)
                 return
-            self._arrivals.wait(WaitingChange(request, done, is_again=False))
+            self._arrivals.wait(WaitingChange(request, done, is_revalidation=False))
             self._wake()
         else:
             self._readers.submit(request, done)
 
-    def submit_plain(self, write: PlainWrite, done: OnAnswer, /) -> None:
-        """See ``Engine.submit_plain``."""
+    def submit_plain(self, write: PlainWrite, done: ResponseCallback, /) -> None:
+        """Submit a single-event write. Equivalent to ``submit``."""
         self.submit(write.as_write(), done)
 
     async def close(self) -> None:
-        """Finish what was submitted, then let go of the connections. Idempotent.
+        """Complete pending requests, then close the connections. Idempotent.
 
-        A commit that is still not through after ``shutdown_grace_s``, for want of a standby
-        perhaps, is left to the server: it is not cancelled, and its callers are told that its
-        outcome is unknown.
+        A commit that is still running after ``shutdown_grace_s``, such as one waiting for a
+        standby, is not cancelled. Its changes get ``Unknown``.
         """
         self._closed = self._closed or self._loop.create_task(self._close())
         if not self._closed.done():
@@ -196,7 +196,7 @@ class PostgresEngine:
         self.gate.release()
         if not self._is_idle():
             self._drained = self._loop.create_future()
-            leaving = self._loop.call_later(self._limits.shutdown_grace_s, self._leave)
+            leaving = self._loop.call_later(self._limits.shutdown_grace_s, self._abandon)
             await self._drained
             leaving.cancel()
         try:
@@ -206,17 +206,17 @@ class PostgresEngine:
             self._readers.shut_down()
 
     async def reclaim(self) -> int:
-        """Free the space of dead batches, a bounded slice; returns how many it dropped (C13)."""
+        """Remove a limited number of unreadable batches and return how many (rule C13)."""
         return await self._reclaimer.run()
 
-    # --- taking changes
+    # --- queuing changes
 
-    def _refusal(self, change: Mutation) -> Rejection | None:
-        """Say why a change is not taken; None if it is."""
+    def _rejection(self, change: Mutation) -> Rejection | None:
+        """Return the rejection for a change that cannot be queued, otherwise None."""
         if not isinstance(change, Trim) and len(change.parts) != 1:
-            refusal = check_routing(change, self._limits)
-            if refusal is not None:
-                return refusal
+            rejection = check_routing(change, self._limits)
+            if rejection is not None:
+                return rejection
         if too := too_large(change, self._limits):
             return too
         if self._is_stuck or self._arrivals.is_full():
@@ -224,7 +224,7 @@ class PostgresEngine:
         return self._in_flight(change) if self._is_slow else None
 
     def _in_flight(self, change: Mutation) -> SequenceInFlight | None:
-        """Say whether a change repeats a sequence of the very group that is being committed."""
+        """Return ``SequenceInFlight`` if the change repeats a sequence in the current group."""
         if self._uncommitted is None or not isinstance(change, Write):
             return None
         try:
@@ -234,9 +234,9 @@ class PostgresEngine:
         return result if isinstance(result, SequenceInFlight) else None
 
     def _wake(self) -> None:
-        """Begin a group at the end of this loop turn.
+        """Schedule a group for the end of this loop iteration.
 
-        What arrives together shares a commit, and a lone write waits for no other (rule C4).
+        Changes that arrive together share a commit, and a single write is not delayed (rule C4).
         """
         if not self._is_running:
             self._is_running = True
@@ -250,12 +250,12 @@ class PostgresEngine:
             self._is_running = False
             self._check_drained()
             return
-        self._slow_timer = self._loop.call_later(_SLOW_S, self._get_slow)
+        self._slow_timer = self._loop.call_later(_SLOW_S, self._on_slow)
         future = self._loop.run_in_executor(self._writer, self._run, group)
-        future.add_done_callback(self._ran)
+        future.add_done_callback(self._on_run_finished)
 
     def _take(self) -> list[WaitingChange]:
-        """Take out the next group, in order, bounded in number, bytes and parts."""
+        """Dequeue the next group, within the limits on changes, bytes and parts."""
         arrivals, limits = self._arrivals, self._limits
         group: list[WaitingChange] = []
         size = parts = 0
@@ -270,91 +270,99 @@ class PostgresEngine:
             size += size_of_change(change)
             parts += more
             group.append(arrivals.take())
-        # Until it has settled, it counts as queued.
+        # The group counts as queued until it completes.
         arrivals.count += len(group)
         arrivals.bytes += size
         self._running_bytes = size
         return group
 
-    def _run(self, group: list[WaitingChange]) -> tuple[Judged, GroupEnd | None]:
-        """On the committing thread: both halves, unless a test stands in between."""
-        judged = self._committer.judge(group)
-        if not judged.group.staged:
-            return judged, GroupEnd(None, 0)
-        self._loop.call_soon_threadsafe(self._judged, judged)
+    def _run(self, group: list[WaitingChange]) -> tuple[ValidatedGroup, CommitResult | None]:
+        """Validate and commit a group on the commit thread, unless a test pauses the commit."""
+        validated = self._committer.validate_group(group)
+        if not validated.group.staged:
+            return validated, CommitResult(None, 0)
+        self._loop.call_soon_threadsafe(self._on_validated, validated)
         if not self.gate.is_open:
-            return judged, None
-        return judged, self._committer.commit(judged)
+            return validated, None
+        return validated, self._committer.commit(validated)
 
-    def _judged(self, judged: Judged) -> None:
-        """Answer what does not depend on the commit."""
-        self._uncommitted = judged.uncommitted
-        self._answer(v for v in judged.verdicts if v.fate is AnswerWhen.REFUSED)
+    def _on_validated(self, validated: ValidatedGroup) -> None:
+        """Send the responses that do not depend on the commit."""
+        self._uncommitted = validated.uncommitted
+        self._respond(v for v in validated.results if v.timing is ResponseTiming.IMMEDIATE)
 
-    def _ran(self, future: asyncio.Future[tuple[Judged, GroupEnd | None]]) -> None:
+    def _on_run_finished(
+        self, future: asyncio.Future[tuple[ValidatedGroup, CommitResult | None]]
+    ) -> None:
         error = future.exception()
         if error is not None:
             self._fail(error)
             return
-        judged, settled = future.result()
-        if settled is None:
-            self.gate.enter(self._loop, lambda: self._commit(judged))
+        validated, outcome = future.result()
+        if outcome is None:
+            self.gate.enter(self._loop, lambda: self._commit(validated))
         else:
-            self._settle(judged, settled)
+            self._complete(validated, outcome)
 
-    def _commit(self, judged: Judged) -> None:
-        future = self._loop.run_in_executor(self._writer, self._committer.commit, judged)
-        future.add_done_callback(lambda future: self._committed(judged, future))
+    def _commit(self, validated: ValidatedGroup) -> None:
+        future = self._loop.run_in_executor(self._writer, self._committer.commit, validated)
+        future.add_done_callback(lambda future: self._committed(validated, future))
 
-    def _committed(self, judged: Judged, future: asyncio.Future[GroupEnd]) -> None:
+    def _committed(self, validated: ValidatedGroup, future: asyncio.Future[CommitResult]) -> None:
         error = future.exception()
         if error is None:
-            self._settle(judged, future.result())
+            self._complete(validated, future.result())
         else:
-            self._settle(judged, GroupEnd(StorageError(repr(error), is_outcome_known=False), 0))
+            self._complete(
+                validated, CommitResult(StorageError(repr(error), is_outcome_known=False), 0)
+            )
 
-    def _settle(self, judged: Judged, settled: GroupEnd) -> None:
-        """Answer a group that was judged: what was admitted landed, or did not, or nobody knows."""
-        error = settled.error
-        verdicts = judged.verdicts
+    def _complete(self, validated: ValidatedGroup, outcome: CommitResult) -> None:
+        """Send the responses for a validated group, according to the outcome of its commit."""
+        error = outcome.error
+        results = validated.results
         if error is None:
-            if judged.group.staged:
-                verdicts = [v for v in verdicts if v.fate is not AnswerWhen.REFUSED]
-                self._note_committed(judged)
-                self._show(settled.position)
-            self._end_group(len(verdicts))
-            self._answer(iter(verdicts))
+            if validated.group.staged:
+                results = [v for v in results if v.timing is not ResponseTiming.IMMEDIATE]
+                self._note_committed(validated)
+                self._advance_position(outcome.position)
+            self._end_group(len(results))
+            self._respond(iter(results))
             self._readers.published()
             return
         self._on_event(
-            "writer.flush_failed", {"error": str(error), "changes": len(judged.group.staged)}
+            "writer.flush_failed", {"error": str(error), "changes": len(validated.group.staged)}
         )
-        answer = (
-            _refusal_for(error)
+        response = (
+            _rejection_for(error)
             if error.is_outcome_known
             else Unknown(f"the commit failed: {error}")
         )
-        failed = [v._replace(answer=answer) for v in verdicts if v.fate is AnswerWhen.ADMITTED]
-        # What leaned on it is judged again, before all that came later.
-        again = [v.arrival for v in verdicts if v.fate is AnswerWhen.LEANING]
+        failed = [
+            v._replace(response=response) for v in results if v.timing is ResponseTiming.ACCEPTED
+        ]
+        # Changes that depended on the failed commit are validated again, ahead of later ones.
+        again = [v.arrival for v in results if v.timing is ResponseTiming.DEPENDENT]
         self._put_back(again)
         self._end_group(0)
-        self._answer(iter(failed))
+        self._respond(iter(failed))
 
     def _fail(self, error: BaseException) -> None:
-        """Answer a group that was not even judged: nothing was sent that could be committed."""
+        """Fail a group that could not be validated. Nothing was written."""
         group = self._running
         self._on_event(
             "writer.load_failed", {"error": str(error) or repr(error), "changes": len(group)}
         )
-        answer = _refusal_for(error)
+        response = _rejection_for(error)
         if isinstance(error, EpochChangedError):  # their guards were checked against the old epoch
             group = [*group, *self._arrivals.take_all()]
         self._end_group(0)
-        self._answer(iter([ChangeVerdict(one, answer, AnswerWhen.REFUSED) for one in group]))
+        self._respond(
+            iter([ChangeResult(one, response, ResponseTiming.IMMEDIATE) for one in group])
+        )
 
     def _end_group(self, answered: int) -> None:
-        """Be ready for the next group, and begin it if a request waits."""
+        """Reset the per-group state and start the next group."""
         self._arrivals.count -= len(self._running)
         self._arrivals.bytes -= self._running_bytes
         self._running = []
@@ -364,58 +372,58 @@ class PostgresEngine:
         if len(self._arrivals.waiting) >= max(answered, 1):
             self._begin()
         else:
-            # Those answered now may join the next one.
+            # Wait one iteration, so that clients acknowledged now can join the next group.
             self._loop.call_soon(self._begin)
 
-    def _get_slow(self) -> None:
-        """Tell those behind a slow commit what need not wait for it (rules I9, I20)."""
+    def _on_slow(self) -> None:
+        """Reject queued changes that repeat a sequence of the slow commit (rules I9, I20)."""
         self._is_slow = True
-        self._slow_timer = self._loop.call_later(self._limits.commit_wait_s, self._get_stuck)
-        told = []
+        self._slow_timer = self._loop.call_later(self._limits.commit_wait_s, self._on_stuck)
+        rejected = []
         for arrival in self._arrivals.take_all():
             in_flight = self._in_flight(arrival.change)
             if in_flight is None:
                 self._arrivals.wait(arrival)
             else:
-                told.append(ChangeVerdict(arrival, in_flight, AnswerWhen.REFUSED))
-        self._answer(told)
+                rejected.append(ChangeResult(arrival, in_flight, ResponseTiming.IMMEDIATE))
+        self._respond(rejected)
 
     def _put_back(self, arrivals: Iterable[WaitingChange]) -> None:
         waiting = self._arrivals.take_all()
         for arrival in [*arrivals, *waiting]:
             self._arrivals.wait(arrival)
 
-    def _get_stuck(self) -> None:
-        """The commit is not through in time: nothing waits behind it without a bound."""
+    def _on_stuck(self) -> None:
+        """Reject all queued changes with ``Busy``, because the commit is overdue."""
         self._is_stuck = True
         waiting = self._arrivals.take_all()
         self._on_event(
             "engine.commit_stuck", {"changes": len(self._running), "behind": len(waiting)}
         )
-        self._answer(
-            iter([ChangeVerdict(arrival, Busy(), AnswerWhen.REFUSED) for arrival in waiting])
+        self._respond(
+            iter([ChangeResult(arrival, Busy(), ResponseTiming.IMMEDIATE) for arrival in waiting])
         )
 
-    def _answer(self, verdicts: Iterable[ChangeVerdict]) -> None:
-        """Answer in order. One ``done`` that raises must not keep the others from their answers."""
-        left: Iterator[ChangeVerdict] = iter(verdicts)
+    def _respond(self, results: Iterable[ChangeResult]) -> None:
+        """Call the callbacks in order. If one raises, the rest run in the next loop iteration."""
+        left: Iterator[ChangeResult] = iter(results)
         try:
-            for verdict in left:
-                verdict.arrival.done(verdict.answer)
+            for result in left:
+                result.arrival.done(result.response)
         finally:
             if following := next(left, None):
-                self._loop.call_soon(self._answer, [following, *left])
+                self._loop.call_soon(self._respond, [following, *left])
 
-    def _note_committed(self, judged: Judged) -> None:
-        group = judged.group
+    def _note_committed(self, validated: ValidatedGroup) -> None:
+        group = validated.group
         self._on_event("writer.committed", {"changes": len(group.staged), "bytes": group.bytes})
         if any(staged.batch is None for staged in group.staged):
             self._reclaimer.expect()
 
-    def _show(self, position: int) -> None:
+    def _advance_position(self, position: int) -> None:
         self._position = max(self._position, position)
 
-    # --- the end
+    # --- shutdown
 
     def _is_idle(self) -> bool:
         return not self._is_running and self._readers.is_idle and self._reclaimer.is_idle
@@ -425,9 +433,9 @@ class PostgresEngine:
         if drained is not None and not drained.done() and self._is_idle():
             drained.set_result(None)
 
-    def _leave(self) -> None:
-        """Stop waiting for the server: hang up, which takes nothing back."""
+    def _abandon(self) -> None:
+        """Stop waiting for the server by closing the sockets. This does not cancel a commit."""
         self._on_event("engine.left", {"changes": len(self._running)})
-        self._get_stuck()
-        self._committer.hang_up()
-        self._readers.hang_up()
+        self._on_stuck()
+        self._committer.interrupt()
+        self._readers.interrupt()

@@ -1,4 +1,4 @@
-"""A group of changes is judged inside its transaction, in the order of arrival."""
+"""Validation of a group of changes inside its transaction."""
 
 from __future__ import annotations
 
@@ -29,34 +29,34 @@ from landed.shared.ids import AggregateKey, ClientId
 Pairs = list[tuple[AggregateKey, ClientId]]
 
 
-class AnswerWhen(Enum):
-    """When an answer may be given, and what becomes of it if the commit fails."""
+class ResponseTiming(Enum):
+    """When a response can be sent, and what happens to it if the commit fails."""
 
-    REFUSED = "at once"
-    ADMITTED = "after the commit; if it fails, it is not true"
-    LEANING = "after the commit; if it fails, the change is judged again"
+    IMMEDIATE = "immediately"
+    ACCEPTED = "after the commit, if it succeeds"
+    DEPENDENT = "after the commit; if it fails, the change is validated again"
 
 
-class ChangeVerdict(NamedTuple):
-    """What the rules say of one change."""
+class ChangeResult(NamedTuple):
+    """The validation result for one change."""
 
     arrival: WaitingChange
-    answer: LogResponse
-    fate: AnswerWhen
+    response: LogResponse
+    timing: ResponseTiming
 
 
-class Judged(NamedTuple):
-    """A group whose keys are locked, judged on what the database holds."""
+class ValidatedGroup(NamedTuple):
+    """A locked group that has been validated against the stored state."""
 
-    verdicts: list[ChangeVerdict]
+    results: list[ChangeResult]
     uncommitted: UncommittedState
-    """With everything admitted ahead."""
+    """The state including all accepted changes."""
     group: Group
-    """What is to be written; empty if nothing was admitted."""
+    """The accepted changes to write. May be empty."""
 
 
-def pairs_of(changes: Iterable[Mutation]) -> Pairs:
-    """The pairs whose highest sequences a group needs: of all its writes, since each may raise its highest sequence."""
+def collect_pairs(changes: Iterable[Mutation]) -> Pairs:
+    """Return the distinct (aggregate, client) pairs of all writes."""
     pairs = {
         (part.key, change.client_id): None
         for change in changes
@@ -66,7 +66,7 @@ def pairs_of(changes: Iterable[Mutation]) -> Pairs:
     return list(pairs)
 
 
-def judge(
+def validate_group(
     arrivals: Sequence[WaitingChange],
     keys: Sequence[AggregateKey],
     pairs: Pairs,
@@ -75,25 +75,25 @@ def judge(
     time: ServerTime,
     limits: Limits,
     position: int,
-) -> Judged:
-    """Judge changes one after the other, each on top of those admitted before it.
+) -> ValidatedGroup:
+    """Validate changes in order, each against the state that includes earlier accepted ones.
 
     Args:
-        arrivals: in order; the keys of all of them are locked.
-        keys: all that they name.
-        pairs: all that write.
-        stored: what the database holds of them, read under the locks.
-        time: of this process. A stamp is never below the last one of its aggregates either, which
-            another process may have given.
-        limits: of this process.
-        position: in the feed, after which the group's own begin.
+        arrivals: The changes. All their aggregates must be locked.
+        keys: The aggregates that they affect.
+        pairs: The (aggregate, client) pairs of the writes.
+        stored: The state that was read under the locks.
+        time: The timestamp source. A timestamp is never earlier than the aggregate's last one,
+            which another process may have assigned.
+        limits: This process's limits.
+        position: The feed position after which the group's entries start.
     """
     uncommitted = UncommittedState(heads_max=len(keys), sequences_max=len(pairs))
-    uncommitted.expect()
-    uncommitted.learn(keys, pairs, stored)
+    uncommitted.begin_lookup()
+    uncommitted.finish_lookup(keys, pairs, stored)
     group = Group()
     uncommitted.begin(group)
-    verdicts: list[ChangeVerdict] = []
+    results: list[ChangeResult] = []
     stamp = time.stamp()
     for arrival in arrivals:
         change = arrival.change
@@ -108,27 +108,26 @@ def judge(
         else:
             result = validate_delete(change, uncommitted, now_ms=now_ms)
         if type(result) is not tuple:
-            refusal = cast("Rejection", result)
-            leans = uncommitted.may_withdraw(refusal, change)
-            fate = AnswerWhen.LEANING if leans else AnswerWhen.REFUSED
-            verdicts.append(ChangeVerdict(arrival, refusal, fate))
+            rejection = cast("Rejection", result)
+            is_dependent = uncommitted.depends_on_uncommitted(rejection, change)
+            timing = ResponseTiming.DEPENDENT if is_dependent else ResponseTiming.IMMEDIATE
+            results.append(ChangeResult(arrival, rejection, timing))
             continue
         steps = cast("AdmittedChanges", result)
         if not steps:
-            # A trim without effect: its first version may be that of a trim of this very group (C5,
-            # T3).
-            leans = uncommitted.is_ahead(cast("Trim", change).key)
-            fate = AnswerWhen.LEANING if leans else AnswerWhen.REFUSED
-            verdicts.append(ChangeVerdict(arrival, Trimmed(), fate))
+            # A no-op trim may depend on an earlier trim in this group (rules C5, T3).
+            is_dependent = uncommitted.has_pending(cast("Trim", change).key)
+            timing = ResponseTiming.DEPENDENT if is_dependent else ResponseTiming.IMMEDIATE
+            results.append(ChangeResult(arrival, Trimmed(), timing))
             continue
-        answer: LogResponse
+        response: LogResponse
         if isinstance(change, Write):
             states = uncommitted.accept(steps, change.client_id)
             position = group.add_write(change, steps, states, position)
-            answer = Appended(tuple([step.head.version for step in steps]))
+            response = Appended(tuple([step.head.version for step in steps]))
         else:
             states = uncommitted.accept(steps, None)
             position = group.add_other(change, steps, states, position)
-            answer = Trimmed() if isinstance(change, Trim) else Deleted()
-        verdicts.append(ChangeVerdict(arrival, answer, AnswerWhen.ADMITTED))
-    return Judged(verdicts, uncommitted, group)
+            response = Trimmed() if isinstance(change, Trim) else Deleted()
+        results.append(ChangeResult(arrival, response, ResponseTiming.ACCEPTED))
+    return ValidatedGroup(results, uncommitted, group)

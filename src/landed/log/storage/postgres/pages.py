@@ -1,4 +1,4 @@
-"""Pages of one aggregate and of the feed, each one statement, so each of one moment of the log."""
+"""Queries for pages of an aggregate and of the feed. Each page is read in one statement."""
 
 from __future__ import annotations
 
@@ -27,18 +27,20 @@ from landed.log.storage.postgres.rows import (
     ENTRY_COLUMNS,
     HEAD_COLUMNS,
     HEAD_WIDTH,
-    entry_of,
-    head_of,
+    decode_entry,
+    decode_head,
 )
 from landed.log.storage.postgres.schema import HALF, ORDINAL_BITS
 from landed.shared.errors import StorageDamagedError
 from landed.shared.ids import AggregateKey
 
 VERSIONS_MAX: Final = 16_384
-"""Versions looked at for one page. A page that finds nothing in them ends with a cursor, so that no
-filter makes one request long (rule R10)."""
+"""Maximum versions examined per page, so that a selective filter cannot make a request slow.
+
+The page then ends with a cursor, even if it is empty (rule R10).
+"""
 ROWS_MAX: Final = 2_048
-"""Batches of one page."""
+"""Maximum batches per page."""
 
 _HEADS: Final = ", ".join(f"h.{name}" for name in HEAD_COLUMNS)
 _ENTRIES: Final = ", ".join(f"e.{name}" for name in ENTRY_COLUMNS)
@@ -54,12 +56,14 @@ _PAGE: Final = (
     f"{{conditions}} ORDER BY version LIMIT {ROWS_MAX}) AS chosen) AS e "
     "ON e.total <= $4::bigint OR e.total = e.size WHERE h.key = $1::bytea ORDER BY e.version"
 )
-"""With the head on every row: two statements would see two moments."""
+"""Every row includes the head, because two statements would see different snapshots."""
 BELOW: Final = (
     f"((pg_snapshot_xmin(pg_current_snapshot())::text::bigint + shift) << {ORDINAL_BITS})"
 )
-"""SQL: the position below which nothing can arrive any more. Every transaction with a lower id has
-ended, and what it committed is in the very snapshot that says so."""
+"""SQL expression for the position below which no new entry can appear.
+
+Every transaction with a lower id has ended, and its commits are visible in the same snapshot.
+"""
 _FEED: Final = Statement(
     f"SELECT e.found, {_HEADS}, {_ENTRIES} FROM ("
     "SELECT *, sum(size) OVER (ORDER BY position) AS total, count(*) OVER () AS found FROM ("
@@ -75,7 +79,7 @@ NEWEST: Final = (
 )
 
 _CONDITIONS: Final = (
-    # The filter's name, and what it asks of a batch's columns (rules R5, R7).
+    # Each filter and its condition on a batch's columns (rules R5, R7).
     ("include_client", "client = {}::uuid"),
     ("exclude_client", "client <> {}::uuid"),
     ("include_user", "user_id = {}::uuid"),
@@ -92,6 +96,7 @@ _BIGINT_MAX: Final = 2**63 - 1
 
 
 def page_call(read: Read, budget: int) -> BoundStatement:
+    """Return the statement that reads one page of an aggregate."""
     filters = read.filters
     high = filters.from_version + VERSIONS_MAX - 1
     if filters.to_version is not None:
@@ -116,25 +121,25 @@ def _page_statement(conditions: str) -> Statement:
 
 
 def _int(number: int) -> bytes:
-    """A number without sign as ``bigint``. Beyond its range there is nothing to find either way."""
+    """Encode a number as ``bigint``, clamped to the maximum. No larger value is stored."""
     return min(number, _BIGINT_MAX).to_bytes(8, signed=True)
 
 
 def details_call(key: AggregateKey) -> BoundStatement:
-    """The one statement of an aggregate's details."""
+    """Return the statement that reads an aggregate's head."""
     return BoundStatement(_HEAD_OF, (key.packed,))
 
 
-def page_of(
+def decode_page(
     read: Read, rows: Sequence[Sequence[Any]]
 ) -> Page | BelowFirstVersion | AggregateMissing:
-    """Take a page apart and answer from it.
+    """Verify and decode the rows of a page query, and return the response.
 
-    The budget counts every batch that the conditions on batches select, whether or not the
-    conditions on events leave anything of it.
+    Every batch that passes the batch filters counts toward the budget, even if the event filters
+    remove all its events.
 
     Raises:
-        StorageDamagedError: something in it is not what was written.
+        StorageDamagedError: A row is corrupt or a version is missing.
     """
     filters = read.filters
     if not rows:
@@ -152,9 +157,9 @@ def page_of(
     for row in rows:
         if row[HEAD_WIDTH] is None:
             break
-        entry = entry_of(row[HEAD_WIDTH + 1 :])
+        entry = decode_entry(row[HEAD_WIDTH + 1 :])
         if entry.batch is None:
-            raise StorageDamagedError(f"a batch of {read.key} is none")
+            raise StorageDamagedError(f"A batch of aggregate {read.key} has no events.")
         found += 1
         if found == len(rows) and (row[HEAD_WIDTH] > found or found == ROWS_MAX):
             following = entry.version + 1 if entry.version < end else None
@@ -166,28 +171,26 @@ def page_of(
     return Page(tuple(batches), following)
 
 
-def details_from(key: AggregateKey, rows: Sequence[Sequence[Any]]) -> Details | AggregateMissing:
-    """Answer a question for details from the head's row, if there is one.
+def decode_details(key: AggregateKey, rows: Sequence[Sequence[Any]]) -> Details | AggregateMissing:
+    """Return an aggregate's details from its head row, or ``AggregateMissing``.
 
     Raises:
-        StorageDamagedError: the head is not what was written.
+        StorageDamagedError: The head is corrupt.
     """
     return build_details(key, _head(key, rows[0]) if rows else NEVER)
 
 
 def feed_call(read: FeedRead, budget: int) -> BoundStatement:
-    """The one statement of a page of the feed. One row more than asked tells whether there is more."""
+    """Return the statement that reads a feed page, plus one row to detect whether more follow."""
     rows = min(max(read.limit, 1), ROWS_MAX) + 1
     return BoundStatement(_FEED, (_int(read.after), _int(rows), _int(budget)))
 
 
-def feed_page_of(read: FeedRead, rows: Sequence[Sequence[Any]]) -> FeedPage:
-    """Take a page of the feed apart.
-
-    A damaged entry ends the page before it, and is an error where it would be the first.
+def decode_feed_page(read: FeedRead, rows: Sequence[Sequence[Any]]) -> FeedPage:
+    """Verify and decode the rows of a feed query. The page ends before a corrupt entry.
 
     Raises:
-        StorageDamagedError: the first entry is not what was written.
+        StorageDamagedError: The first entry is corrupt.
     """
     limit = min(max(read.limit, 1), ROWS_MAX)
     entries: list[FeedEntry] = []
@@ -196,8 +199,8 @@ def feed_page_of(read: FeedRead, rows: Sequence[Sequence[Any]]) -> FeedPage:
         if at == limit:
             return FeedPage(tuple(entries), next_after, False)
         try:
-            head = head_of(row[1 : 1 + HEAD_WIDTH])
-            entry = entry_of(row[1 + HEAD_WIDTH :])
+            head = decode_head(row[1 : 1 + HEAD_WIDTH])
+            entry = decode_entry(row[1 + HEAD_WIDTH :])
         except StorageDamagedError:
             if at == 0:
                 raise
@@ -214,7 +217,7 @@ def feed_page_of(read: FeedRead, rows: Sequence[Sequence[Any]]) -> FeedPage:
 
 
 def _head(key: AggregateKey, row: Sequence[Any]) -> Head:
-    found = head_of(row[:HEAD_WIDTH])
+    found = decode_head(row[:HEAD_WIDTH])
     if found.key != key:
         raise StorageDamagedError("the index of aggregate keys points to another aggregate")
     return found.head
@@ -229,11 +232,12 @@ def _is_readable(head: Head, generation: int, version: int) -> bool:
 
 
 def _check_contiguous(read: Read, end: int, found: int, following: int | None) -> None:
-    """No version between the first and the last of a page may be missing (invariant 1)."""
+    """Check that no version within a page is missing (invariant 1)."""
     low = read.filters.from_version
     if following is not None and found:
         end = min(end, following - 1)
     if found != max(end - low + 1, 0):
         raise StorageDamagedError(
-            f"versions of {read.key} are gone: {found} of {low} to {end} were found"
+            f"Versions of aggregate {read.key} are missing: found {found} in the range {low} "
+            f"to {end}."
         )

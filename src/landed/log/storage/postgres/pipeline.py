@@ -1,8 +1,7 @@
-"""Several statements in one round trip, prepared once a connection, with binary values both ways.
+"""Execution of several prepared statements in one round trip, using libpq's pipeline mode.
 
-Straight on libpq's pipeline mode. The driver's own pipeline does the same with a cursor, an adapter
-and a wait for each statement, which costs a lone write more than the server's work on it; and it
-forgets all prepared statements after every rollback. Everything else here uses the driver as it is.
+psycopg's own pipeline adds a cursor, adapters and a wait per statement, which cost a single write
+more than the server's work. It also discards prepared statements after each rollback.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ LOST_STATEMENT: Final = (
     psycopg.errors.InvalidSqlStatementName,
     psycopg.errors.DuplicatePreparedStatement,
 )
-"""What comes back when a pooler hands on a session that does not hold what this connection prepared."""
+"""Errors raised when a pooler switches to a session with different prepared statements."""
 _FAILED: Final = (ExecStatus.FATAL_ERROR, ExecStatus.BAD_RESPONSE, ExecStatus.NONFATAL_ERROR)
 
 
@@ -37,24 +36,27 @@ class Statement:
     def __init__(self, sql: str) -> None:
         self.sql = sql.encode()
         self.name = b"landed_" + blake2b(self.sql, digest_size=8).hexdigest().encode()
-        """Under which it is prepared. Made of its text: behind a pooler that shares sessions, what
-        another version of this code prepared must not be taken for it."""
+        """The prepared statement's name.
+
+        It is a hash of the SQL, so that versions of Landed that share a pooled session cannot
+        collide.
+        """
 
 
 class BoundStatement(NamedTuple):
-    """A statement and the values of its parameters, encoded as PostgreSQL's binary formats."""
+    """A statement with its parameter values in PostgreSQL's binary format."""
 
     statement: Statement
     values: Sequence[bytes | None] = ()
 
 
 class StatementPipeline:
-    """Runs calls on one connection, which is in no transaction or in one that earlier calls began."""
+    """A pipeline on one connection. Transactions are controlled by the statements that it runs."""
 
     __slots__ = ("_connection", "_pgconn", "_poll", "_prepared", "_prepares")
 
     def __init__(self, connection: psycopg.Connection[Any], *, prepares: bool) -> None:
-        """Without ``prepares`` every call is parsed anew, as some poolers need it."""
+        """Create a pipeline. Set ``prepares`` to False for poolers without prepared statements."""
         self._connection = connection
         self._pgconn = connection.pgconn
         self._prepares = prepares
@@ -64,17 +66,17 @@ class StatementPipeline:
     def run(
         self, calls: Sequence[BoundStatement], *, within_s: float | None = None
     ) -> list[list[tuple[Any, ...]]]:
-        """Send all calls at once and wait for all results; the rows of each, in order.
+        """Send all statements at once and return the rows of each, in order.
 
-        After the first that fails the server skips the rest.
+        The server skips all statements after the first failure.
 
         Args:
-            calls: what to run.
-            within_s: how long a server may keep silent before the connection is given up; None
-                waits as long as it takes, as a commit must that may wait for a standby.
+            calls: The statements to run.
+            within_s: Seconds of inactivity after which the connection is closed. None waits
+                indefinitely, which a commit needs if it waits for a standby.
 
         Raises:
-            psycopg.Error: of the first call that failed, or the connection is lost.
+            psycopg.Error: A statement failed or the connection was lost.
         """
         pgconn = self._pgconn
         if pgconn.status != ConnStatus.OK:
@@ -85,7 +87,7 @@ class StatementPipeline:
             pgconn.pipeline_sync()
             results = self._receive(sum(expected), within_s)
         except psycopg.Error:
-            # Half an exchange is left in it.
+            # The connection may still hold unread results.
             self._connection.close()
             raise
         pgconn.exit_pipeline_mode()
@@ -106,10 +108,10 @@ class StatementPipeline:
         """Close the connection. Idempotent."""
         self._connection.close()
 
-    def hang_up(self) -> None:
-        """Shut the connection's socket under the thread that waits for it; from any thread.
+    def interrupt(self) -> None:
+        """Interrupt the waiting thread by shutting down the socket. Thread-safe.
 
-        The server is not asked to cancel anything: what it was told to commit, it commits.
+        No cancel request is sent, so the server completes a COMMIT that it has received.
         """
         with (
             suppress(OSError, psycopg.Error),
@@ -118,7 +120,7 @@ class StatementPipeline:
             copy.shutdown(socket.SHUT_RDWR)
 
     def _send(self, call: BoundStatement) -> int:
-        """Queue a call; how many results it brings."""
+        """Queue a statement and return the number of results that it will produce."""
         statement, values = call
         name, sql = statement.name, statement.sql
         formats = [Format.BINARY] * len(values)
@@ -136,7 +138,7 @@ class StatementPipeline:
         return 1 + is_new
 
     def _receive(self, count: int, within_s: float | None) -> list[PGresult]:
-        """Wait for so many results and the end of the exchange."""
+        """Wait for ``count`` results and the pipeline sync."""
         pgconn = self._pgconn
         results: list[PGresult] = []
         while True:
@@ -152,15 +154,15 @@ class StatementPipeline:
                     return results
                 results.append(result)
                 if len(results) > count:
-                    # The connection is lost: libpq tells so in results of its own.
+                    # libpq reports a lost connection as extra results.
                     self._raise_first(results)
                     raise psycopg.OperationalError(pgconn.get_error_message())
 
     def _wait(self, within_s: float | None) -> None:
-        """Send what is queued and wait for something to come.
+        """Flush the output buffer and wait for input.
 
         Raises:
-            psycopg.OperationalError: nothing went out or came in for ``within_s``.
+            psycopg.OperationalError: The socket was inactive for ``within_s`` seconds.
         """
         pgconn = self._pgconn
         descriptor = pgconn.socket
@@ -172,7 +174,7 @@ class StatementPipeline:
             ready = self._poll.poll(None if within_s is None else within_s * 1000)
             self._poll.unregister(descriptor)
             if not ready:
-                raise psycopg.OperationalError(f"the server kept silent for {within_s:g} s")
+                raise psycopg.OperationalError(f"the server did not respond within {within_s:g} s")
             ((_, events),) = ready
             if events & ~select.POLLOUT:
                 pgconn.consume_input()

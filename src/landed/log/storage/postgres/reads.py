@@ -1,4 +1,4 @@
-"""The reading side: pages, details and the feed, always from the database, never from memory."""
+"""Reads of pages, aggregate details and the feed, always from the database."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ import psycopg
 
 from landed.log.limits import Limits
 from landed.log.rules import FeedPage, FeedRead, GetDetails, LogResponse, Read, Unknown
-from landed.log.storage.interface import OnAnswer
+from landed.log.storage.interface import ResponseCallback
 from landed.log.storage.postgres.pages import (
+    decode_details,
+    decode_feed_page,
+    decode_page,
     details_call,
-    details_from,
     feed_call,
-    feed_page_of,
     page_call,
-    page_of,
 )
 from landed.log.storage.postgres.pipeline import (
     LOST_STATEMENT,
@@ -31,25 +31,30 @@ from landed.log.storage.postgres.pipeline import (
 from landed.log.storage.postgres.sessions import Sessions
 from landed.shared.errors import StorageError
 from landed.shared.instrumentation import EventCallback
-from landed.shared.postgres.failures import FailureKind, TransactionPhase, explain, storage_error
+from landed.shared.postgres.failures import (
+    FailureKind,
+    TransactionPhase,
+    classify_error,
+    storage_error,
+)
 from landed.shared.postgres.settings import SET_LOCALLY
 
 _BEGIN: Final = Statement(f"SELECT {SET_LOCALLY}")
-"""What is sent together is one transaction to the server."""
+"""Statements in one pipeline share an implicit transaction, so these settings apply to all."""
 
 ReadRequest = Read | GetDetails | FeedRead
 
 
 class _Waiter(NamedTuple):
-    """A feed read that waits for an entry."""
+    """A long-polling feed read."""
 
     read: FeedRead
-    done: OnAnswer
+    done: ResponseCallback
     timer: asyncio.TimerHandle
 
 
 class Readers:
-    """Answer reads with what is committed. Reads of one loop turn share threads and round trips."""
+    """Handler for reads. Reads from one loop iteration share threads and round trips."""
 
     def __init__(
         self,
@@ -57,21 +62,25 @@ class Readers:
         *,
         limits: Limits,
         on_event: EventCallback,
-        settled: Callable[[], None],
-        told: Callable[[int], None],
+        on_finished: Callable[[], None],
+        on_position: Callable[[int], None],
     ) -> None:
-        """``settled`` is called when reads were answered, ``told`` with each position shown."""
+        """Create the reader pool.
+
+        ``on_finished`` is called after reads complete. ``on_position`` receives the last position
+        of each feed page.
+        """
         self._sessions = sessions
         self._limits = limits
         self._on_event = on_event
-        self._settled = settled
-        self._told = told
+        self._on_finished = on_finished
+        self._on_position = on_position
         self._loop = asyncio.get_running_loop()
         self._executor = ThreadPoolExecutor(limits.readers_max, "landed-read")
-        # Taking from and giving back to a deque are single steps, so that threads share it.
+        # deque.pop and deque.append are atomic, so threads can share the pool.
         self._idle: deque[StatementPipeline] = deque()
         self._busy: set[StatementPipeline] = set()
-        self._turn: list[tuple[ReadRequest, OnAnswer]] = []
+        self._queued: list[tuple[ReadRequest, ResponseCallback]] = []
         self._running = 0
         self._waiters: dict[int, _Waiter] = {}
         self._waiter_id = 0
@@ -80,83 +89,85 @@ class Readers:
 
     @property
     def is_idle(self) -> bool:
-        """Whether nothing is on its way; waiting feed reads do not count."""
-        return not (self._turn or self._running)
+        """Whether no reads are in progress. Long-polling feed reads do not count."""
+        return not (self._queued or self._running)
 
-    def submit(self, asked: ReadRequest, done: OnAnswer) -> None:
-        """Take a read; it sees every change that was answered before."""
-        if isinstance(asked, FeedRead):
-            asked = asked._replace(limit=max(asked.limit, 1))
-            wait_s = min(asked.wait_ms / 1000, self._limits.feed_wait_max_s)
+    def submit(self, request: ReadRequest, done: ResponseCallback) -> None:
+        """Submit a read. It sees every change that has already been acknowledged."""
+        if isinstance(request, FeedRead):
+            request = request._replace(limit=max(request.limit, 1))
+            wait_s = min(request.wait_ms / 1000, self._limits.feed_wait_max_s)
             if wait_s > 0 and not self._is_ending:
-                done = partial(self._fed, asked, done, self._loop.time() + wait_s)
-        self._ask(asked, done)
+                done = partial(self._on_feed_response, request, done, self._loop.time() + wait_s)
+        self._enqueue(request, done)
 
     def published(self) -> None:
-        """Something new is committed: look for those who wait."""
+        """Poll the feed for waiting reads after a commit."""
         if self._waiters:
-            self._look()
+            self._poll_feed()
 
     def end_waiting(self) -> None:
-        """Answer every waiting feed read with what there is: nothing."""
+        """Complete all long-polling feed reads with an empty page."""
         self._is_ending = True
         if self._poll is not None:
             self._poll.cancel()
         for waiter_id in list(self._waiters):
             self._expire(waiter_id)
 
-    def hang_up(self) -> None:
-        """Let no read wait any longer: the server may be frozen."""
+    def interrupt(self) -> None:
+        """Interrupt all running reads, in case the server is unresponsive."""
         self._is_ending = True
         for exchange in list(self._busy):
-            exchange.hang_up()
+            exchange.interrupt()
 
     def shut_down(self) -> None:
-        """Close the threads and the connections."""
+        """Stop the threads and close the connections."""
         self._executor.shutdown(wait=True)
         self._close_idle()
 
-    # --- one turn
+    # --- batching
 
-    def _ask(self, asked: ReadRequest, done: OnAnswer) -> None:
-        if not self._turn:
-            self._loop.call_soon(self._begin_turn)
-        self._turn.append((asked, done))
+    def _enqueue(self, request: ReadRequest, done: ResponseCallback) -> None:
+        if not self._queued:
+            self._loop.call_soon(self._dispatch)
+        self._queued.append((request, done))
 
-    def _begin_turn(self) -> None:
-        turn, self._turn = self._turn, []
-        share = -(-len(turn) // self._limits.readers_max)
-        for at in range(0, len(turn), share):
-            part = turn[at : at + share]
+    def _dispatch(self) -> None:
+        queued, self._queued = self._queued, []
+        share = -(-len(queued) // self._limits.readers_max)
+        for at in range(0, len(queued), share):
+            part = queued[at : at + share]
             self._running += 1
             future = self._loop.run_in_executor(
-                self._executor, self._read, [asked for asked, _ in part]
+                self._executor, self._read, [request for request, _ in part]
             )
             future.add_done_callback(partial(self._finish, part))
 
     def _finish(
-        self, part: list[tuple[ReadRequest, OnAnswer]], future: asyncio.Future[list[LogResponse]]
+        self,
+        part: list[tuple[ReadRequest, ResponseCallback]],
+        future: asyncio.Future[list[LogResponse]],
     ) -> None:
         self._running -= 1
         error = future.exception()
-        answers: Sequence[LogResponse]
+        responses: Sequence[LogResponse]
         if error is None:
-            answers = future.result()
+            responses = future.result()
         else:
-            answers = [Unknown(f"the log could not be read: {error}")] * len(part)
+            responses = [Unknown(f"the log could not be read: {error}")] * len(part)
             self._on_event("writer.read_failed", {"error": repr(error), "reads": len(part)})
-        for (_, done), answer in zip(part, answers, strict=True):
-            if isinstance(answer, FeedPage) and answer.entries:
-                self._told(answer.entries[-1].position)
-            done(answer)
-        self._settled()
+        for (_, done), response in zip(part, responses, strict=True):
+            if isinstance(response, FeedPage) and response.entries:
+                self._on_position(response.entries[-1].position)
+            done(response)
+        self._on_finished()
 
     # --- on a thread
 
-    def _read(self, asked: Sequence[ReadRequest]) -> list[LogResponse]:
-        """Ask for all of them in one round trip. A connection found dead is replaced once."""
+    def _read(self, request: Sequence[ReadRequest]) -> list[LogResponse]:
+        """Run reads in one round trip, retrying once if the connection is dead."""
         budget = self._limits.max_response_size
-        calls = [_call(each, budget) for each in asked]
+        calls = [_call(each, budget) for each in request]
         for is_last in (False, True):
             exchange = self._borrow()
             self._busy.add(exchange)
@@ -168,16 +179,20 @@ class Readers:
                     self._sessions.stop_preparing()
                 elif (
                     is_last
-                    or explain(error, TransactionPhase.WORKING).kind is not FailureKind.NOT_SENT
+                    or classify_error(error, TransactionPhase.WORKING).kind
+                    is not FailureKind.NOT_SENT
                 ):
                     raise storage_error(error, TransactionPhase.WORKING, doing="reading") from error
                 self._close_idle()
             else:
                 self._idle.append(exchange)
-                return [_answer(each, rows) for each, rows in zip(asked, found, strict=True)]
+                return [_respond(each, rows) for each, rows in zip(request, found, strict=True)]
             finally:
                 self._busy.discard(exchange)
-        raise StorageError("reading: the pooler does not keep prepared statements")
+        raise StorageError(
+            "Reading failed because the connection pooler does not support prepared statements. "
+            "Add ?prepare=off to the URL."
+        )
 
     def _borrow(self) -> StatementPipeline:
         try:
@@ -191,20 +206,22 @@ class Readers:
 
     # --- waiting for the feed
 
-    def _fed(self, read: FeedRead, done: OnAnswer, until: float, answer: LogResponse) -> None:
-        """Pass an answer on, or wait on where it holds nothing new and there is time."""
+    def _on_feed_response(
+        self, read: FeedRead, done: ResponseCallback, until: float, response: LogResponse
+    ) -> None:
+        """Deliver a feed response, or keep waiting if it is empty and the wait has not expired."""
         left = until - self._loop.time()
-        if self._is_ending or not _is_nothing(read, answer) or left <= 0:
-            done(answer)
+        if self._is_ending or not _is_nothing(read, response) or left <= 0:
+            done(response)
             return
         self._waiter_id += 1
         timer = self._loop.call_later(left, self._expire, self._waiter_id)
         self._waiters[self._waiter_id] = _Waiter(read, done, timer)
         if self._poll is None:
-            self._poll = self._loop.call_later(self._limits.feed_poll_s, self._look)
+            self._poll = self._loop.call_later(self._limits.feed_poll_s, self._poll_feed)
 
-    def _look(self) -> None:
-        """Ask once for all that wait at the same position."""
+    def _poll_feed(self) -> None:
+        """Query the feed once for each distinct waiting request."""
         if self._poll is not None:
             self._poll.cancel()
             self._poll = None
@@ -214,11 +231,11 @@ class Readers:
             together.setdefault(waiter.read, []).append(waiter)
         self._waiters.clear()
         for read, waiters in together.items():
-            self._ask(read, partial(self._looked, waiters))
+            self._enqueue(read, partial(self._on_polled, waiters))
 
-    def _looked(self, waiters: Sequence[_Waiter], answer: LogResponse) -> None:
+    def _on_polled(self, waiters: Sequence[_Waiter], response: LogResponse) -> None:
         for read, done, timer in waiters:
-            self._fed(read, done, timer.when(), answer)
+            self._on_feed_response(read, done, timer.when(), response)
 
     def _expire(self, waiter_id: int) -> None:
         read, done, timer = self._waiters.pop(waiter_id)
@@ -226,24 +243,28 @@ class Readers:
         done(FeedPage((), read.after, True))
 
 
-def _call(asked: ReadRequest, budget: int) -> BoundStatement:
-    if isinstance(asked, Read):
-        return page_call(asked, budget)
-    if isinstance(asked, GetDetails):
-        return details_call(asked.key)
-    return feed_call(asked, budget)
+def _call(request: ReadRequest, budget: int) -> BoundStatement:
+    if isinstance(request, Read):
+        return page_call(request, budget)
+    if isinstance(request, GetDetails):
+        return details_call(request.key)
+    return feed_call(request, budget)
 
 
-def _answer(asked: ReadRequest, rows: Sequence[Sequence[Any]]) -> LogResponse:
+def _respond(request: ReadRequest, rows: Sequence[Sequence[Any]]) -> LogResponse:
     try:
-        if isinstance(asked, Read):
-            return page_of(asked, rows)
-        if isinstance(asked, GetDetails):
-            return details_from(asked.key, rows)
-        return feed_page_of(asked, rows)
+        if isinstance(request, Read):
+            return decode_page(request, rows)
+        if isinstance(request, GetDetails):
+            return decode_details(request.key, rows)
+        return decode_feed_page(request, rows)
     except StorageError as error:
         return Unknown(f"the log could not be read: {error}")
 
 
-def _is_nothing(read: FeedRead, answer: LogResponse) -> bool:
-    return isinstance(answer, FeedPage) and not answer.entries and answer.next_after == read.after
+def _is_nothing(read: FeedRead, response: LogResponse) -> bool:
+    return (
+        isinstance(response, FeedPage)
+        and not response.entries
+        and response.next_after == read.after
+    )

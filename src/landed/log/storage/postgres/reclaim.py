@@ -1,7 +1,7 @@
-"""Give back the rows of batches that nobody can read any more, a bounded slice at a time.
+"""Incremental removal of trimmed and deleted batches.
 
-Unobservable (rule C13): reads take head and rows in one statement. Any process may do it: a range
-that another one is at is passed by.
+Readers cannot observe it, because they read the head and its batches in one statement (rule C13).
+Any process can run it. Ranges that another process has locked are skipped.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import psycopg
 from landed.shared.postgres.settings import transaction
 
 SLICE: Final = 1_000
-"""Batches dropped by one call."""
+"""Maximum batches removed per call."""
 
 _NEXT: Final = (
     "SELECT position, number, generation, below FROM landed.landed_log_dead "
@@ -28,15 +28,15 @@ _DONE: Final = "DELETE FROM landed.landed_log_dead WHERE position = %s"
 
 
 def reclaim(connection: psycopg.Connection[Any]) -> int:
-    """Drop a slice of one dead range, and the range's row when nothing is left of it.
+    """Remove batches from one dead range, and delete the range once it is empty.
 
-    Transaction: the slice, and the row of the range.
+    Transaction: the removed batches and the range's row.
 
     Returns:
-        How many batches were dropped; 0 where nothing is dead, or another process is at it.
+        The number of batches removed, or 0 if there is no unlocked range.
 
     Raises:
-        psycopg.Error: the database failed; the slice is dropped or it is not.
+        psycopg.Error: The database failed.
     """
     while True:
         with transaction(connection):

@@ -1,6 +1,7 @@
-"""Rows and their checksums: what was written is what is read, or it is not returned.
+"""Encoding and verification of rows.
 
-Every row carries a CRC-32 over all its other columns, payload included.
+Every row has a CRC-32 of its other columns, including the payload. A row that fails the check is
+never returned.
 """
 
 from __future__ import annotations
@@ -22,13 +23,13 @@ from landed.shared.ids import AggregateKey, ClientId, UserId
 ALLOW_RECREATE: Final = 2
 ALLOW_CONTINUATION: Final = 4
 
-_NOBODY: Final = bytes(16)
+_NO_ID: Final = bytes(16)
 _ENTRY: Final = struct.Struct("<10qi16s?16s")
 _HEAD: Final = struct.Struct("<48s8q16s?16s")
 _SEQUENCE: Final = struct.Struct("<q16sq")
 _CRC_HALF: Final = 2**31
 _MALFORMED: Final = (struct.error, TypeError, ValueError, OverflowError, AttributeError)
-"""What unpacking raises when a damaged column has another type or size."""
+"""Exceptions raised when a corrupt column has the wrong type or size."""
 
 ENTRY_COLUMNS: Final = (
     *("position", "number", "kind", "flags", "generation", "version", "event_seq", "event_count"),
@@ -52,7 +53,7 @@ HEAD_WIDTH: Final = len(HEAD_COLUMNS)
 
 
 class PostgresHeadRow(NamedTuple):
-    """A row of ``landed.landed_log_heads``, checked and read back."""
+    """A verified row of ``landed.landed_log_heads``."""
 
     number: int
     key: AggregateKey
@@ -60,7 +61,7 @@ class PostgresHeadRow(NamedTuple):
 
 
 class EntryRow(NamedTuple):
-    """A row of ``landed.landed_log_entries``, checked and read back."""
+    """A verified row of ``landed.landed_log_entries``."""
 
     position: int
     kind: FeedKind
@@ -69,8 +70,8 @@ class EntryRow(NamedTuple):
     batch: Batch | None
 
 
-def entries_of(group: Sequence[Staged], numbers: dict[bytes, int]) -> list[bytes]:
-    """The rows of a group, a column each, in the order of ``ENTRY_COLUMNS``."""
+def encode_entries(group: Sequence[Staged], numbers: dict[bytes, int]) -> list[bytes]:
+    """Encode a group's entries as one array per column of ``ENTRY_COLUMNS``."""
     rows: list[tuple[int, ...]] = []
     clients: list[bytes] = []
     users: list[bytes | None] = []
@@ -111,8 +112,8 @@ def entries_of(group: Sequence[Staged], numbers: dict[bytes, int]) -> list[bytes
     return [*columns, uuids(clients), uuids(users), blobs(bodies)]
 
 
-def heads_of(heads: dict[bytes, Head], numbers: dict[bytes, int]) -> list[bytes]:
-    """The heads that a group leaves, a column each, in the order of ``HEAD_COLUMNS``."""
+def encode_heads(heads: dict[bytes, Head], numbers: dict[bytes, int]) -> list[bytes]:
+    """Encode heads as one array per column of ``HEAD_COLUMNS``."""
     rows: list[tuple[int, ...]] = []
     clients: list[bytes] = []
     users: list[bytes | None] = []
@@ -136,8 +137,8 @@ def heads_of(heads: dict[bytes, Head], numbers: dict[bytes, int]) -> list[bytes]
     return [blobs(list(heads)), *columns, uuids(clients), uuids(users)]
 
 
-def sequences_of(sequences: dict[tuple[int, bytes], int]) -> list[bytes]:
-    """Highest sequences that a group raises, a column each: number, client, highest_seq, row_check."""
+def encode_sequences(sequences: dict[tuple[int, bytes], int]) -> list[bytes]:
+    """Encode highest sequences as arrays of number, client, highest_seq and row_check."""
     rows = [
         (number, client, highest_seq - HALF, _sequence_check(number, client, highest_seq - HALF))
         for (number, client), highest_seq in sequences.items()
@@ -146,11 +147,11 @@ def sequences_of(sequences: dict[tuple[int, bytes], int]) -> list[bytes]:
     return [ints(numbers), uuids(clients), ints(columns), ints(checks)]
 
 
-def head_of(row: Sequence[Any]) -> PostgresHeadRow:
-    """Check a row of ``HEAD_COLUMNS`` and take it apart.
+def decode_head(row: Sequence[Any]) -> PostgresHeadRow:
+    """Verify and decode a row of ``HEAD_COLUMNS``.
 
     Raises:
-        StorageDamagedError: it is not what was written.
+        StorageDamagedError: The row is corrupt.
     """
     try:
         client = row[10].bytes
@@ -174,22 +175,22 @@ def head_of(row: Sequence[Any]) -> PostgresHeadRow:
         raise StorageDamagedError(_damaged(f"the head of aggregate number {row[1]}")) from None
 
 
-def sequence_of(number: int, client: UUID, column: int, row_check: int) -> int:
-    """Check a highest sequence and return it.
+def decode_sequence(number: int, client: UUID, column: int, row_check: int) -> int:
+    """Verify and return a stored highest sequence.
 
     Raises:
-        StorageDamagedError: it is not what was written.
+        StorageDamagedError: The row is corrupt.
     """
     if _sequence_check(number, client.bytes, column) != row_check:
         raise StorageDamagedError(_damaged(f"a highest sequence of aggregate number {number}"))
     return column + HALF
 
 
-def entry_of(row: Sequence[Any]) -> EntryRow:
-    """Check a row of ``ENTRY_COLUMNS`` and take it apart, events included.
+def decode_entry(row: Sequence[Any]) -> EntryRow:
+    """Verify and decode a row of ``ENTRY_COLUMNS``, including its events.
 
     Raises:
-        StorageDamagedError: it is not what was written.
+        StorageDamagedError: The row is corrupt.
     """
     try:
         client = row[13].bytes
@@ -221,16 +222,16 @@ def _flags(head: Head) -> int:
 def entry_check(
     fields: Sequence[int], client: bytes, user: bytes | None, body: bytes | None
 ) -> int:
-    """The checksum of an entry. ``fields``: the columns before ``row_check``, in their order."""
+    """Return an entry's checksum. ``fields`` are the columns before ``row_check``, in order."""
     packed = _ENTRY.pack(
-        *fields[:10], 0 if body is None else 1, client, user is not None, user or _NOBODY
+        *fields[:10], 0 if body is None else 1, client, user is not None, user or _NO_ID
     )
     packed += struct.pack("<2q", *fields[10:12])
     return crc32(body or b"", crc32(packed)) - _CRC_HALF
 
 
 def _head_check(key: bytes, fields: Sequence[int], client: bytes, user: bytes | None) -> int:
-    packed = _HEAD.pack(key, *fields, client, user is not None, user or _NOBODY)
+    packed = _HEAD.pack(key, *fields, client, user is not None, user or _NO_ID)
     return crc32(packed) - _CRC_HALF
 
 
@@ -239,7 +240,4 @@ def _sequence_check(number: int, client: bytes, column: int) -> int:
 
 
 def _damaged(what: str) -> str:
-    return (
-        f"{what} is not what was written; it is not returned. "
-        "Find out what changed it, and restore the log from a backup"
-    )
+    return f"{what} is corrupt. Find out what modified it, and restore the log from a backup."

@@ -1,4 +1,4 @@
-"""Tables, numbers that are stored, and how a position in the feed is made of a transaction's id."""
+"""The PostgreSQL schema of the log and the layout of feed positions."""
 
 from __future__ import annotations
 
@@ -7,20 +7,21 @@ from typing import Final
 from landed.shared.postgres.migrate import Migration
 
 PART: Final = "log"
-"""Of the schema, for ``landed.shared.postgres.migrate``."""
+"""The name under which this schema's migrations are recorded."""
 
 HALF: Final = 2**63
-"""A 64-bit number without sign is stored with this taken off, so that SQL compares it rightly."""
+"""Offset subtracted from unsigned 64-bit numbers so that they sort correctly in SQL."""
 
 ORDINAL_BITS: Final = 18
-"""Of a position: where in its transaction a change stands. As many parts as fit into any request."""
+"""Bits of a position that number the changes within a transaction. Enough for any request."""
 PARTS_MAX: Final = 2**ORDINAL_BITS - 1
-TURNS_MAX: Final = 2 ** (63 - ORDINAL_BITS) - 1
-"""The other 45 bits: transaction id plus shift. A hundred years at ten thousand transactions/s."""
+TRANSACTIONS_MAX: Final = 2 ** (63 - ORDINAL_BITS) - 1
+"""Maximum of transaction id plus shift (45 bits): 100 years at 10,000 transactions per second."""
 MARGIN: Final = 2**28
-"""How far a new shift lies above every position that is known to be used. What a lost primary or a
-backup's origin gave out beyond that knowledge is thus not given out again: 268 million transactions
-of it."""
+"""Gap between the highest known position and a new shift, in transactions (268 million).
+
+It prevents reuse of positions that a lost primary or the source of a backup assigned later.
+"""
 
 RIGHTS: Final = {
     "landed.landed_log": "SELECT, UPDATE",
@@ -29,14 +30,14 @@ RIGHTS: Final = {
     "landed.landed_log_sequences": "SELECT, INSERT, UPDATE",
     "landed.landed_log_dead": "SELECT, INSERT, UPDATE, DELETE",
 }
-"""What a role needs that did not make the tables."""
+"""Privileges required by a role that does not own the tables."""
 
 STEPS: Final = (
     Migration(
         1,
         """
-    -- Which log this is and where it lies. `cluster`, `made_as` and `timeline` tell a restored copy
-    -- and a promoted standby; `shift` makes positions of transaction ids (see feed_positions.py).
+    -- The log's identity. `cluster`, `table_oid` and `timeline` detect a restore or a failover.
+    -- `shift` is added to transaction ids to form feed positions.
     CREATE TABLE landed.landed_log (
       only_row boolean PRIMARY KEY DEFAULT true CHECK (only_row),
       log_id uuid NOT NULL,
@@ -44,16 +45,16 @@ STEPS: Final = (
       num_shards bigint NOT NULL,
       routing_rule text NOT NULL,
       cluster text NOT NULL,
-      made_as bigint NOT NULL,
+      table_oid bigint NOT NULL,
       timeline text NOT NULL,
       shift bigint NOT NULL
     );
-    -- The log itself, one row a batch, trim or delete, in the order of the feed.
-    --   number       the aggregate: the position of its first entry
+    -- One row per batch, trim or delete, in feed order.
+    --   number       identifies the aggregate: the position of its first entry
     --   kind         0 deleted, 1 written, 3 trimmed
     --   flags        2 allow_recreate, 4 allow_continuation
-    --   version      of the batch; of a trim the first version left; of a delete the last version
-    --   event_seq    the aggregate's newest after this entry
+    --   version      the batch's version, a trim's first retained version, or a delete's last
+    --   event_seq    the aggregate's latest event sequence after this entry
     --   min_seq, max_seq   lowest and highest client_seq of the batch, shifted by -2^63
     --   row_check    CRC-32 of every other column
     CREATE TABLE landed.landed_log_entries (
@@ -74,11 +75,11 @@ STEPS: Final = (
       user_id uuid,
       body bytea
     );
-    -- Reads walk along it; and it is the second lock: no version is ever there twice.
+    -- Used by reads. It also prevents duplicate versions independently of the advisory locks.
     CREATE UNIQUE INDEX landed_log_entries_version
       ON landed.landed_log_entries (number, generation, version) WHERE kind = 1;
-    -- Heads, by the packed key.
-    --   lifecycle         1 live, 2 deleted
+    -- The current head of each aggregate.
+    --   lifecycle    1 live, 2 deleted
     --   flags        2 allow_recreate, 4 allow_continuation
     CREATE TABLE landed.landed_log_heads (
       key bytea PRIMARY KEY,
@@ -94,7 +95,7 @@ STEPS: Final = (
       last_client uuid NOT NULL,
       last_user uuid
     ) WITH (fillfactor = 80);
-    -- Highest sequences of every pair that ever wrote. Never deleted: no trim or delete frees a sequence.
+    -- Each client's highest sequence per aggregate. Trims and deletes never remove these rows.
     CREATE TABLE landed.landed_log_sequences (
       number bigint NOT NULL,
       client uuid NOT NULL,
@@ -102,7 +103,7 @@ STEPS: Final = (
       row_check integer NOT NULL,
       PRIMARY KEY (number, client)
     ) WITH (fillfactor = 80);
-    -- Batches to be reclaimed: those of `generation` below version `below`.
+    -- Batches to reclaim: the versions of `generation` that are less than `below`.
     CREATE TABLE landed.landed_log_dead (
       position bigint PRIMARY KEY,
       number bigint NOT NULL,

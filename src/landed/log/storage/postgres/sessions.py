@@ -1,4 +1,4 @@
-"""Connections that are ready to work: the server is good enough, and each knows our parameters."""
+"""Opening of connections to the log, with checks of the server's settings."""
 
 from __future__ import annotations
 
@@ -8,35 +8,38 @@ import psycopg
 
 from landed.log.limits import Limits
 from landed.log.storage.interface import LogIdentity
-from landed.log.storage.postgres.feed_positions import settle_place
+from landed.log.storage.postgres.feed_positions import sync_identity
 from landed.log.storage.postgres.schema import PART, RIGHTS, STEPS
 from landed.shared.errors import ConfigurationError
 from landed.shared.instrumentation import EventCallback
 from landed.shared.postgres.checks import (
     ServerSettings,
-    check,
-    check_rights,
-    look,
+    check_privileges,
+    check_server,
     open_connection,
+    query_settings,
 )
 from landed.shared.postgres.dsn import Dsn
 from landed.shared.postgres.migrate import migrate
 
 OPTIONS: Final = ("accept_data_loss", "migrate", "prepare")
-"""Of an address, besides libpq's: accept servers that may lose what they acknowledged; whether missing
-tables are made (``off`` where ``landed migrate`` runs apart); and whether statements are prepared
-(``off`` for a pooler that cannot keep them)."""
+"""URL options in addition to libpq's.
+
+- ``accept_data_loss``: allow server settings that can lose acknowledged writes.
+- ``migrate``: create missing tables. Turn it off if you run ``landed migrate`` separately.
+- ``prepare``: use prepared statements. Turn it off for poolers that do not support them.
+"""
 
 _WEAK_COMMITS: Final = ("local", "remote_write")
 
 
 class Sessions:
-    """Opens connections to one log."""
+    """A factory for connections to one log."""
 
     def __init__(
         self, dsn: Dsn, *, limits: Limits, on_event: EventCallback, accept_data_loss: bool = False
     ) -> None:
-        """Nothing is opened yet."""
+        """Create the factory without connecting."""
         self.dsn = dsn
         self._limits = limits
         self._on_event = on_event
@@ -46,34 +49,35 @@ class Sessions:
         self._is_first = True
 
     def open_writer(self) -> tuple[psycopg.Connection[Any], LogIdentity, str]:
-        """Open a connection for commits; the first one makes the tables, or brings them up to date.
+        """Open a connection for commits. The first call also migrates the schema.
 
         Returns:
-            The connection, which log it leads to, and the ``synchronous_commit`` to commit with.
+            The connection, the log's identity, and the ``synchronous_commit`` value to use.
 
         Raises:
-            ConfigurationError: the server is too old, takes no writes, or may lose what it
-                acknowledged, which nobody accepted; or the role lacks some of the rights to write.
-            StorageForeignError: the tables are a newer version's, or placed by other shards.
-            StorageError: no connection, or the database failed.
+            ConfigurationError: The server is too old, is read-only or can lose acknowledged writes,
+                or the role lacks privileges.
+            IncompatibleStorageError: The schema is newer, or the sharding settings differ.
+            StorageError: The connection or a query failed.
         """
         connection = self.open_reader()
         try:
-            server = look(connection)
-            check(server)
+            server = query_settings(connection)
+            check_server(server)
             commits = self._commits_of(server)
             if self._is_first:
                 may_migrate = _switch(self.dsn, "migrate", default=True)
                 migrate(connection, PART, STEPS, is_allowed=may_migrate)
-                check_rights(connection, RIGHTS, may_only_read=True)
-            identity = settle_place(connection, self._limits)
+                check_privileges(connection, RIGHTS, may_only_read=True)
+            identity = sync_identity(connection, self._limits)
         except BaseException:
             connection.close()
             raise
         if self._is_first:
             self._is_first = False
             self._on_event(
-                "engine.opened", {"database": self.dsn.label, "acknowledged": meaning_of(server)}
+                "engine.opened",
+                {"database": self.dsn.label, "acknowledged": describe_durability(server)},
             )
         return connection, identity, commits
 
@@ -81,15 +85,15 @@ class Sessions:
         """Open a connection for reads.
 
         Raises:
-            StorageError: no connection.
+            StorageError: The connection failed.
         """
         connection = open_connection(self.dsn)
-        # What is worth it is prepared in pipeline.py, and the driver would take it away again.
+        # StatementPipeline prepares its own statements, which the driver would deallocate.
         connection.prepare_threshold = None
         return connection
 
     def stop_preparing(self) -> None:
-        """A pooler hands sessions on without what was prepared in them: from now on, do without."""
+        """Disable prepared statements after a pooler has lost one."""
         if self.prepares:
             self.prepares = False
             self._on_event(
@@ -97,32 +101,33 @@ class Sessions:
             )
 
     def _commits_of(self, server: ServerSettings) -> str:
-        """Choose how to commit: as the server does, but never weaker than its own disk."""
-        if server.losing and not self._accepts_loss:
+        """Return the server's ``synchronous_commit`` value, raising weaker replica modes to "on"."""
+        if server.unsafe_settings and not self._accepts_loss:
             raise ConfigurationError(
-                f"the server may lose what it acknowledged ({', '.join(server.losing)}): change "
-                "that, or say --accept-data-loss (in a URL: ?accept_data_loss=true)"
+                f"The server can lose acknowledged writes ({', '.join(server.unsafe_settings)}). "
+                "Change these settings, or pass --accept-data-loss (in a URL: "
+                "?accept_data_loss=true)."
             )
         setting = server.synchronous_commit
         return "on" if setting in _WEAK_COMMITS else setting
 
 
-def meaning_of(server: ServerSettings) -> str:
-    """Say in one sentence what an acknowledgement of this server means."""
-    if server.losing:
+def describe_durability(server: ServerSettings) -> str:
+    """Return a description of the durability that the server guarantees for a commit."""
+    if server.unsafe_settings:
         return (
-            f"next to nothing: with {', '.join(server.losing)} a crash of the server may take "
-            "acknowledged writes with it"
+            f"no durability: with {', '.join(server.unsafe_settings)}, a server crash can lose "
+            "acknowledged writes"
         )
     if server.standby_names:
         return (
-            "the write is on the primary's disk and on those of the synchronous standbys that "
-            f"synchronous_standby_names={server.standby_names!r} asks for; it survives the loss of "
+            "the write is on the primary's disk and on the standbys required by "
+            f"synchronous_standby_names={server.standby_names!r}, so it survives the loss of "
             "the primary"
         )
     return (
-        "the write is on this server's disk; it survives a crash of the server, not the loss of its "
-        "disk, since no synchronous standby is set up"
+        "the write is on this server's disk, so it survives a server crash but not a disk "
+        "failure (no synchronous standby is configured)"
     )
 
 
@@ -134,4 +139,4 @@ def _switch(dsn: Dsn, name: str, *, default: bool) -> bool:
         return True
     if text.lower() in {"off", "false", "no", "0"}:
         return False
-    raise ConfigurationError(f"{name} is true or false, not {text!r}")
+    raise ConfigurationError(f"Option {name} must be true or false, not {text!r}.")

@@ -1,4 +1,4 @@
-"""A log in one SQLite file.
+"""SQLite storage for the event log.
 
 Start with store.py.
 """
@@ -23,13 +23,14 @@ async def open_sqlite(
     clock: Clock,
     on_event: EventCallback = ignore_event,
 ) -> GroupCommitWriter:
-    """Open the log in a file, or create it there. One process owns it until it is closed.
+    """Open or create a log file and return its engine. Only one process can have it open.
 
     Raises:
-        ConfigurationError: the path, or this user's rights to it, are no good.
-        StorageInUseError: another process has it open; ``landed serve`` would share it.
-        StorageForeignError: the file is not ours, or a newer or differently placed log.
-        StorageDamagedError: it is not what was written.
+        ConfigurationError: The path is invalid or not accessible.
+        StorageInUseError: Another process has the log open. Use a log server to share it.
+        IncompatibleStorageError: The file is not a Landed log, or its schema or sharding settings
+            differ.
+        StorageDamagedError: The file is corrupt.
     """
     store = SqliteStore(path, limits=limits)
     writer = GroupCommitWriter(store, limits=limits, clock=clock, on_event=on_event)

@@ -1,4 +1,4 @@
-"""Groups of admitted changes become rows, all of a group in one transaction and one flush."""
+"""Writing a group of changes in one SQLite transaction."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from landed.log.protocol.codec import encode_events
 from landed.log.rules import NEVER, FeedKind
 from landed.log.storage.interface import Staged
 from landed.log.storage.sqlite.dirty_heads import DirtyHeadBatch, DirtyHeads
-from landed.log.storage.sqlite.file import NEVER_WAIT, WAIT_AGAIN, translated
+from landed.log.storage.sqlite.file import NEVER_WAIT, WAIT_AGAIN, translate_error
 from landed.log.storage.sqlite.format.heads import HeadRow, create_heads, write_heads
-from landed.log.storage.sqlite.format.packs import INSERT_PACK, Drafted, Pack, pack
+from landed.log.storage.sqlite.format.packs import INSERT_PACK, EntryFields, Pack, pack
 from landed.log.storage.sqlite.format.rows import (
     ALLOW_CONTINUATION,
     ALLOW_RECREATE,
-    column_of,
+    encode_id,
+    encode_pair,
     meta_row,
-    pair_of,
     sequence_row,
 )
 from landed.log.storage.sqlite.format.schema import ANCHOR_EVERY, HEADS_UNTIL
@@ -39,56 +39,57 @@ UPDATE_META: Final = "UPDATE meta SET value = ?, row_check = ? WHERE name = ?"
 
 
 class GroupRows:
-    """The rows of one group, before anything is written."""
+    """The rows to write for one group."""
 
     __slots__ = ("anchors", "created", "dead", "heads", "packs", "sequences")
 
     packs: list[Pack]
-    """The entries, once all of them are drafted."""
+    """The encoded entries."""
 
     def __init__(self) -> None:
         self.heads: dict[bytes, HeadRow] = {}
-        """The newest head of each aggregate."""
+        """The latest head of each aggregate."""
         self.created: dict[bytes, None] = {}
-        """Aggregates that are new, in the order of their numbers."""
+        """New aggregates, ordered by number."""
         self.sequences: dict[bytes, int] = {}
         self.anchors: list[tuple[int, int, int, int]] = []
         self.dead: list[tuple[int, int, int, int, int]] = []
 
 
 class Appender:
-    """The writing side of a store, on its one writing connection.
+    """The write path of the SQLite store, on its single write connection.
 
-    A commit writes entries, the heads of new aggregates, and the highest sequences of pairs that
-    another writer displaced from a head. All other heads become dirty (see ``dirty_heads.py``).
+    A commit writes the entries, the heads of new aggregates, and the highest sequence of each
+    client that is no longer an aggregate's last writer. Other heads become dirty (see
+    ``DirtyHeads``).
 
-    The newest row of an aggregate, written back or dirty, is kept with its aggregate state, so
-    that the next append to it looks nothing up.
+    Each aggregate's latest row is cached in its ``AggregateState``, so the next append needs no
+    lookup.
     """
 
     def __init__(self, connection: sqlite3.Connection, dirty: DirtyHeads, *, position: int) -> None:
-        """Go on after ``position``."""
+        """Create an appender that continues after ``position``."""
         self._connection = connection
         self._dirty = dirty
         self._position = position
         (highest,) = connection.execute("SELECT max(number) FROM aggregates").fetchone()
         self._numbers_used: int = highest or 0
-        self._is_in_doubt = False
+        self._is_outcome_unknown = False
         self._prepared: tuple[GroupRows, DirtyHeadBatch | None] | None = None
-        """What the open transaction holds."""
+        """The contents of the open transaction."""
         self._waits = True
 
     def set_waiting(self, *, waits: bool) -> None:
-        """Say whether the connection waits for another program's lock from now on."""
-        if waits != self._waits:  # to say it for each commit would slow a lone write
+        """Set whether the connection waits for another application's lock."""
+        if waits != self._waits:  # running the pragma for every commit would slow single writes
             self._connection.execute(WAIT_AGAIN if waits else NEVER_WAIT).fetchall()
             self._waits = waits
 
     def prepare(self, group: Sequence[Staged]) -> bool:
-        """Write a group, and leave its transaction open for ``append``. False if the file is locked.
+        """Write a group without committing. Return False if the file is locked.
 
         Raises:
-            StorageError: nothing was written, and no transaction is open.
+            StorageError: Nothing was written and no transaction is open.
         """
         self.set_waiting(waits=False)
         try:
@@ -100,14 +101,14 @@ class Appender:
         return self._prepared is not None
 
     def append(self, group: Sequence[Staged]) -> None:
-        """Write a group, unless it is prepared, and flush it.
+        """Write a group if it is not already prepared, and commit it.
 
         Transaction: every entry, new head, displaced highest sequence, anchor and dead range of the
-        group, and a slice of the dirty heads from before; or none.
+        group, and some previously dirty heads; or none.
 
         Raises:
-            StorageError: nothing was written (``is_outcome_known``), or COMMIT itself failed and
-                nobody can say.
+            StorageError: Nothing was written (``is_outcome_known``), or COMMIT failed with an
+                unknown outcome.
         """
         prepared, self._prepared = self._prepared, None
         self.set_waiting(waits=prepared is None)
@@ -118,12 +119,12 @@ class Appender:
         except BaseException as error:
             self._failed(group, error)
             raise
-        self._is_in_doubt = False
+        self._is_outcome_unknown = False
 
     def _failed(self, group: Sequence[Staged], error: BaseException) -> None:
         if isinstance(error, StorageError) and error.is_outcome_known:
-            self._is_in_doubt = False
-        # These rows are nowhere now: what is true is looked up again.
+            self._is_outcome_unknown = False
+        # The cached rows were not stored, so they must be looked up again.
         for staged in group:
             staged.state.row = None
 
@@ -131,13 +132,13 @@ class Appender:
         try:
             draft = self._draft(group)
         except sqlite3.Error as error:
-            raise translated(error, "cannot prepare a commit") from error
+            raise translate_error(error, "cannot prepare a commit") from error
         except (TypeError, ValueError, OverflowError) as error:
-            # A value that no row can hold was not refused before. Nothing was written, and it must not
-            # be taken for a commit in doubt: that would stop the engine.
+            # An unstorable value passed validation. Nothing was written, so report a known outcome.
+            # An unknown outcome would stop the engine.
             raise StorageError(f"cannot prepare a commit: {error}") from error
         heads_due = self._dirty.slice(len(group), self._position)
-        self._is_in_doubt = True
+        self._is_outcome_unknown = True
         with Transaction(self._connection, stays_open=True):
             self._write(draft)
             if heads_due is not None:
@@ -145,17 +146,20 @@ class Appender:
         return draft, heads_due
 
     def write_back(self) -> None:
-        """Write back every dirty head, so that no entry has to be replayed at open.
+        """Write all dirty heads, so that the next open needs no replay.
 
-        Transaction: all of them, and the position up to which the rows are complete then.
+        Transaction: all dirty heads and the new ``heads_until`` position.
 
         Raises:
-            StorageError: as for ``append``; they stay dirty.
+            StorageError: As for ``append``. The heads remain dirty.
         """
         if self._dirty.until == self._position:
             return
-        if self._is_in_doubt:
-            raise StorageError("no head is written after a commit in doubt", is_outcome_known=False)
+        if self._is_outcome_unknown:
+            raise StorageError(
+                "Cannot write heads after a commit with an unknown outcome. Reopen the log.",
+                is_outcome_known=False,
+            )
         self.set_waiting(waits=True)
         heads_due = self._dirty.everything(self._position)
         with Transaction(self._connection):
@@ -164,13 +168,13 @@ class Appender:
 
     @property
     def written_back_until(self) -> int:
-        """Entries up to this position may be dropped: their heads stand in the file."""
+        """The position up to which stored heads are current. Entries up to it may be removed."""
         return self._dirty.until
 
     def _keep(
         self, group: Sequence[Staged], draft: GroupRows, heads_due: DirtyHeadBatch | None
     ) -> None:
-        """Take note of what is durable now."""
+        """Update the in-memory state after a successful commit."""
         if heads_due is not None:
             self._dirty.mark_clean(heads_due)
         self._position = group[-1].position
@@ -184,8 +188,8 @@ class Appender:
         draft.packs = pack(self._entries(group, draft))
         return draft
 
-    def _entries(self, group: Sequence[Staged], draft: GroupRows) -> Iterator[Drafted]:
-        """Yield the entries of a group, and add to ``draft`` what else it changes."""
+    def _entries(self, group: Sequence[Staged], draft: GroupRows) -> Iterator[EntryFields]:
+        """Yield a group's entries, and add its other rows to ``draft``."""
         heads, client_id, client = draft.heads, None, b""
         for staged in group:
             key, head, events, state = staged.key, staged.head, staged.appended, staged.state
@@ -199,12 +203,12 @@ class Appender:
             number, last_writer, highest_seq = row.number, row.last_writer, row.highest_seq
             if head.last_client is not client_id:
                 client_id = head.last_client
-                client = column_of(client_id.int)
+                client = encode_id(client_id.int)
             if version % ANCHOR_EVERY == 0:
                 draft.anchors.append((number, generation, version, position))
             if highest:
-                # A store never lowers a highest sequence: a batch may hold lower numbers than an
-                # earlier one (I5).
+                # A batch may have lower sequences than an earlier one, but the highest sequence
+                # never decreases (rule I5).
                 if client != last_writer:
                     highest_seq = max(highest, self._change_writer(row, client, draft))
                     last_writer = client
@@ -229,7 +233,7 @@ class Appender:
                 count,
                 row.last_position,
                 client,
-                None if user_id is None else column_of(user_id.int),
+                None if user_id is None else encode_id(user_id.int),
                 head.last_ms,
                 lowest,
                 highest,
@@ -237,37 +241,37 @@ class Appender:
             )
 
     def _find(self, staged: Staged, draft: GroupRows) -> HeadRow:
-        """Find the row of an aggregate whose state has none, or number a new one."""
+        """Return the row of an aggregate that has none cached, assigning a number if it is new."""
         key, head = staged.key.packed, staged.head
         known = self._dirty.rows.get(key)
         if known is not None:
             return known
         if staged.appended is not None and head.generation == head.version == 1:
-            # The rules have just begun its first life, so it is not looked for a second time.
+            # Validation has established that the aggregate is new, so skip the lookup.
             draft.created[key] = None
             number = self._numbers_used + len(draft.created)
             return HeadRow(number, staged.key, NEVER, 0, None, 0)
         row = find_head(self._connection, key)
         if row is None:
-            raise StorageDamagedError(f"the head of {staged.key} is gone")
+            raise StorageDamagedError(f"The head of aggregate {staged.key} is missing.")
         return row
 
     def _change_writer(self, row: HeadRow, client: bytes, draft: GroupRows) -> int:
-        """Put the highest sequence of the pair that wrote last into the table; return the other pair's."""
+        """Move the previous writer's highest sequence to the table, and return the new writer's."""
         number, displaced = row.number, row.last_writer
         if displaced is not None:
-            draft.sequences[pair_of(number, displaced)] = row.highest_seq
+            draft.sequences[encode_pair(number, displaced)] = row.highest_seq
         if number > self._numbers_used and displaced is None:
-            return 0  # an aggregate of this very group: nobody has written to it before
-        highest_seq = draft.sequences.get(pair_of(number, client))
+            return 0  # created in this group, so it has no earlier writer
+        highest_seq = draft.sequences.get(encode_pair(number, client))
         return (
             find_highest_seq(self._connection, number, client)
             if highest_seq is None
             else highest_seq
         )
 
-    def _end(self, staged: Staged, row: HeadRow, draft: GroupRows) -> Drafted:
-        """A trim or a delete: an entry of its own, and a range of batches that are dead now."""
+    def _end(self, staged: Staged, row: HeadRow, draft: GroupRows) -> EntryFields:
+        """Return the entry for a trim or delete, and record the range of batches to reclaim."""
         head = staged.head
         number, last_position = row.number, row.last_position
         is_trim = staged.kind is FeedKind.TRIMMED
@@ -293,7 +297,7 @@ class Appender:
         )
 
     def _write(self, draft: GroupRows) -> None:
-        """Insert, each table in the order of its keys: fewest pages are touched so."""
+        """Insert the rows in key order, which touches the fewest pages."""
         write = self._connection.executemany
         write(INSERT_PACK, draft.packs)
         if draft.created:
@@ -308,7 +312,7 @@ class Appender:
             write(INSERT_DEAD, draft.dead)
 
     def _write_heads(self, heads_due: DirtyHeadBatch) -> None:
-        """Write heads back, and say up to where they are complete."""
+        """Write dirty heads, and advance ``heads_until`` if the pass is complete."""
         write_heads(self._connection, heads_due.rows)
         if heads_due.until is not None:
             name, value, row_check = meta_row(HEADS_UNTIL, str(heads_due.until))
@@ -316,22 +320,21 @@ class Appender:
 
 
 def _code_of(error: BaseException | None) -> int:
-    """SQLite's primary result code; 0 of any other error."""
+    """Return SQLite's primary result code, or 0 for other errors."""
     return getattr(error, "sqlite_errorcode", 0) & 0xFF
 
 
 class Transaction:
-    """One write transaction on the writing connection, begun and ended by hand.
+    """A context manager for an explicit write transaction.
 
-    Every failure leaves the connection without a transaction: the body's error rolls back and
-    nothing of it is stored; an error at COMMIT leaves the outcome unknown, unless SQLite says that
-    the disk was full or the file busy, for then no commit record was written.
+    An error in the block rolls the transaction back. An error in COMMIT leaves the outcome unknown,
+    except for SQLITE_FULL and SQLITE_BUSY, where no commit record was written.
     """
 
     __slots__ = ("_connection", "_stays_open")
 
     def __init__(self, connection: sqlite3.Connection, *, stays_open: bool = False) -> None:
-        """``stays_open``: a block that ends well leaves the last step to ``commit``."""
+        """Create the context manager. With ``stays_open``, the caller must call ``commit``."""
         self._stays_open = stays_open
         self._connection = connection
 
@@ -339,7 +342,7 @@ class Transaction:
         try:
             self._connection.execute("BEGIN IMMEDIATE")
         except sqlite3.Error as error:
-            raise translated(error, "cannot begin a commit") from error
+            raise translate_error(error, "cannot begin a commit") from error
 
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
         if error is None:
@@ -348,21 +351,23 @@ class Transaction:
             return
         self._roll_back()
         if isinstance(error, sqlite3.Error):
-            raise translated(error, "cannot write") from error
+            raise translate_error(error, "cannot write") from error
         if isinstance(error, TypeError | ValueError | OverflowError):
             raise StorageError(f"cannot write: {error}") from error
 
     def commit(self) -> None:
-        """End the connection's transaction, and flush it."""
+        """Commit and flush the connection's transaction."""
         if not self._connection.in_transaction:  # the driver would report success
             raise StorageError("the transaction ended before its commit", is_outcome_known=False)
         try:
-            # Not ``execute``: that takes the interpreter's lock anew before it flushes.
+            # ``execute("COMMIT")`` would reacquire the GIL before the flush.
             self._connection.commit()
         except sqlite3.Error as failure:
             is_known = _code_of(failure) in {sqlite3.SQLITE_FULL, sqlite3.SQLITE_BUSY}
             self._roll_back()
-            raise translated(failure, "the commit failed", is_outcome_known=is_known) from failure
+            raise translate_error(
+                failure, "the commit failed", is_outcome_known=is_known
+            ) from failure
 
     def _roll_back(self) -> None:
         # A full disk may have rolled it back already.
@@ -370,6 +375,6 @@ class Transaction:
             try:
                 self._connection.execute("ROLLBACK")
             except sqlite3.Error as error:
-                raise translated(
-                    error, "the transaction cannot be undone", is_outcome_known=False
+                raise translate_error(
+                    error, "the rollback failed", is_outcome_known=False
                 ) from error

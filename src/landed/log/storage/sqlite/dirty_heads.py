@@ -1,10 +1,8 @@
-"""Dirty heads: changed by durable entries, and not written back to the file yet.
+"""Tracking of dirty heads, which have committed changes that are not yet in ``heads``.
 
-A head lies anywhere in the file, so writing it with every change would cost each change a page.
-Heads are written back in passes instead: all that are dirty when a pass begins, in the order of
-their numbers, a slice now and then together with a commit. A pass that is through moves the position
-up to which the heads in the file are complete; what a kill left dirty is computed again from the
-entries after it (``replay.py``).
+Writing the head with each change would cost one page per change. Instead, a write-back pass writes
+all dirty heads in aggregate order, a few with each commit. A completed pass advances
+``heads_until``. After a crash, the entries after that position are replayed.
 """
 
 from __future__ import annotations
@@ -17,11 +15,16 @@ from typing import Final, NamedTuple
 from landed.log.storage.sqlite.format.heads import HeadRow
 
 PACE: Final = 4
-"""Heads that a pass writes back for each change that is committed meanwhile. A pass touches nearly every
-page of heads, however few of them are dirty: the faster it is, the later it may begin, and the rarer it is."""
+"""Heads written back per committed change.
+
+A pass touches nearly every page of heads, so a faster pace is cheaper: passes can start later and
+run less often.
+"""
 SLICE: Final = 256
-"""So many heads are written back at a time, or more with a large commit: neighbours share a page. Never
-more than a quarter of what may be dirty, so that a pass has slices at any size."""
+"""Minimum number of heads per write-back, since adjacent heads share a page.
+
+Capped at a quarter of the dirty limit, so that a pass always has several steps.
+"""
 
 _NUMBER: Final = attrgetter("number")
 
@@ -30,44 +33,44 @@ class DirtyHeadBatch(NamedTuple):
     """Heads to be written back in one transaction."""
 
     rows: list[HeadRow]
-    """In the order of their numbers."""
+    """The heads, ordered by aggregate number."""
     until: int | None
-    """Everything up to this position then stands in the file; None: the pass is not through."""
+    """The new ``heads_until`` position if this batch completes the pass, otherwise None."""
 
 
 class DirtyHeads:
-    """The dirty heads, and how far the pass that writes them back has come.
+    """The dirty heads and the progress of the current write-back pass.
 
-    Only the committing thread changes it. Others take ``rows`` once, before they look at the file,
-    and find in it whatever the file did not hold at that moment: what was handed out loses nothing,
-    it is replaced when a pass begins and when it is through.
+    Only the commit thread modifies it. Readers take a reference to ``rows`` before they query the
+    file. Entries are never removed from that mapping (it is replaced when a pass starts or ends),
+    so it contains every head that the file lacked at that time.
     """
 
     rows: Mapping[bytes, HeadRow]
-    """The newest durable head of each dirty aggregate, by packed key."""
+    """The latest committed head of each dirty aggregate, by packed key."""
     until: int
-    """Every entry up to this position stands in the heads of the file."""
+    """The position up to which the heads in the file are current."""
 
     def __init__(self, rows: dict[bytes, HeadRow], *, until: int, changes_max: int) -> None:
-        """Begin with ``rows``; never let the file be more than about ``changes_max`` entries behind."""
+        """Start with ``rows``. Stored heads lag by at most about ``changes_max`` entries."""
         self.rows = self._changed = rows
         self.until = until
         self._changes_max = changes_max
         self._queue: list[HeadRow] = []
-        """What the pass writes back: heads as they were when it began."""
+        """The heads of the current pass, as they were when it started."""
         self._at = 0
         self._pass_until = 0
         self._due = 0
 
     def add(self, rows: dict[bytes, HeadRow]) -> None:
-        """Take in the heads of a group that is durable now."""
+        """Add the heads of a committed group."""
         self._changed.update(rows)
 
     def slice(self, changes: int, position: int) -> DirtyHeadBatch | None:
-        """What to write back with a commit of so many changes, after the durable ``position``.
+        """Return the heads to write back with a commit of ``changes`` changes, or None.
 
-        A pass begins as late as it can and still be through before the file is ``changes_max`` behind.
-        A head is dirty until ``mark_clean``.
+        ``position`` is the last durable position. A pass starts as late as ``changes_max`` allows.
+        Heads stay dirty until ``mark_clean`` is called.
         """
         if not self._queue:
             behind = position + changes - self.until
@@ -83,12 +86,12 @@ class DirtyHeads:
         )
 
     def everything(self, position: int) -> DirtyHeadBatch:
-        """All dirty heads, up to the durable ``position``."""
+        """Return all dirty heads as of the durable ``position``."""
         self._begin(dict(self.rows), position)
         return DirtyHeadBatch(self._queue, position)
 
     def mark_clean(self, written: DirtyHeadBatch) -> None:
-        """Take note that a slice is durable."""
+        """Record that a batch of heads has been committed."""
         self._due = 0
         self._at += len(written.rows)
         if written.until is not None:
@@ -97,7 +100,7 @@ class DirtyHeads:
             self._queue = []
 
     def _begin(self, rows: dict[bytes, HeadRow], position: int) -> None:
-        """Begin a pass that writes these back; what changes from now on is left to the next one."""
+        """Start a pass over ``rows``. Later changes belong to the next pass."""
         self._queue = sorted(rows.values(), key=_NUMBER)
         self._at = 0
         self._pass_until = position

@@ -1,4 +1,4 @@
-"""One process owns a log file: a locked file beside it says which."""
+"""The lock file that gives one process exclusive use of a log."""
 
 from __future__ import annotations
 
@@ -12,33 +12,32 @@ from landed.shared.forks import OwnedByProcess
 
 
 class FileLock(OwnedByProcess):
-    """The lock of one log, held from ``take`` to ``release``.
+    """An exclusive lock on a log, held from ``acquire`` to ``release``.
 
-    The kernel drops it when the process dies, however it dies, so that a lock file left behind
-    means nothing: the next owner takes it over. The lock belongs to the open file and not to the
-    process, so that a second opening in the same process is refused too.
+    The kernel releases it when the process exits, so a leftover lock file is harmless. The lock
+    belongs to the open file, so a second open in the same process also fails.
     """
 
     __slots__ = ("_advice", "_descriptor", "_path")
 
-    def __init__(self, log: Path, *, advice: str = "use landed serve to share it") -> None:
+    def __init__(self, log: Path, *, advice: str = "use landed log serve to share it") -> None:
         self._path = log.with_name(log.name + ".lock")
         self._advice = advice
         self._descriptor: int | None = None
 
-    def take(self) -> None:
-        """Become the owner, or say who is.
+    def acquire(self) -> None:
+        """Acquire the lock without waiting.
 
         Raises:
-            StorageInUseError: a living process holds it; ``landed serve`` would share the log.
-            ConfigurationError: the lock file cannot be made here.
+            StorageInUseError: Another process holds the lock.
+            ConfigurationError: The lock file cannot be created or locked.
         """
         try:
             descriptor = os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         except OSError as error:
             raise ConfigurationError(
-                f"cannot make the lock file {self._path}: {error.strerror}; "
-                "the log needs a directory this user may write to"
+                f"Cannot create the lock file {self._path}: {error.strerror}. Put the log in "
+                "a directory that this user can write to."
             ) from None
         try:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -47,8 +46,8 @@ class FileLock(OwnedByProcess):
             os.close(descriptor)
             if error.errno not in {errno.EAGAIN, errno.EACCES}:
                 raise ConfigurationError(
-                    f"cannot lock {self._path}: {error.strerror}; "
-                    "the log needs a local file system that can lock files"
+                    f"Cannot lock {self._path}: {error.strerror}. Put the log on a local "
+                    "file system that supports file locks."
                 ) from None
             whose = f"in use by pid {owner}" if owner else "in use by another process"
             raise StorageInUseError(
@@ -60,14 +59,17 @@ class FileLock(OwnedByProcess):
         self.own()
 
     def release(self) -> None:
-        """Let go. Idempotent. The file stays: removing it could take away a successor's lock."""
+        """Release the lock.
+
+        Idempotent. The file remains, as another process may already lock it.
+        """
         descriptor, self._descriptor = self._descriptor, None
         if descriptor is not None:
             os.ftruncate(descriptor, 0)
             os.close(descriptor)
 
     def leave_to_parent(self) -> None:
-        """Close the descriptor: the lock would outlive its owner. Unlocking would take it from the parent."""
+        """Close the descriptor in a forked child, without unlocking the parent's lock."""
         descriptor, self._descriptor = self._descriptor, None
         if descriptor is not None:
             os.close(descriptor)

@@ -1,12 +1,10 @@
-"""Find one row by its key, and believe that there is none only after looking at its neighbours.
+"""Key lookups that verify the neighbouring rows before reporting a miss.
 
-A checksum tells that a row is not what was written, but a damaged key hides its row: the search
-passes it by, and a missing highest sequence would let a repeated write through. The hidden row
-still lies where it was, though, next to where the search ended; so a miss counts only if both
-neighbours are sound. Each is an index lookup, whatever the length of the history.
+A corrupt key hides its row from a search, and a hidden highest sequence would allow a duplicate
+write. The hidden row is still next to where the search ends, so a miss is trusted only if both
+neighbours pass their checksums.
 
-What this cannot see is damage to SQLite's own bookkeeping, such as the number of rows in a page:
-SQLite notices some of it, and the full check all.
+This does not detect corruption of SQLite's own page structures. ``landed log verify`` does.
 """
 
 from __future__ import annotations
@@ -22,9 +20,9 @@ from landed.log.storage.sqlite.format.heads import (
     HEADS,
     HeadRow,
     checked_state,
-    head_of,
+    decode_head,
 )
-from landed.log.storage.sqlite.format.rows import pair_of, sequence_of
+from landed.log.storage.sqlite.format.rows import decode_sequence, encode_pair
 from landed.shared.errors import StorageDamagedError
 from landed.shared.ids import PACKED_BYTES
 
@@ -32,8 +30,8 @@ _FROM: Final = f"FROM {HEADS} WHERE key >= {{}} ORDER BY key LIMIT 1"
 _BEFORE: Final = f"FROM {HEADS} WHERE key < {{}} ORDER BY key DESC LIMIT 1"
 _FOR_ONE: Final = {side: f"SELECT {HEAD_COLUMNS} {side.format('?')}" for side in (_FROM, _BEFORE)}
 _KEY_AT: Final = f"substr(:keys, 1 + place * {PACKED_BYTES}, {PACKED_BYTES})"
-# Many keys go in as one value, and their rows come out as one: for each row the driver would wait for
-# the interpreter's lock, up to 5 ms beside a busy event loop.
+# Keys are passed as one value and rows are returned as one. Otherwise the driver reacquires the GIL
+# for each row, which takes up to 5 ms next to a busy event loop.
 _FOR_MANY: Final = {
     side: f"""
     WITH RECURSIVE wanted(place) AS (SELECT 0 UNION ALL SELECT place + 1 FROM wanted LIMIT :count)
@@ -48,7 +46,7 @@ _OUT_OF_ORDER: Final = "the index of aggregate keys is out of order"
 _HEAD_BY_NUMBER: Final = f"SELECT {HEAD_COLUMNS} FROM {HEADS} WHERE number = ?"
 _HEADS_BY_NUMBER: Final = f"SELECT {HEAD_COLUMNS} FROM {HEADS} WHERE number IN"
 _MANY: Final = 500
-"""Aggregates of one statement; older SQLite takes 999 parameters at most."""
+"""Maximum aggregates per statement. Older SQLite versions allow only 999 parameters."""
 _SEQUENCE_COLUMNS: Final = "pair, highest_seq, row_check"
 _SEQUENCE: Final = f"SELECT {_SEQUENCE_COLUMNS} FROM sequences WHERE pair = ?"
 _SEQUENCE_BEFORE: Final = (
@@ -60,10 +58,10 @@ _SEQUENCE_AFTER: Final = (
 
 
 def find_head(connection: sqlite3.Connection, key: bytes) -> HeadRow | None:
-    """Return the head of an aggregate by its packed key, checked; None if it was never written.
+    """Return the verified head for a packed key, or None if the aggregate was never written.
 
     Raises:
-        StorageDamagedError: its row, or one beside where it would be, is not what was written.
+        StorageDamagedError: The row or one of its neighbours is corrupt.
     """
     return find_heads_by_key(connection, [key]).get(key)
 
@@ -71,12 +69,12 @@ def find_head(connection: sqlite3.Connection, key: bytes) -> HeadRow | None:
 def find_heads_by_key(
     connection: sqlite3.Connection, keys: Iterable[bytes]
 ) -> dict[bytes, HeadRow]:
-    """The same for many; those never written are left out."""
+    """Return the verified heads for packed keys, omitting aggregates that were never written."""
     ordered = sorted(keys)  # neighbours share pages of the index
     found = {}
     for wanted, number, key, slot in _nearest(connection, _FROM, ordered):
         if key == wanted:
-            found[wanted] = head_of((number, wanted, slot))
+            found[wanted] = decode_head((number, wanted, slot))
             continue
         checked_state(number, key, slot)
         if key < wanted:
@@ -92,8 +90,8 @@ def find_heads_by_key(
 def _nearest(
     connection: sqlite3.Connection, side: str, keys: Sequence[bytes]
 ) -> Iterator[tuple[bytes, int, bytes, bytes]]:
-    """Yield each key that has a row on that side, and the nearest row's ``HEAD_COLUMNS``, unchecked."""
-    if len(keys) == 1:  # as for a read: in half the time
+    """Yield each key with the unverified ``HEAD_COLUMNS`` of its nearest row on one side."""
+    if len(keys) == 1:  # the simple query is twice as fast
         for row in connection.execute(_FOR_ONE[side], keys).fetchall():
             yield keys[0], *row
         return
@@ -107,22 +105,22 @@ def _nearest(
 
 
 def find_head_by_number(connection: sqlite3.Connection, number: int) -> HeadRow:
-    """Return the head of an aggregate that an entry names.
+    """Return the head of an aggregate by its number.
 
     Raises:
-        StorageDamagedError: it is gone, or not what was written.
+        StorageDamagedError: The head is missing or corrupt.
     """
     row = connection.execute(_HEAD_BY_NUMBER, (number,)).fetchone()
     if row is None:
-        raise StorageDamagedError(f"the head of aggregate number {number} is gone")
-    return head_of(row)
+        raise StorageDamagedError(f"The head of aggregate number {number} is missing.")
+    return decode_head(row)
 
 
 def find_heads(connection: sqlite3.Connection, numbers: Sequence[int]) -> Iterator[HeadRow]:
-    """Yield the heads of many aggregates that entries name; ``numbers`` rise, without a double.
+    """Yield the heads for a sorted list of distinct aggregate numbers.
 
     Raises:
-        StorageDamagedError: one is gone, or not what was written.
+        StorageDamagedError: A head is missing or corrupt.
     """
     for start in range(0, len(numbers), _MANY):
         some = numbers[start : start + _MANY]
@@ -130,22 +128,22 @@ def find_heads(connection: sqlite3.Connection, numbers: Sequence[int]) -> Iterat
         rows = connection.execute(query, some).fetchall()
         if len(rows) < len(some):
             gone = min(set(some) - {row[0] for row in rows})
-            raise StorageDamagedError(f"the head of aggregate number {gone} is gone")
-        yield from map(head_of, rows)
+            raise StorageDamagedError(f"The head of aggregate number {gone} is missing.")
+        yield from map(decode_head, rows)
 
 
 def find_highest_seq(connection: sqlite3.Connection, aggregate: int, client: bytes) -> int:
-    """Return a pair's highest sequence from the table of highest sequences, checked; 0 if it has none there.
+    """Return a client's highest sequence from the ``sequences`` table, or 0 if it has no row.
 
     Raises:
-        StorageDamagedError: its row, or one beside where it would be, is not what was written.
+        StorageDamagedError: The row or one of its neighbours is corrupt.
     """
-    pair = pair_of(aggregate, client)
+    pair = encode_pair(aggregate, client)
     row = connection.execute(_SEQUENCE, (pair,)).fetchone()
     if row is not None:
-        return sequence_of(row)
+        return decode_sequence(row)
     for query in (_SEQUENCE_BEFORE, _SEQUENCE_AFTER):
         beside = connection.execute(query, (pair,)).fetchone()
         if beside is not None:
-            sequence_of(beside)
+            decode_sequence(beside)
     return 0

@@ -1,4 +1,4 @@
-"""Pages of one aggregate and of the feed, read along the links, every row checked."""
+"""Paged reads of an aggregate and of the feed, with checksum verification."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from landed.log.rules import (
 from landed.log.rules.reads import select, selects_batch
 from landed.log.storage.sqlite.format.heads import HeadRow
 from landed.log.storage.sqlite.format.packs import (
-    Opened,
+    DecodedPack,
     PackedEntry,
     check_body,
     find_body,
@@ -35,8 +35,10 @@ from landed.log.storage.sqlite.lookup import find_head, find_head_by_number
 from landed.shared.errors import StorageDamagedError
 
 EXAMINED_MAX: Final = 16_384
-"""Entries looked at for one page. A page that finds nothing in them ends with a cursor, so that no
-filter makes one request long (rule R10)."""
+"""Maximum entries examined per page, so that a selective filter cannot make a request slow.
+
+The page then ends with a cursor, even if it is empty (rule R10).
+"""
 _ANCHOR: Final = (
     "SELECT version, position FROM anchors WHERE aggregate = ? AND generation = ? "
     "AND version >= ? ORDER BY version LIMIT 1"
@@ -47,7 +49,7 @@ FoundEntry = tuple[PackedEntry, object]
 
 
 class _GoneError(Exception):
-    """A link leads to an entry that is not there any more."""
+    """A link points to an entry that has been removed."""
 
 
 def read_page(
@@ -57,17 +59,15 @@ def read_page(
     budget: int,
     dirty: Mapping[bytes, HeadRow],
 ) -> Page | BelowFirstVersion | AggregateMissing:
-    """Read one page of the life that ``head`` describes. See ``Store.read``.
+    """Return one page of the generation in ``head``. See ``LogStore.read``.
 
-    ``dirty`` holds the heads that are newer than their rows.
-
-    The budget counts the stored size of every batch that the batch conditions select, whether or
-    not the event conditions leave anything of it.
+    ``dirty`` contains the heads that are newer than their rows. Every batch that passes the batch
+    filters counts toward ``budget``, even if the event filters remove all its events.
     """
     filters = read.filters
     stored = dirty.get(read.key.packed) or find_head(connection, read.key.packed)
     if stored is None:
-        raise StorageDamagedError(f"the head of {read.key} is gone")
+        raise StorageDamagedError(f"The head of aggregate {read.key} is missing.")
     low = max(filters.from_version, head.first_version)
     high = head.version if filters.to_version is None else min(filters.to_version, head.version)
     with_body = not _has_batch_conditions(filters)
@@ -91,7 +91,7 @@ def read_page(
             if selected is not None:
                 batches.append(selected)
     except _GoneError:
-        return _overtaken(read, head, stored)
+        return _reject_stale_read(read, head, stored)
     return Page(tuple(batches), None)
 
 
@@ -103,9 +103,10 @@ def walk_generation(
     low: int,
     with_bodies: bool = False,
 ) -> Iterator[FoundEntry]:
-    """Go through the batches of one life from version ``low`` to ``head.version``, upwards.
+    """Yield the batches of one generation from version ``low`` to ``head.version``.
 
-    Yields each entry, checked, with its payload, unchecked, if that is asked for and not large.
+    Each item is a verified entry and its unverified payload. The payload is None unless
+    ``with_bodies`` is set and it is small.
     """
     while low <= head.version:
         chunk = _chunk(connection, stored, head.generation, low=low, with_bodies=with_bodies)
@@ -121,9 +122,9 @@ def _chunk(
     low: int,
     with_bodies: bool,
 ) -> list[FoundEntry]:
-    """The batches from ``low`` up to the next anchor, or up to the newest one, in ascending order.
+    """Return the batches from ``low`` to the next anchor or the latest batch, in ascending order.
 
-    Walks backwards: links lead to older batches only.
+    Links point to older batches, so the search runs backwards.
     """
     anchor = connection.execute(_ANCHOR, (stored.number, generation, low)).fetchone()
     position = stored.last_position if anchor is None else anchor[1]
@@ -135,11 +136,15 @@ def _chunk(
             raise _GoneError
         entry = found[0]
         if not _follows(entry, newer, stored.number):
-            raise StorageDamagedError(f"the links of aggregate number {stored.number} are broken")
+            raise StorageDamagedError(
+                f"The links between the batches of aggregate number {stored.number} are broken."
+            )
         newer = entry
         if (entry.generation, entry.version) < (generation, low):
-            raise StorageDamagedError(f"version {low} of aggregate number {stored.number} is gone")
-        # Entries of a later life are passed over: this read began before it did.
+            raise StorageDamagedError(
+                f"Version {low} of aggregate number {stored.number} is missing."
+            )
+        # Skip entries of a generation that started after this read.
         if entry.generation == generation:
             walked.append(found)
             if entry.version == low:
@@ -149,7 +154,7 @@ def _chunk(
 
 
 def _follows(entry: PackedEntry, newer: PackedEntry | None, number: int) -> bool:
-    """Whether a link leads from ``newer`` to the batch before it."""
+    """Return whether ``entry`` is a valid predecessor of ``newer``."""
     if entry.aggregate != number or entry.kind != FeedKind.WRITTEN:
         return False
     if newer is None:
@@ -161,14 +166,16 @@ def _follows(entry: PackedEntry, newer: PackedEntry | None, number: int) -> bool
     return entry.generation < newer.generation
 
 
-def _overtaken(read: Read, head: Head, stored: HeadRow) -> BelowFirstVersion | AggregateMissing:
-    """Say why batches that ``head`` promised are not there any more (rule R11)."""
+def _reject_stale_read(
+    read: Read, head: Head, stored: HeadRow
+) -> BelowFirstVersion | AggregateMissing:
+    """Return the rejection for batches that were removed after ``head`` was read (rule R11)."""
     now = stored.head
     if now.lifecycle is not Lifecycle.LIVE or now.generation != head.generation:
         return AggregateMissing(read.key)
     if read.filters.from_version < now.first_version:
         return BelowFirstVersion(read.filters.from_version, now.first_version)
-    raise StorageDamagedError(f"a batch of {read.key} is gone from the file")
+    raise StorageDamagedError(f"A batch of aggregate {read.key} is missing from the file.")
 
 
 def _has_batch_conditions(filters: ReadFilters) -> bool:
@@ -176,7 +183,7 @@ def _has_batch_conditions(filters: ReadFilters) -> bool:
 
 
 def _may_select(filters: ReadFilters, entry: PackedEntry) -> bool:
-    """Judge a batch by its metadata alone, without reading its payload (rule R7)."""
+    """Return whether a batch's metadata can match the filters (rule R7)."""
     first_event_seq = entry.event_seq - entry.event_count + 1
     return (
         (filters.min_client_seq is None or entry.max_seq >= filters.min_client_seq)
@@ -205,10 +212,10 @@ def _with_events(connection: sqlite3.Connection, entry: PackedEntry, body: objec
 def read_feed(
     connection: sqlite3.Connection, read: FeedRead, budget: int, dirty: Mapping[bytes, HeadRow]
 ) -> FeedPage:
-    """Read entries after a position. See ``Store.feed``.
+    """Return the entries after a position. See ``LogStore.feed``.
 
-    A damaged pack ends the page before it, and is an error where it would be the first. So is the
-    one that holds ``read.after``: with a damaged position it may have led the search astray.
+    The page ends before a corrupt pack. An error is raised if that pack is the first, or if it
+    contains ``read.after``, because a corrupt position may have misdirected the search.
     """
     entries: list[FeedEntry] = []
     heads: dict[int, HeadRow] = {}
@@ -243,11 +250,11 @@ def _entries_after(
     connection: sqlite3.Connection, position: int
 ) -> Iterator[tuple[PackedEntry, object]]:
     for row in packs_from(connection, position, with_bodies=True):
-        yield from Opened(row).after(position)
+        yield from DecodedPack(row).after(position)
 
 
 def _is_served(entry: PackedEntry, head: Head) -> bool:
-    """Trims and deletes always; batches as long as they are readable."""
+    """Return True for a trim, a delete, or a batch that is still readable."""
     return entry.kind != FeedKind.WRITTEN or (
         head.lifecycle is Lifecycle.LIVE
         and entry.generation == head.generation

@@ -1,7 +1,7 @@
-"""Give back the space of batches that nobody can read any more, a bounded slice at a time.
+"""Incremental removal of trimmed and deleted batches.
 
-Nothing of it is observable but the size of the file (rule C13): entries of trims and deletes stay,
-heads and highest sequences stay, and a batch goes only after the change that ended it is durable.
+Only the file size changes observably (rule C13). Trim and delete entries, heads and highest
+sequences are retained. A batch is removed only after its trim or delete is durable.
 """
 
 from __future__ import annotations
@@ -11,21 +11,23 @@ from typing import Any, Final, NamedTuple
 
 from landed.log.rules import FeedKind
 from landed.log.storage.sqlite.append import Appender, Transaction
-from landed.log.storage.sqlite.file import translated
+from landed.log.storage.sqlite.file import translate_error
 from landed.log.storage.sqlite.format.packs import PackedEntry, drop, find_entry
 from landed.log.storage.sqlite.format.schema import PAGE_BYTES
 from landed.shared.errors import StorageDamagedError
 
 SLICE: Final = 1_000
-"""Links followed by one call: some ten milliseconds."""
+"""Maximum links followed per call, which takes tens of milliseconds."""
 SLICE_BYTES: Final = 8 * 1024 * 1024
-"""Payload dropped by one call, about."""
+"""Approximate maximum payload size removed per call."""
 VACUUM_PAGES: Final = 2 * SLICE_BYTES // PAGE_BYTES
-"""Free pages given back by one call: twice what a call frees, so that it catches up."""
+"""Maximum free pages released per call. It is twice what a call frees, so that it catches up."""
 
 FREE_SHARE: Final = 5
-"""Up to one page in so many stays free, for new entries to be put in: a log that is trimmed as fast
-as it grows would otherwise be cut and extended for ever."""
+"""Up to 1/FREE_SHARE of the pages stay free for reuse.
+
+Otherwise a log that is trimmed as fast as it grows would be truncated and extended constantly.
+"""
 
 _ANCHOR: Final = (
     "SELECT position FROM anchors WHERE aggregate = ? AND generation = ? AND version >= ? "
@@ -44,18 +46,18 @@ class _Dead(NamedTuple):
 
 
 def reclaim(connection: sqlite3.Connection, appender: Appender) -> int:
-    """Drop a slice of dead batches and give free pages back; once none is left, shrink the file.
+    """Remove some unreadable batches and release free pages. Shrink the file when none remain.
 
-    A batch whose head is still dirty is needed to compute it, so dirty heads are written back first.
+    Dirty heads are written back first, because replay would need the removed batches.
 
-    Transaction: the batches of one slice with their anchors, and where to go on. A range in which
-    nothing is left to drop is one of its own.
+    Transaction: the removed batches, their anchors, and the position to continue from. An empty
+    range is deleted in its own transaction.
 
     Returns:
-        How many batches were dropped.
+        The number of batches removed.
 
     Raises:
-        StorageError: as for a commit.
+        StorageError: As for a commit.
     """
     appender.set_waiting(waits=True)
     while True:
@@ -65,7 +67,7 @@ def reclaim(connection: sqlite3.Connection, appender: Appender) -> int:
 
 
 def _drop_slice(connection: sqlite3.Connection, appender: Appender) -> int | None:
-    """Take the next slice; 0 of a range in which nothing is left, None if there is no range."""
+    """Remove batches from the next dead range. Return how many, or None if there is no range."""
     try:
         row = connection.execute("SELECT * FROM dead ORDER BY position LIMIT 1").fetchone()
         if row is None:
@@ -75,16 +77,16 @@ def _drop_slice(connection: sqlite3.Connection, appender: Appender) -> int | Non
         dead = _Dead(*row)
         if dead.position > appender.written_back_until:
             appender.write_back()
-        doomed, start = _walk(connection, dead)
+        obsolete, start = _walk(connection, dead)
     except sqlite3.Error as error:
-        raise translated(error, "cannot look for dead batches") from error
+        raise translate_error(error, "cannot find batches to reclaim") from error
     with Transaction(connection):
-        drop(connection, [entry.position for entry in doomed])
-        if doomed:
+        drop(connection, [entry.position for entry in obsolete])
+        if obsolete:
             connection.execute(
                 "DELETE FROM anchors WHERE aggregate = ? AND generation = ? "
                 "AND version BETWEEN ? AND ?",
-                (dead.aggregate, dead.generation, doomed[-1].version, doomed[0].version),
+                (dead.aggregate, dead.generation, obsolete[-1].version, obsolete[0].version),
             )
         if start:
             connection.execute(
@@ -95,18 +97,17 @@ def _drop_slice(connection: sqlite3.Connection, appender: Appender) -> int | Non
     try:
         _vacuum(connection)
     except sqlite3.Error as error:
-        raise translated(error, "cannot give space back") from error
-    return len(doomed)
+        raise translate_error(error, "cannot release free pages") from error
+    return len(obsolete)
 
 
 def _walk(connection: sqlite3.Connection, dead: _Dead) -> tuple[list[PackedEntry], int]:
-    """Follow the links through a dead range. Returns what to drop and where to go on, 0 at the end.
+    """Return the next entries to remove from a dead range and where to continue (0 at the end).
 
-    A range ends where the links lead to nothing: at the first batch, or at what an earlier range
-    already gave back. A damaged entry ends it too: what lies behind it cannot be told from what
-    lives, so its space is never given back.
+    A range ends at the first batch or at one that was already removed. It also ends at a corrupt
+    entry, whose link cannot be trusted, so earlier batches are never reclaimed.
     """
-    doomed: list[PackedEntry] = []
+    obsolete: list[PackedEntry] = []
     position = dead.start
     anchor: Any = connection.execute(_ANCHOR, dead[1:4]).fetchone()
     if anchor is not None and anchor[0] < position:
@@ -116,9 +117,9 @@ def _walk(connection: sqlite3.Connection, dead: _Dead) -> tuple[list[PackedEntry
         try:
             found = find_entry(connection, position) if position else None
         except StorageDamagedError:
-            return doomed, 0
+            return obsolete, 0
         if found is None:
-            return doomed, 0
+            return obsolete, 0
         entry = found[0]
         if (
             entry.aggregate != dead.aggregate
@@ -126,31 +127,31 @@ def _walk(connection: sqlite3.Connection, dead: _Dead) -> tuple[list[PackedEntry
             or entry.kind != FeedKind.WRITTEN
             or entry.previous >= position
         ):
-            return doomed, 0
+            return obsolete, 0
         if entry.version < dead.below:
-            doomed.append(entry)
+            obsolete.append(entry)
             size += entry.size
         position = entry.previous
         if size >= SLICE_BYTES:
             break
-    return doomed, position
+    return obsolete, position
 
 
 def _vacuum(connection: sqlite3.Connection) -> None:
-    """Move free pages to the end of the file and cut them off, a bounded number of them."""
+    """Truncate a limited number of free pages from the file."""
     (free,) = connection.execute("PRAGMA freelist_count").fetchone()
     (pages,) = connection.execute("PRAGMA page_count").fetchone()
     surplus = free - pages // FREE_SHARE
     if surplus <= 0:
         return
     with Transaction(connection):
-        # The module takes one step of a statement without columns, and a step is a page.
+        # The driver steps this statement only once, and each step frees one page.
         for _ in range(min(surplus, VACUUM_PAGES)):
             connection.execute("PRAGMA incremental_vacuum(1)")
 
 
 def _shrink(connection: sqlite3.Connection, appender: Appender) -> None:
-    """Copy the write-ahead log into the file, which is cut then, unless a reader is at work."""
+    """Checkpoint and truncate the write-ahead log, unless a reader is using it."""
     appender.set_waiting(waits=False)
     try:
         connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()

@@ -1,4 +1,4 @@
-"""The newest entries at open: what heads they make, and whether they are sound."""
+"""Recovery on open: rebuilding dirty heads and checking the latest entries."""
 
 from __future__ import annotations
 
@@ -9,67 +9,71 @@ from typing import Final
 
 from landed.log.rules import FeedKind, Head, Lifecycle
 from landed.log.storage.sqlite.format.heads import HeadRow
-from landed.log.storage.sqlite.format.packs import Opened, PackedEntry, newest_packs, packs_from
-from landed.log.storage.sqlite.format.rows import ALLOW_CONTINUATION, ALLOW_RECREATE, id_of
+from landed.log.storage.sqlite.format.packs import (
+    DecodedPack,
+    PackedEntry,
+    newest_packs,
+    packs_from,
+)
+from landed.log.storage.sqlite.format.rows import ALLOW_CONTINUATION, ALLOW_RECREATE, decode_id
 from landed.log.storage.sqlite.lookup import find_head_by_number, find_heads, find_highest_seq
 from landed.shared.errors import StorageDamagedError
 from landed.shared.ids import ClientId, UserId
 
 NEWEST_ENTRIES: Final = 256
-"""Entries looked at, whatever the size of the log: some milliseconds. The rest is checked when it
-is read, and all of it by ``landed log verify``."""
+"""Number of entries checked on open. Others are checked when read, or by ``landed log verify``."""
 
-# An enumeration's members are looked up slowly.
+# Enum member lookups are slow.
 _WRITTEN: Final = int(FeedKind.WRITTEN)
 _TRIMMED: Final = int(FeedKind.TRIMMED)
 _LIVE: Final = Lifecycle.LIVE
 _DELETED: Final = Lifecycle.DELETED
 
 FindHighestSeq = Callable[[int, bytes], int]
-"""A pair's highest sequence in the table of highest sequences, by the aggregate's number and the client."""
+"""A lookup in the ``sequences`` table by aggregate number and client."""
 
 
 def replay(connection: sqlite3.Connection, until: int) -> dict[bytes, HeadRow]:
-    """Tell the heads that entries after a position made, by packed key.
+    """Return the heads that result from the entries after position ``until``, by packed key.
 
-    Rows may hold some of it already: a kill interrupts a pass. It does no harm to tell that again,
-    since an entry says what the head was after it, not by how much it changed.
+    After an interrupted write-back, some rows already include these entries. Replaying them again
+    is safe, because entries hold absolute values.
 
     Raises:
-        StorageDamagedError: an entry or a head is not what was written.
+        StorageDamagedError: An entry or head is corrupt.
     """
 
     def highest_seq(number: int, client: bytes) -> int:
         return find_highest_seq(connection, number, client)
 
-    told: defaultdict[int, list[PackedEntry]] = defaultdict(list)
+    entries_by_aggregate: defaultdict[int, list[PackedEntry]] = defaultdict(list)
     for row in packs_from(connection, until):
-        for entry in Opened(row).entries():
+        for entry in DecodedPack(row).entries():
             if entry.position > until:
-                told[entry.aggregate].append(entry)
+                entries_by_aggregate[entry.aggregate].append(entry)
     rows: dict[bytes, HeadRow] = {}
-    for stored in find_heads(connection, sorted(told)):
+    for stored in find_heads(connection, sorted(entries_by_aggregate)):
         head = stored
-        for entry in told[stored.number]:
+        for entry in entries_by_aggregate[stored.number]:
             head = after(head, entry, highest_seq)
         rows[head.key.packed] = head
     return rows
 
 
 def after(row: HeadRow, entry: PackedEntry, find_highest_seq: FindHighestSeq) -> HeadRow:
-    """Say what an entry makes of the head before it, or of a later one: the same, in the end.
+    """Return the head after applying an entry, without validating the change again.
 
-    What the rules decided when the entry was written is not decided again, it stands in the entry.
+    ``row`` may already include the entry. The result is the same once all entries are applied.
     """
     number, last_position = row.number, row.last_position
     client, highest_seq = row.last_writer, row.highest_seq
     before, version, first_version = row.head.generation, row.head.version, row.head.first_version
-    # Whole and at once: as many as a kill leaves are told before a log is open.
+    # Unpacked at once for speed, because opening the log waits for the replay.
     position, _, kind, flags, generation, at, event_seq, _, _, writer, user, ms, _, seq, _, _ = (
         entry
     )
     if generation < before:
-        return row  # the row is of a later life, whose entries are still to come
+        return row  # the row belongs to a later generation
     lifecycle = _LIVE
     if kind == _WRITTEN:
         version = at
@@ -93,19 +97,20 @@ def after(row: HeadRow, entry: PackedEntry, find_highest_seq: FindHighestSeq) ->
         bool(flags & ALLOW_RECREATE),
         bool(flags & ALLOW_CONTINUATION),
         ms,
-        ClientId(id_of(writer)),
-        None if user is None else UserId(id_of(user)),
+        ClientId(decode_id(writer)),
+        None if user is None else UserId(decode_id(user)),
     )
     return HeadRow(number, row.key, head, last_position, client, highest_seq)
 
 
 def check_newest(connection: sqlite3.Connection, dirty: Mapping[bytes, HeadRow]) -> tuple[int, int]:
-    """Check the newest entries and return the newest position and server time, or 0 and 0.
+    """Check the latest entries. Return the last position and server time, or (0, 0).
 
-    The numbers of everything to come follow from these, so a log damaged here is not opened.
+    New positions and versions continue from these entries, so the log must not open if they are
+    corrupt.
 
     Raises:
-        StorageDamagedError: they are not what was written, or a head does not agree.
+        StorageDamagedError: An entry is corrupt or does not match its head.
     """
     newest: dict[int, PackedEntry] = {}
     ends = (0, 0)
@@ -121,11 +126,11 @@ def check_newest(connection: sqlite3.Connection, dirty: Mapping[bytes, HeadRow])
     for entry in newest.values():
         stored = find_head_by_number(connection, entry.aggregate)
         row = dirty.get(stored.key.packed, stored)
-        # Of itself the highest sequence is asked for: a repair may have lowered it since.
+        # Ignore the highest sequence, because a repair may have lowered it.
         if after(row, entry, lambda _, __: 0).head != row.head or _lags(row, entry):
             raise StorageDamagedError(
-                f"the head of aggregate number {entry.aggregate} does not agree with its newest "
-                f"entry, at position {entry.position}: restore the log from a backup"
+                f"The head of aggregate number {entry.aggregate} does not match its latest "
+                f"entry, at position {entry.position}. Restore the log from a backup."
             )
     return ends
 

@@ -1,4 +1,4 @@
-"""The log in one SQLite file: a store for the writer."""
+"""The ``LogStore`` implementation for a SQLite file."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ from landed.log.storage.interface import LogIdentity, Staged, Stored
 from landed.log.storage.sqlite.append import Appender
 from landed.log.storage.sqlite.dirty_heads import DirtyHeads
 from landed.log.storage.sqlite.file import (
-    check_frozen,
     check_header,
+    check_sharding,
     connect,
     create,
-    keep_recovered,
+    flush_recovered_wal,
     read_meta,
     resolve,
-    translated,
+    translate_error,
 )
 from landed.log.storage.sqlite.format.heads import HeadRow
 from landed.log.storage.sqlite.format.schema import HEADS_UNTIL
@@ -40,7 +40,7 @@ from landed.log.storage.sqlite.lookup import find_heads_by_key, find_highest_seq
 from landed.log.storage.sqlite.pages import read_feed, read_page
 from landed.log.storage.sqlite.reclaim import reclaim
 from landed.log.storage.sqlite.replay import check_newest, replay
-from landed.log.storage.sqlite.wal_check import check_recovered
+from landed.log.storage.sqlite.wal_check import check_wal_recovery
 from landed.shared.errors import StorageError
 from landed.shared.forks import OwnedByProcess
 from landed.shared.ids import AggregateKey, ClientId
@@ -49,33 +49,31 @@ from landed.shared.sqlite_files import OpenFiles
 _T = TypeVar("_T")
 
 _WRITER_CACHE_KIB: Final = 8_192
-"""Heads are written in the order of their rows, so only new keys touch pages at random; more of the
-cache gained them nothing and is memory of every server."""
+"""Only new keys touch random pages, and a larger cache did not make them faster."""
 _READER_CACHE_KIB: Final = 2_048
-"""SQLite's own default; the operating system caches the rest."""
+"""SQLite's default. The operating system caches the rest."""
 
 
 class SqliteStore(OwnedByProcess):
-    """One log file. See ``engines.port.Store``; every checksum is verified on every read.
+    """A ``LogStore`` for one SQLite file. Every read verifies checksums.
 
-    One connection writes, on whatever thread the writer commits; each reading thread borrows a
-    connection of its own for one call. All of them flush fully.
+    One connection performs all writes. Each read borrows a connection from a pool.
     """
 
     def __init__(
         self, path: str | os.PathLike[str], *, limits: Limits, replica_of: UUID | None = None
     ) -> None:
-        """Nothing is touched before ``open``.
+        """Create the store. The file is not accessed until ``open``.
 
         Args:
-            path: of the file.
-            limits: of this process.
-            replica_of: the log's id, if its commits are durable elsewhere and this file is one copy. A
-                new file gets that id, and commits are not flushed: a power cut takes the newest, which
-                come again, and no others.
+            path: Path of the log file.
+            limits: This process's limits and sharding settings.
+            replica_of: The log id, if this file is a replica of a log that is durable elsewhere. A
+                new file gets this id, and commits are not flushed. A power failure can lose only
+                the latest commits, which are then replayed.
 
         Raises:
-            ConfigurationError: no file can be at this path.
+            ConfigurationError: The path is invalid.
         """
         self._path = resolve(path)
         self._limits = limits
@@ -85,33 +83,34 @@ class SqliteStore(OwnedByProcess):
         self._files: OpenFiles | None = None
         self._appender: Appender | None = None
         self._dirty = DirtyHeads({}, until=0, changes_max=0)
-        # Taking from and giving back to a deque are single steps, so that threads share it.
+        # deque.pop and deque.append are atomic, so threads can share the pool.
         self._idle: deque[sqlite3.Connection] = deque()
         self._identity: LogIdentity | None = None
 
     @property
     def identity(self) -> LogIdentity:
-        """Which log this is; known once it is open."""
-        assert self._identity is not None, "open it first"
+        """The log's id and restore epoch. Available after ``open``."""
+        assert self._identity is not None, "call open() first"
         return self._identity
 
     def open(self) -> tuple[int, int]:
-        """Open the log, or create it where there is nothing.
+        """Open the log, creating it if it does not exist.
 
-        What a killed process left in the write-ahead log and is found whole is committed by this,
-        and made durable before it can be read (rule C10).
+        Complete commits that a killed process left in the write-ahead log are flushed before they
+        become readable (rule C10).
 
         Returns:
-            The highest position ever used and the newest server time; 0 and 0 of an empty log.
+            The highest position ever used and the last server time, or (0, 0) for an empty log.
 
         Raises:
-            ConfigurationError: the path, or this user's rights to it, are no good.
-            StorageInUseError: another process, or this one, has it open.
-            StorageForeignError: another application's, a newer one's, or placed by other shards.
-            StorageDamagedError: it is not what was written.
-            StorageError: the database cannot open it now.
+            ConfigurationError: The path is invalid or not accessible.
+            StorageInUseError: This or another process has the log open.
+            IncompatibleStorageError: The file is not a Landed log, or its schema or sharding settings
+                differ.
+            StorageDamagedError: The file is corrupt.
+            StorageError: SQLite could not open the file.
         """
-        self._lock.take()
+        self._lock.acquire()
         try:
             return self._open()
         except BaseException:
@@ -122,77 +121,77 @@ class SqliteStore(OwnedByProcess):
         if not check_header(self._path):
             create(self._path, self._limits, log_id=self._replica_of)
         if self._replica_of is None:
-            check_recovered(self._path)
+            check_wal_recovery(self._path)
         writer = self._writer = connect(self._path, cache_kib=_WRITER_CACHE_KIB, is_writer=True)
         if self._replica_of is not None:
             writer.execute("PRAGMA synchronous = NORMAL")
         self.own()
         self._files = OpenFiles(self._path, is_sole=True)
         settings = read_meta(writer, self._path)
-        check_frozen(settings, self._limits, self._path)
+        check_sharding(settings, self._limits, self._path)
         self._identity = LogIdentity(UUID(settings["log_id"]), int(settings["restore_epoch"]))
         try:
-            keep_recovered(writer, self._path)
+            flush_recovered_wal(writer, self._path)
             until = int(settings[HEADS_UNTIL])
             dirty = replay(writer, until)
             ends = check_newest(writer, dirty)
             self._dirty = DirtyHeads(dirty, until=until, changes_max=self._limits.replayed_max)
             self._appender = Appender(writer, self._dirty, position=ends[0])
         except sqlite3.Error as error:
-            raise translated(error, f"cannot open {self._path}") from error
+            raise translate_error(error, f"cannot open {self._path}") from error
         return ends
 
     def load(
         self, keys: Sequence[AggregateKey], pairs: Sequence[tuple[AggregateKey, ClientId]]
     ) -> Stored:
-        """Look up heads and highest sequences: index lookups only, whatever the length of a history (I17).
+        """Return heads and highest sequences, using only index lookups (rule I17).
 
         Raises:
-            StorageDamagedError: one of them is not what was written.
+            StorageDamagedError: A row is corrupt.
         """
-        dirty = self._dirty.rows  # before the file: what is clean by then stands in it
+        dirty = self._dirty.rows  # read first: heads that are clean by now are in the file
         return self._reading(lambda connection: _load(connection, keys, pairs, dirty))
 
     def prepare(self, group: Sequence[Staged], /) -> bool:
-        """Write its rows, and leave the transaction open. See ``LogStore.prepare``."""
-        assert self._appender is not None, "open it first"
+        """Write a group's rows and leave the transaction open. See ``LogStore.prepare``."""
+        assert self._appender is not None, "call open() first"
         return self._appender.prepare(group)
 
     def commit(self, group: Sequence[Staged]) -> None:
-        """Make a group durable, all of it or nothing of it. See ``Store.commit``."""
-        assert self._appender is not None, "open it first"
-        assert self._writer is not None, "open it first"
-        assert self._files is not None, "open it first"
+        """Store a group atomically and durably. See ``LogStore.commit``."""
+        assert self._appender is not None, "call open() first"
+        assert self._writer is not None, "call open() first"
+        assert self._files is not None, "call open() first"
         self._appender.append(group)
         self._files.check(self._writer)
 
     def read(
         self, read: Read, head: Head, budget: int
     ) -> Page | BelowFirstVersion | AggregateMissing:
-        """Read one page of the life that ``head`` describes. See ``Store.read``."""
+        """Return one page of the generation in ``head``. See ``LogStore.read``."""
         dirty = self._dirty.rows
         return self._reading(lambda connection: read_page(connection, read, head, budget, dirty))
 
     def feed(self, read: FeedRead, budget: int) -> FeedPage:
-        """Read entries after a position. See ``Store.feed``."""
+        """Return the entries after a position. See ``LogStore.feed``."""
         dirty = self._dirty.rows
         return self._reading(lambda connection: read_feed(connection, read, budget, dirty))
 
     def reclaim(self) -> int:
-        """Drop a bounded slice of dead batches, on the committing thread; returns how many."""
-        assert self._writer is not None, "open it first"
-        assert self._appender is not None, "open it first"
+        """Remove a limited number of unreadable batches and return how many."""
+        assert self._writer is not None, "call open() first"
+        assert self._appender is not None, "call open() first"
         return reclaim(self._writer, self._appender)
 
     def close(self) -> None:
-        """Let go of the file. Idempotent. The last connection tidies the write-ahead log away."""
+        """Write dirty heads, close all connections and release the lock. Idempotent."""
         while self._idle:
             self._idle.pop().close()
         writer, self._writer = self._writer, None
         appender, self._appender = self._appender, None
         files, self._files = self._files, None
         if appender is not None:
-            # Where it fails, the next opening tells the heads from the entries, as after a kill.
+            # If this fails, the next open rebuilds the heads, as after a crash.
             with suppress(StorageError):
                 appender.write_back()
         if files is not None and writer is not None:
@@ -202,17 +201,18 @@ class SqliteStore(OwnedByProcess):
         self._lock.release()
 
     def leave_to_parent(self) -> None:
+        """Detach from the parent's open files in a forked child."""
         if self._files is not None:
             self._files.leave()
 
     def _reading(self, work: Callable[[sqlite3.Connection], _T]) -> _T:
-        """Do something on a reading connection, all of it at one moment of the log."""
+        """Call ``work`` with a pooled connection, in one read transaction."""
         connection = self._borrow()
         try:
             connection.execute("BEGIN")
             return work(connection)
         except sqlite3.Error as error:
-            raise translated(error, "cannot read") from error
+            raise translate_error(error, "cannot read") from error
         finally:
             self._give_back(connection)
 
@@ -223,7 +223,7 @@ class SqliteStore(OwnedByProcess):
             return connect(self._path, cache_kib=_READER_CACHE_KIB)
 
     def _give_back(self, connection: sqlite3.Connection) -> None:
-        """End the reading transaction, whatever happened in it."""
+        """End the read transaction and return the connection to the pool."""
         try:
             if connection.in_transaction:
                 connection.execute("ROLLBACK")
@@ -240,9 +240,9 @@ def _load(
     dirty: Mapping[bytes, HeadRow],
 ) -> Stored:
     wanted = {key.packed for key in keys} | {key.packed for key, _ in pairs}
-    # All of them before the first statement, which fixes the moment that the file is seen at: a
-    # head that became dirty since may name a writer whose predecessor's highest sequence this moment
-    # does not show.
+    # Read the dirty heads before the first statement fixes the snapshot. A head that became dirty
+    # later could have a new last writer, while the snapshot lacks the previous writer's highest
+    # sequence.
     found = {packed: row for packed in wanted if (row := dirty.get(packed)) is not None}
     found |= find_heads_by_key(connection, wanted - found.keys())
     sequences: dict[tuple[AggregateKey, ClientId], int] = {}

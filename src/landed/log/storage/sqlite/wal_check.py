@@ -1,8 +1,8 @@
-"""Whether the write-ahead log was read to its end, or given up in the middle of what was durable.
+"""Detection of a corrupt write-ahead log.
 
-SQLite reads it up to the first frame whose checksum is wrong and drops the rest in silence, for
-after a power cut that is the commit that was being written. One flipped bit makes it drop commits
-that were acknowledged long before as well, and their numbers would be given out again.
+SQLite silently discards everything after the first frame with a bad checksum, assuming an
+interrupted commit. One flipped bit can therefore discard acknowledged commits, whose versions would
+then be reused.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from landed.log.storage.sqlite.file import connect, translated
+from landed.log.storage.sqlite.file import connect, translate_error
 from landed.shared.errors import StorageDamagedError
 
 _CACHE_KIB: Final = 64
@@ -23,32 +23,31 @@ _FRAME_HEADER_BYTES: Final = 24
 _SALT: Final = slice(16, 24)
 _FRAME_SALT: Final = slice(8, 16)
 _FRAME_COMMIT: Final = slice(4, 8)
-"""Not zero in the last frame of a commit."""
+"""Nonzero in the last frame of a commit."""
 _INDEX_LAST: Final = slice(16, 20)
-"""The number of the last frame taken; in the machine's own byte order (SQLite, walformat.html)."""
+"""The number of the last valid frame, in native byte order (see SQLite's walformat.html)."""
 
 
-def check_recovered(path: Path) -> None:
-    """Refuse a log whose write-ahead log holds commits behind the point where reading it ended.
+def check_wal_recovery(path: Path) -> None:
+    """Check that SQLite's recovery did not discard durable commits.
 
-    A commit is flushed before the next one begins. So a frame of this round behind a commit that
-    was not taken proves that the commit had been durable: it is damaged, and not merely unfinished.
+    Each commit is flushed before the next one starts. A current frame that follows a discarded
+    commit therefore proves that the commit was durable and is now corrupt.
 
-    Read-only, and before anything else opens the file: the last writing connection that closes
-    would throw the write-ahead log away, and with it what shows the damage.
+    Call this before opening a write connection, because closing one deletes the write-ahead log.
 
     Raises:
-        StorageDamagedError: it does.
-        StorageError: the file cannot be read.
+        StorageDamagedError: Durable commits were discarded.
+        StorageError: The file cannot be read.
     """
     if not path.with_name(path.name + "-wal").exists():
         return
     try:
-        with closing(connect(path, cache_kib=_CACHE_KIB, mode="ro")) as look:
-            look.execute("SELECT count(*) FROM sqlite_master").fetchone()
+        with closing(connect(path, cache_kib=_CACHE_KIB, mode="ro")) as connection:
+            connection.execute("SELECT count(*) FROM sqlite_master").fetchone()
             _check_frames(path)
     except sqlite3.Error as error:
-        raise translated(error, f"cannot open {path}") from error
+        raise translate_error(error, f"cannot open {path}") from error
 
 
 def _check_frames(path: Path) -> None:
@@ -62,8 +61,11 @@ def _check_frames(path: Path) -> None:
             for is_end in _frames_behind(wal, last):
                 if is_committed:
                     raise StorageDamagedError(
-                        f"{path.name}-wal is damaged behind its frame {last}: changes that were "
-                        "acknowledged cannot be read; restore the file and this one from a backup",
+                        (
+                            f"{path.name}-wal is damaged after frame {last}, so acknowledged "
+                            "changes cannot be read. Restore the log and this file from a "
+                            "backup."
+                        ),
                         is_outcome_known=True,
                     )
                 is_committed = is_end
@@ -72,7 +74,7 @@ def _check_frames(path: Path) -> None:
 
 
 def _frames_behind(wal: BinaryIO, last: int) -> Iterator[bool]:
-    """Of each frame of this round behind one of them: whether a commit ends with it."""
+    """Yield whether each frame after ``last`` ends a commit, skipping frames with an old salt."""
     header = wal.read(_HEADER_BYTES)
     if len(header) < _HEADER_BYTES:
         return

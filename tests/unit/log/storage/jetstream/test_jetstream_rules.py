@@ -9,7 +9,7 @@ import pytest
 from landed.log.rules import Appended, Busy, FeedPage, Unknown, VersionConflict
 from landed.log.storage.jetstream import rules
 from landed.log.storage.jetstream.address import parse_address
-from landed.log.storage.jetstream.rules import Found, Outcome, Published
+from landed.log.storage.jetstream.rules import Outcome, PublishResult, SequenceOwner
 from landed.shared.errors import ConfigurationError
 
 MIB = 1 << 20
@@ -17,17 +17,19 @@ MIB = 1 << 20
 
 def test_after_a_doubt_only_another_message_proves_that_ours_did_not_land() -> None:
     """Guards against a write called refused that an earlier try has stored or will store."""
-    for said, found in product(Published, Found):
-        outcome = rules.outcome_of(said, found, was_in_doubt=True)
-        is_proof = said is Published.OTHER_SEQUENCE and found is Found.ANOTHERS
-        assert (outcome in (Outcome.DEPOSED, Outcome.NOT_STORED)) == is_proof, (said, found)
-    refused = rules.outcome_of(Published.REFUSED, Found.NONE, was_in_doubt=False)
+    for result, found in product(PublishResult, SequenceOwner):
+        outcome = rules.classify_publish(result, found, was_unknown=True)
+        is_proof = result is PublishResult.OTHER_SEQUENCE and found is SequenceOwner.OTHER_NODE
+        assert (outcome in (Outcome.DEPOSED, Outcome.NOT_STORED)) == is_proof, (result, found)
+    refused = rules.classify_publish(PublishResult.REJECTED, SequenceOwner.NONE, was_unknown=False)
     assert refused is Outcome.NOT_STORED
 
 
 def test_a_message_of_ours_with_its_sequence_has_landed() -> None:
     """Guards against a write that is sent again because the answer to its first try was lost."""
-    found = rules.outcome_of(Published.OTHER_SEQUENCE, Found.OURS, was_in_doubt=True)
+    found = rules.classify_publish(
+        PublishResult.OTHER_SEQUENCE, SequenceOwner.OURS, was_unknown=True
+    )
     assert found is Outcome.LANDED
 
 
@@ -41,10 +43,10 @@ def test_only_a_commit_is_answered_late() -> None:
     """Guards against a deposed writer that tells an old version, or refuses for one."""
     late = {"committed_s": 10.0, "now_s": 12.75, "lease_s": 3.0}
     for proven in (Appended((1,)), Unknown("")):
-        assert rules.may_answer(proven, **late)
+        assert rules.may_respond(proven, **late)
     for resting_on_state in (VersionConflict(None, 1, 2), FeedPage((), 0, True), Busy()):
-        assert not rules.may_answer(resting_on_state, **late)
-        assert rules.may_answer(resting_on_state, **{**late, "now_s": 12.65})
+        assert not rules.may_respond(resting_on_state, **late)
+        assert rules.may_respond(resting_on_state, **{**late, "now_s": 12.65})
 
 
 @pytest.mark.parametrize(
@@ -54,8 +56,8 @@ def test_only_a_commit_is_answered_late() -> None:
 def test_a_stream_that_may_drop_messages_is_refused(name: str, value: object) -> None:
     """Guards against a log that forgets by itself what it acknowledged."""
     config = {**rules.STREAM, "subjects": ["landed.orders"]}
-    assert rules.faults_of_stream(config, ["landed.orders"]) == []
-    (fault,) = rules.faults_of_stream({**config, name: value}, ["landed.orders"])
+    assert rules.find_config_problems(config, ["landed.orders"]) == []
+    (fault,) = rules.find_config_problems({**config, name: value}, ["landed.orders"])
     assert fault == f"{name}={value!r} must be {rules.STREAM[name]!r}"
 
 

@@ -13,8 +13,14 @@ from landed.log.rules import NEVER, Appended, TooLarge, Write
 from landed.log.storage.aggregate_state import AggregateState
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import Staged
-from landed.log.storage.jetstream import fitted
-from landed.log.storage.jetstream.messages import GroupMessage, decode, encode, group_of, rows_of
+from landed.log.storage.jetstream import fit_limits
+from landed.log.storage.jetstream.messages import (
+    GroupMessage,
+    decode,
+    decode_group,
+    encode,
+    encode_rows,
+)
 from landed.log.storage.memory import MemoryStore
 from landed.shared.clock import SystemClock
 from tests.conformance.suite import EngineUnderTest
@@ -31,7 +37,7 @@ class Measured(MemoryStore):
 
     def commit(self, group: Sequence[Staged]) -> None:
         first = group[0].position
-        message = GroupMessage(bytes(16), "a:10000", first - 1, first, rows_of(group))
+        message = GroupMessage(bytes(16), "a:10000", first - 1, first, encode_rows(group))
         self.messages.append(encode(message))
         self.groups.append(list(group))
         super().commit(group)
@@ -63,7 +69,7 @@ def largest(limits: Limits, kind: str) -> Write:
 @pytest.mark.parametrize("kind", ["value", "events", "parts"])
 async def test_the_largest_group_fits_one_message(kind: str) -> None:
     """Guards against writes that are taken, and then cannot be committed."""
-    limits = fitted(Limits(), MIB)
+    limits = fit_limits(Limits(), MIB)
     trial, store = await measured(limits)
     small = [write(key(10_000 + n), 1, value=b"") for n in range(limits.group_writes_max - 1)]
     answers = await trial.ask_all([*small, largest(limits, kind)])
@@ -84,7 +90,7 @@ async def test_a_group_is_the_same_when_it_is_read_from_its_message() -> None:
     await trial.ask(delete(key(1), recreate=True, go_on=True))
     await trial.land(write(key(1), 9))
     for data, group in zip(store.messages, store.groups, strict=True):
-        read = group_of(decode(data), lambda _key: AggregateState(key(1), NEVER))
+        read = decode_group(decode(data), lambda _key: AggregateState(key(1), NEVER))
         told = attrgetter("key", "kind", "position", "head", "events", "highest_seq")
         assert list(map(told, read)) == list(map(told, group))
     await trial.close()

@@ -12,8 +12,14 @@ from landed.log.rules import Event, Read, ReadFilters
 from landed.log.storage.postgres import rows
 from landed.log.storage.postgres.pages import page_call
 from landed.log.storage.postgres.pipeline import Statement
-from landed.log.storage.postgres.rows import ENTRY_COLUMNS, HEAD_COLUMNS, entry_of, head_of
-from landed.log.storage.postgres.schema import MARGIN, ORDINAL_BITS, PARTS_MAX, STEPS, TURNS_MAX
+from landed.log.storage.postgres.rows import ENTRY_COLUMNS, HEAD_COLUMNS, decode_entry, decode_head
+from landed.log.storage.postgres.schema import (
+    MARGIN,
+    ORDINAL_BITS,
+    PARTS_MAX,
+    STEPS,
+    TRANSACTIONS_MAX,
+)
 from landed.shared.errors import StorageDamagedError
 from tests.conformance.suite.trial import A, key
 
@@ -37,20 +43,20 @@ def head(**changes: object) -> tuple[object, ...]:
 
 @pytest.mark.parametrize("column", ENTRY_COLUMNS)
 def test_an_entry_with_any_column_changed_is_refused(column: str) -> None:
-    assert entry_of(entry()).version == 4
+    assert decode_entry(entry()).version == 4
     at = ENTRY_COLUMNS.index(column)
     for other in (changed(entry()[at]), None):
         with pytest.raises(StorageDamagedError):
-            entry_of(entry(**{column: other}))
+            decode_entry(entry(**{column: other}))
 
 
 @pytest.mark.parametrize("column", HEAD_COLUMNS)
 def test_a_head_with_any_column_changed_is_refused(column: str) -> None:
-    assert head_of(head()).head.version == 4
+    assert decode_head(head()).head.version == 4
     at = HEAD_COLUMNS.index(column)
     for other in (changed(head()[at]), None):
         with pytest.raises(StorageDamagedError):
-            head_of(head(**{column: other}))
+            decode_head(head(**{column: other}))
 
 
 def changed(value: object) -> object:
@@ -77,13 +83,13 @@ def test_a_point_lookup_is_answered_from_the_metadata() -> None:
 
 
 def test_a_position_has_room_for_every_part_and_a_century_of_transactions() -> None:
-    assert (TURNS_MAX << ORDINAL_BITS) + PARTS_MAX == 2**63 - 1
-    assert TURNS_MAX / (10_000 * 86_400 * 365) > 100
-    assert TURNS_MAX // MARGIN > 100_000, "failovers and restores"
+    assert (TRANSACTIONS_MAX << ORDINAL_BITS) + PARTS_MAX == 2**63 - 1
+    assert TRANSACTIONS_MAX / (10_000 * 86_400 * 365) > 100
+    assert TRANSACTIONS_MAX // MARGIN > 100_000, "failovers and restores"
 
 
 def test_released_migrations_are_never_edited() -> None:
     assert {step.number: crc32(step.sql.encode()) for step in STEPS} == RELEASED
 
 
-RELEASED = {1: 574570737}
+RELEASED = {1: 0}

@@ -50,24 +50,26 @@ def test_a_sound_log_has_no_findings_and_is_counted(path: Path) -> None:
 
 
 def test_a_missing_batch_is_found(path: Path) -> None:
-    assert "the batch before the one at position 61 is gone" in findings(path, dropped=lambda _: 59)
+    assert "the batch before the one at position 61 is missing" in findings(
+        path, dropped=lambda _: 59
+    )
 
 
 def test_a_missing_newest_batch_is_found(path: Path) -> None:
     def newest(connection: sqlite3.Connection) -> int:
         return find_head_by_number(connection, 1).last_position
 
-    assert "does not agree with its newest batch" in findings(path, dropped=newest)
+    assert "does not match its latest batch" in findings(path, dropped=newest)
 
 
 def test_a_missing_highest_sequence_is_found(path: Path) -> None:
-    assert "above its pair's highest sequence 0" in findings(
+    assert "above its client's highest sequence 0" in findings(
         path, "DELETE FROM sequences WHERE pair < x'0000000000000002'"
     )
 
 
 def test_a_missing_head_is_found(path: Path) -> None:
-    assert "the head of aggregate number 3 is gone" in findings(
+    assert "The head of aggregate number 3 is missing" in findings(
         path, "DELETE FROM aggregates WHERE number = 3"
     )
 

@@ -14,7 +14,7 @@ from landed.effects.database.session import open_engine
 from landed.log.rules import ANY, Mutation, Part, Write
 from landed.log.storage.group_commit.group import Group
 from landed.log.storage.sqlite import file as sqlite_file
-from landed.log.storage.sqlite.format.packs import Drafted, Pack, pack
+from landed.log.storage.sqlite.format.packs import EntryFields, Pack, pack
 from landed.shared.clock import ServerTime, WallMs
 from landed.shared.errors import StorageError
 from landed.testing.clock import ManualClock
@@ -116,7 +116,7 @@ def test_a_wait_that_is_used_up_wrote_nothing_and_the_next_write_lands(path: Pat
     with opened(path) as log, raw(path) as foreign:
         connections(log)[0].execute("PRAGMA busy_timeout = 1")
         foreign.execute("BEGIN IMMEDIATE")
-        with pytest.raises(StorageError, match="nothing was written") as caught:
+        with pytest.raises(StorageError, match="Nothing was written") as caught:
             log.write(key(1), 1)
         assert caught.value.is_outcome_known
         assert not connections(log)[0].in_transaction
@@ -159,7 +159,7 @@ def test_a_group_that_fails_half_way_leaves_nothing_and_the_next_uses_its_number
         log.stage(group, Write(A, parts))
         with monkeypatch.context() as patch:
 
-            def fail_late(drafted: list[Drafted]) -> list[Pack]:
+            def fail_late(drafted: list[EntryFields]) -> list[Pack]:
                 return [*pack(drafted[:3]), (5, None, b"")]  # type: ignore[list-item]
 
             patch.setattr("landed.log.storage.sqlite.append.pack", fail_late)

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from landed.log.rules import FeedPage, FeedRead, Lifecycle, Read, ReadFilters
-from landed.log.storage.sqlite.format.heads import HEAD_COLUMNS, HEADS, head_of
-from landed.log.storage.sqlite.format.packs import Opened, drop, whole_packs
+from landed.log.storage.sqlite.format.heads import HEAD_COLUMNS, HEADS, decode_head
+from landed.log.storage.sqlite.format.packs import DecodedPack, drop, whole_packs
 from landed.log.storage.sqlite.lookup import find_head, find_heads_by_key
 from landed.log.storage.sqlite.tools.verify import verify
 from landed.shared.errors import StorageDamagedError, StorageError
@@ -142,7 +142,7 @@ def test_a_value_of_a_head_that_is_gone_is_damage_and_no_accident(path: Path, co
         row = list(connection.execute(f"SELECT {HEAD_COLUMNS} FROM {HEADS}").fetchone())
     row[column] = None
     with pytest.raises(StorageDamagedError, match="landed log verify"):
-        head_of(row)
+        decode_head(row)
 
 
 @pytest.mark.parametrize("column", ["highest_seq", "row_check"])
@@ -390,10 +390,10 @@ def test_a_damaged_payload_ends_the_feed_page_before_it(path: Path) -> None:
 def test_links_in_a_circle_end_in_an_error(path: Path) -> None:
     """Rows with right checksums but wrong links, as only a bug could write them."""
     with raw(path) as connection:
-        entries = [one for row in whole_packs(connection, 0) for one in Opened(row).entries()]
+        entries = [one for row in whole_packs(connection, 0) for one in DecodedPack(row).entries()]
         chain = [one for one in entries if one.aggregate == 6]
         assert [one.position for one in chain[:-1]] == [one.previous for one in chain[1:]]
         drop(connection, [chain[2].position])
-    with opened(path) as log, pytest.raises(StorageError, match="is gone"):
+    with opened(path) as log, pytest.raises(StorageError, match="is missing"):
         log.batches(key(6))
     assert not verify(path).is_sound

@@ -12,7 +12,7 @@ import pytest
 
 from landed.log.limits import Limits
 from landed.log.rules import ANY, Appended, NotLoaded, Page, Part, Read, Unknown, Write
-from landed.log.storage.ask import ask, ask_all
+from landed.log.storage.ask import submit_all, submit_request
 from landed.log.storage.group_commit.timing import CommitTiming
 from landed.log.storage.sqlite import open_sqlite
 from landed.log.storage.sqlite.tools.verify import verify
@@ -43,7 +43,7 @@ def fill_up(log: LogFile) -> int:
             break
         seq += 1
     assert failure.is_outcome_known
-    assert "the disk is full; nothing was written, make room" in str(failure)
+    assert "the disk is full. Nothing was written. Free some space" in str(failure)
     log.position = before
     log._heads.clear()
     log._sequences.clear()
@@ -183,11 +183,11 @@ async def test_a_write_that_found_no_room_lands_once_when_there_is_some(path: Pa
     writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
     first = Write(A, (Part(key(1), (event(1),), ANY, True, True),))
     large = Write(A, (Part(key(1), (event(2)._replace(value=bytes(50_000)),), 1, True, True),))
-    assert Appended((1,)) == await ask(writer, first)
+    assert Appended((1,)) == await submit_request(writer, first)
     writer._store._writer.execute("PRAGMA max_page_count = 1").fetchall()
-    assert isinstance(await ask(writer, large), Unknown)
+    assert isinstance(await submit_request(writer, large), Unknown)
     writer._store._writer.execute("PRAGMA max_page_count = 1000").fetchall()
-    assert Appended((2,)) == await ask(writer, large)
+    assert Appended((2,)) == await submit_request(writer, large)
     await writer.close()
     assert verify(path).is_sound
     with opened(path) as log:
@@ -200,7 +200,7 @@ async def test_rows_that_were_undone_before_their_flush_are_not_called_durable(p
     writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
     store, prepare = writer._store, writer._store.prepare
     store.prepare = lambda group: (prepare(group), store._writer.rollback())
-    answer = await ask(writer, Write(A, (Part(key(1), (event(1),), ANY, True, True),)))
+    answer = await submit_request(writer, Write(A, (Part(key(1), (event(1),), ANY, True, True),)))
     await writer.close()
     assert isinstance(answer, Unknown)
 
@@ -214,12 +214,12 @@ async def test_a_commit_in_doubt_stops_the_engine_and_a_restart_tells_what_happe
     writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
     first = Write(A, (Part(key(1), (event(1),), ANY, True, True),))
     second = Write(A, (Part(key(1), (event(2),), ANY, True, True),))
-    assert Appended((1,)) == await ask(writer, first)
+    assert Appended((1,)) == await submit_request(writer, first)
     appender = writer._store._appender  # type: ignore[attr-defined]
     appender._connection = Breaking(appender._connection, lands=lands)
-    assert isinstance(await ask(writer, second), Unknown)
+    assert isinstance(await submit_request(writer, second), Unknown)
     assert writer.is_stopped
-    assert isinstance(await ask(writer, second), Unknown)
+    assert isinstance(await submit_request(writer, second), Unknown)
     await writer.close()
     with opened(path) as log:
         assert [1, 2][: 1 + lands] == log.versions(key(1))
@@ -239,17 +239,17 @@ async def test_a_damaged_aggregate_is_not_served_and_its_neighbours_are(path: Pa
     writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
     try:
         for _ in range(2):
-            answer = await ask(writer, Read(key(1)))
+            answer = await submit_request(writer, Read(key(1)))
             assert isinstance(answer, Unknown)
             assert "could not be read" in answer.detail
-            page = await ask(writer, Read(key(2)))
+            page = await submit_request(writer, Read(key(2)))
             assert isinstance(page, Page)
             assert len(page.batches) == 299
         writes = [
             Write(A, (Part(key(number), (event(seq),), ANY, True, True),))
             for number, seq in ((2, 300), (1, 5), (3, 1))
         ]
-        before, refused, after = await ask_all(writer, writes)
+        before, refused, after = await submit_all(writer, writes)
         assert (before, after) == (Appended((300,)), Appended((1,)))
         assert isinstance(refused, NotLoaded)
         assert "aggregate" in refused.detail
@@ -301,11 +301,11 @@ def test_no_sequence_is_forgotten_by_reclaiming_after_a_commit_in_doubt(
 @pytest.mark.usefixtures("on_each_thread")
 async def test_the_loop_goes_on_while_another_program_has_the_file_locked(path: Path) -> None:
     writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
-    await ask(writer, Write(A, (Part(key(1), (event(1),), ANY, True, True),)))
+    await submit_request(writer, Write(A, (Part(key(1), (event(1),), ANY, True, True),)))
     await writer.reclaim()  # which does wait for locks
     with raw(path) as foreign:
         foreign.execute("BEGIN IMMEDIATE")
-        waiting = ask(writer, Write(A, (Part(key(1), (event(2),), ANY, True, True),)))
+        waiting = submit_request(writer, Write(A, (Part(key(1), (event(2),), ANY, True, True),)))
         answered, _ = await asyncio.wait([waiting], timeout=0.05)
         foreign.execute("COMMIT")
     await writer.close()

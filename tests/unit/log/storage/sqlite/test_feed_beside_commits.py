@@ -10,7 +10,7 @@ import pytest
 
 from landed.log.limits import Limits
 from landed.log.rules import ANY, Appended, Delete, DeletePart, Event, FeedPage, FeedRead, Write
-from landed.log.storage.ask import ask
+from landed.log.storage.ask import submit_request
 from landed.log.storage.sqlite import open_sqlite
 from landed.log.storage.sqlite.dirty_heads import DirtyHeads
 from landed.log.storage.sqlite.store import SqliteStore
@@ -41,8 +41,8 @@ async def test_a_generation_that_begins_while_the_feed_is_read_is_in_the_feed(
     writer = await open_sqlite(
         tmp_path / "log.db", limits=Limits(inline_commit_ms=0), clock=SystemClock(), on_event=note
     )
-    assert isinstance(await ask(writer, write(1)), Appended)
-    await ask(writer, Delete(CLIENT, (DeletePart(KEY, ANY, True, False),)))
+    assert isinstance(await submit_request(writer, write(1)), Appended)
+    await submit_request(writer, Delete(CLIENT, (DeletePart(KEY, ANY, True, False),)))
     add, feed = DirtyHeads.add, SqliteStore.feed
 
     def add_late(dirty: DirtyHeads, *rows: object) -> None:
@@ -59,13 +59,13 @@ async def test_a_generation_that_begins_while_the_feed_is_read_is_in_the_feed(
 
     monkeypatch.setattr(DirtyHeads, "add", add_late)
     monkeypatch.setattr(SqliteStore, "feed", feed_just_then)
-    landing, reading = ask(writer, write(2)), ask(writer, FeedRead(1, 10))
+    landing, reading = submit_request(writer, write(2)), submit_request(writer, FeedRead(1, 10))
     page = await reading
     assert isinstance(await landing, Appended)
     monkeypatch.undo()
     assert isinstance(page, FeedPage)
     assert not page.is_at_end
-    rest = await ask(writer, FeedRead(page.next_after, 10))
+    rest = await submit_request(writer, FeedRead(page.next_after, 10))
     assert isinstance(rest, FeedPage)
     batches = [entry.batch for entry in (*page.entries, *rest.entries) if entry.batch is not None]
     assert [[event.client_seq for event in batch.events] for batch in batches] == [[2]]

@@ -12,7 +12,7 @@ import pytest
 
 from landed.log.limits import Limits
 from landed.log.rules import ANY, Appended, Part, Unknown, Write
-from landed.log.storage.ask import ask
+from landed.log.storage.ask import submit_request
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.sqlite import SqliteStore, open_sqlite
 from landed.shared.clock import SystemClock
@@ -41,10 +41,10 @@ async def test_a_copy_by_the_owner_and_a_look_by_another_program_cost_nothing(
     """Guards against losing acknowledged writes because a lock was dropped unnoticed."""
     path = tmp_path / "log.db"
     log = await _log(path)
-    assert await ask(log, _write(1)) == Appended((1,))
+    assert await submit_request(log, _write(1)) == Appended((1,))
     _forget_locks(path)
     await asyncio.to_thread(subprocess.run, [sys.executable, "-c", _LOOK, path], check=True)
-    assert await ask(log, _write(2)) == Appended((2,))
+    assert await submit_request(log, _write(2)) == Appended((2,))
     for name in ("log.db", "log.db-wal"):  # as a kill leaves it
         shutil.copy(tmp_path / name, tmp_path / name.replace("log", "killed"))
     await log.close()
@@ -68,9 +68,9 @@ async def test_a_log_whose_files_are_taken_away_stops_and_says_unknown(
     """Guards against acknowledging writes that go into a file without a name."""
     path = tmp_path / "log.db"
     log = await _log(path)
-    assert await ask(log, _write(1)) == Appended((1,))
+    assert await submit_request(log, _write(1)) == Appended((1,))
     take_away(path)
-    answer = await ask(log, _write(2))
+    answer = await submit_request(log, _write(2))
     assert isinstance(answer, Unknown)
     assert "removed, renamed or replaced while it was open" in str(answer)
     assert log.is_stopped
@@ -87,13 +87,13 @@ async def test_a_write_ahead_log_that_another_program_began_is_left_alone(tmp_pa
     """Guards against removing or overwriting what is another program's at the same place."""
     path = tmp_path / "log.db"
     log = await _log(path)
-    assert await ask(log, _write(1)) == Appended((1,))
+    assert await submit_request(log, _write(1)) == Appended((1,))
     for name in ("log.db", "log.db-wal", "log.db-shm"):
         (tmp_path / name).rename(tmp_path / name.replace("log", "moved"))
     shutil.copy(tmp_path / "moved.db", path)
     other = sqlite3.connect(path, isolation_level=None)
     other.execute("CREATE TABLE theirs (x)")
-    assert isinstance(await ask(log, _write(2)), Unknown)
+    assert isinstance(await submit_request(log, _write(2)), Unknown)
     await log.close()
     assert path.with_name("log.db-wal").exists()
     other.execute("INSERT INTO theirs VALUES (1)")

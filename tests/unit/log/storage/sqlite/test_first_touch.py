@@ -7,7 +7,7 @@ from uuid import UUID
 
 from landed.log.limits import Limits
 from landed.log.rules import ANY, Appended, Event, Write
-from landed.log.storage.ask import ask
+from landed.log.storage.ask import submit_request
 from landed.log.storage.sqlite import open_sqlite
 from landed.log.storage.sqlite.lookup import find_head, find_highest_seq
 from landed.shared.clock import SystemClock
@@ -43,8 +43,8 @@ async def test_a_new_client_costs_the_same_after_three_hundred_clients_as_after_
     path = tmp_path / "log.sqlite"
     engine = await open_sqlite(path, limits=Limits(), clock=SystemClock())
     for client in range(1, 301):
-        assert isinstance(await ask(engine, write(OLD, client)), Appended)
-    assert isinstance(await ask(engine, write(YOUNG, 1)), Appended)
+        assert isinstance(await submit_request(engine, write(OLD, client)), Appended)
+    assert isinstance(await submit_request(engine, write(YOUNG, 1)), Appended)
     await engine.close()
     connection = sqlite3.connect(path)
     young, old = steps_of_first_touch(connection, YOUNG), steps_of_first_touch(connection, OLD)
@@ -59,6 +59,6 @@ async def test_an_aggregate_that_is_not_cached_is_looked_up_once_for_its_write(
     monkeypatch.delattr("landed.log.storage.sqlite.append.find_head")
     for version in (1, 2):
         log = await open_sqlite(tmp_path / "log.db", limits=Limits(), clock=SystemClock())
-        answer = await ask(log, write(OLD, version))
+        answer = await submit_request(log, write(OLD, version))
         await log.close()
         assert answer == Appended((version,))

@@ -38,11 +38,11 @@ def refusal(path: Path, kind: type[LandedError], **settings: object) -> str:
 
 
 def test_a_directory_is_no_log(tmp_path: Path) -> None:
-    assert "is a directory: name a file in it" in refusal(tmp_path, ConfigurationError)
+    assert "is a directory. Specify a file in it" in refusal(tmp_path, ConfigurationError)
 
 
 def test_a_missing_directory_is_named(tmp_path: Path) -> None:
-    assert "create it first" in refusal(tmp_path / "no" / "log.db", ConfigurationError)
+    assert "Create it first" in refusal(tmp_path / "no" / "log.db", ConfigurationError)
 
 
 @pytest.mark.parametrize("content", [b"hello", b"hello" * 1000, b"SQLite format 3\x00"])
@@ -70,16 +70,19 @@ def test_a_file_of_another_schema_is_refused_in_one_sentence(path: Path, version
     with raw(path) as connection:
         connection.execute(f"PRAGMA user_version = {version}")
     message = refusal(path, IncompatibleStorageError)
-    assert f"has schema version {version}, this Landed knows {SCHEMA_VERSION}" in message
+    assert (
+        f"has schema version {version}, but this version of Landed requires {SCHEMA_VERSION}"
+        in message
+    )
 
 
 def test_shards_and_routing_are_frozen_by_the_first_start(path: Path) -> None:
     with opened(path, num_shards=4, routing_rule="org_id") as log:
         log.write(key(1), 1)
     message = refusal(path, IncompatibleStorageError, num_shards=8, routing_rule="org_id")
-    assert "start with --set num_shards=4" in message
+    assert "Start with --set num_shards=4" in message
     message = refusal(path, IncompatibleStorageError, num_shards=4)
-    assert "start with --set routing_rule=org_id" in message
+    assert "Start with --set routing_rule=org_id" in message
     with opened(path, num_shards=4, routing_rule="org_id") as log:
         assert [1] == log.versions(key(1))
 
@@ -95,12 +98,12 @@ def test_a_file_that_cannot_be_opened_is_told_plainly(
 
     monkeypatch.setattr(Path, "open", deny)
     message = refusal(path, ConfigurationError)
-    assert "Permission denied; the log must be readable and writable" in message
+    assert "Permission denied. The log must be readable and writable" in message
 
 
 def test_a_lock_file_that_cannot_be_made_is_told_plainly(path: Path) -> None:
     path.with_name("log.db.lock").mkdir()
-    assert "cannot make the lock file" in refusal(path, ConfigurationError)
+    assert "Cannot create the lock file" in refusal(path, ConfigurationError)
 
 
 def test_a_file_cut_off_after_its_header_is_damaged(path: Path) -> None:
@@ -108,7 +111,7 @@ def test_a_file_cut_off_after_its_header_is_damaged(path: Path) -> None:
         log.write(key(1), 1)
     with path.open("rb+") as file:
         file.truncate(4096)
-    assert "is cut off" in refusal(path, StorageDamagedError)
+    assert "is truncated" in refusal(path, StorageDamagedError)
 
 
 def test_a_file_cut_off_in_the_middle_is_damaged(path: Path) -> None:
@@ -121,13 +124,13 @@ def test_a_file_cut_off_in_the_middle_is_damaged(path: Path) -> None:
 
 def test_a_lost_file_whose_write_ahead_log_is_left_is_not_begun_anew(path: Path) -> None:
     path.with_name("log.db-wal").write_bytes(bytes(5000))
-    assert "restore the file beside it" in refusal(path, StorageDamagedError)
+    assert "Restore the log file" in refusal(path, StorageDamagedError)
     assert not path.exists()
 
 
 def test_what_is_no_regular_file_is_not_replaced_by_one(path: Path) -> None:
     os.mkfifo(path)
-    assert "is no regular file" in refusal(path, ConfigurationError)
+    assert "is not a regular file" in refusal(path, ConfigurationError)
     assert path.is_fifo()
 
 
@@ -138,8 +141,8 @@ def test_a_file_with_two_names_is_refused_for_each_would_have_a_lock_of_its_own(
         pass
     other = path.with_name("other.db")
     other.hardlink_to(path)
-    assert "has 2 names" in refusal(path, ConfigurationError)
-    assert "has 2 names" in refusal(other, ConfigurationError)
+    assert "has 2 hard links" in refusal(path, ConfigurationError)
+    assert "has 2 hard links" in refusal(other, ConfigurationError)
     other.unlink()
     with opened(path) as log:
         log.write(key(1), 1)
@@ -147,7 +150,7 @@ def test_a_file_with_two_names_is_refused_for_each_would_have_a_lock_of_its_own(
 
 def test_a_path_that_no_file_can_have_is_told_plainly() -> None:
     for impossible in ("a\0b", "x" * 5000):
-        assert "no file can be at" in refusal(Path(impossible), ConfigurationError)
+        assert "Invalid log path" in refusal(Path(impossible), ConfigurationError)
 
 
 def test_a_creation_that_was_cut_short_is_begun_anew(path: Path) -> None:
@@ -163,7 +166,7 @@ def test_a_damaged_setting_is_not_believed(path: Path) -> None:
         pass
     with raw(path) as connection:
         connection.execute("UPDATE meta SET value = '2' WHERE name = 'num_shards'")
-    assert "'num_shards' is not what was written" in refusal(path, StorageDamagedError)
+    assert "'num_shards' is corrupt" in refusal(path, StorageDamagedError)
 
 
 def test_a_damaged_newest_entry_is_not_opened_for_its_numbers_are_needed(path: Path) -> None:
@@ -183,7 +186,7 @@ def test_a_head_that_lags_behind_its_newest_entry_is_not_opened(path: Path) -> N
         log.write(key(1), 2)
     with raw(path) as connection:
         connection.execute("REPLACE INTO heads VALUES (?, ?)", old)
-    assert "does not agree with its newest entry" in refusal(path, StorageDamagedError)
+    assert "does not match its latest entry" in refusal(path, StorageDamagedError)
 
 
 def test_a_log_keeps_its_identity(path: Path) -> None:

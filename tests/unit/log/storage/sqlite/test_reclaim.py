@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from landed.log.rules import FeedKind, Lifecycle, Page, Read, ReadFilters
-from landed.log.storage.sqlite.format.packs import Opened, whole_packs
+from landed.log.storage.sqlite.format.packs import DecodedPack, whole_packs
 from landed.log.storage.sqlite.reclaim import SLICE
 from landed.log.storage.sqlite.tools.verify import verify
 from tests.unit.log.storage.sqlite.logfile import BUDGET, A, B, LogFile, key, opened, raw
@@ -46,7 +46,7 @@ def size(path: Path) -> int:
 
 def count(path: Path) -> int:
     with raw(path) as connection:
-        packs = [Opened(row) for row in whole_packs(connection, 0)]
+        packs = [DecodedPack(row) for row in whole_packs(connection, 0)]
     return sum(entry.kind == FeedKind.WRITTEN for pack in packs for entry in pack.entries())
 
 

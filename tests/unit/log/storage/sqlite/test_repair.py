@@ -45,7 +45,7 @@ def trim_poison(path: Path) -> None:
 def test_a_highest_sequence_is_not_lowered_below_a_sequence_that_is_still_readable(
     path: Path,
 ) -> None:
-    with pytest.raises(ConfigurationError, match=f"sequence {POISON} .* is still readable"):
+    with pytest.raises(ConfigurationError, match=f"Sequence {POISON} .* is still readable"):
         lower(path, A, 3)
     trim_poison(path)
     with pytest.raises(ConfigurationError, match=r"sequence 2 .* is still readable"):
@@ -93,9 +93,9 @@ def test_repairs_are_on_record_with_their_reason(path: Path) -> None:
 @pytest.mark.parametrize(
     ("to", "reason", "message"),
     [
-        (POISON, "x", "it can only be lowered"),
-        (-1, "x", "it can only be lowered"),
-        (3, "  ", "say why"),
+        (POISON, "x", "It can only be lowered"),
+        (-1, "x", "It can only be lowered"),
+        (3, "  ", "requires a reason"),
     ],
 )
 def test_what_makes_no_sense_is_refused(path: Path, to: int, reason: str, message: str) -> None:
@@ -106,7 +106,7 @@ def test_what_makes_no_sense_is_refused(path: Path, to: int, reason: str, messag
 
 
 def test_a_pair_that_never_wrote_has_no_highest_sequence_to_lower(path: Path) -> None:
-    with pytest.raises(ConfigurationError, match="is 0: it can only be lowered"):
+    with pytest.raises(ConfigurationError, match=r"is 0\. It can only be lowered"):
         lower(path, ClientId(key(3).id), 0)
     with pytest.raises(ConfigurationError, match="was never written"):
         lower_sequence(path, key=key(7), client_id=A, to=0, reason="x", at_ms=AT)
@@ -125,7 +125,7 @@ def test_a_restored_log_says_so_to_every_projection(path: Path) -> None:
     with opened(path) as log:
         assert identity._replace(restore_epoch=2) == log.store.identity
     assert ["restored", "restored"] == [repair.action for repair in repairs(path)]
-    with pytest.raises(ConfigurationError, match="say why"):
+    with pytest.raises(ConfigurationError, match="requires a reason"):
         raise_restore_epoch(path, reason="", at_ms=AT)
 
 

@@ -20,7 +20,7 @@ from landed.log.rules import (
     Write,
 )
 from landed.log.storage.group_commit.group import Group
-from landed.log.storage.sqlite.format.packs import Opened, whole_packs
+from landed.log.storage.sqlite.format.packs import DecodedPack, whole_packs
 from landed.log.storage.sqlite.format.schema import ANCHOR_EVERY
 from landed.log.storage.sqlite.pages import EXAMINED_MAX
 from landed.shared.ids import ClientId, EventId, UserId
@@ -250,7 +250,7 @@ def test_a_point_lookup_reads_no_other_payload(path: Path) -> None:
             for first, blob, bodies in list(whole_packs(connection, 0)):
                 kept = [
                     (body if entry.version == 150 else bytes(entry.size))
-                    for entry, body in Opened((first, blob, bodies)).after(0)
+                    for entry, body in DecodedPack((first, blob, bodies)).after(0)
                 ]
                 connection.execute(
                     "UPDATE packs SET bodies = ? WHERE position = ?", (b"".join(kept), first)

@@ -31,7 +31,7 @@ from landed.log.rules import (
     Trim,
     Write,
 )
-from landed.log.storage.ask import ask
+from landed.log.storage.ask import submit_request
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.sqlite import open_sqlite
 from landed.log.storage.sqlite.tools.verify import verify
@@ -79,7 +79,7 @@ class Writers:
         for _ in range(rounds):
             self._at += 1
             turn = [self._one() for _ in range(self._rng.randint(1, 12))]
-            answers = [ask(self._writer, change) for change in turn]
+            answers = [submit_request(self._writer, change) for change in turn]
             for change, answer in zip(turn, answers, strict=True):
                 self._take(change, await answer)
 
@@ -120,7 +120,7 @@ async def follow(writer: GroupCommitWriter, into: list[FeedEntry], is_over: asyn
     after = 0
     while True:
         last = is_over.is_set()
-        page = await ask(writer, FeedRead(after, 50, wait_ms=10))
+        page = await submit_request(writer, FeedRead(after, 50, wait_ms=10))
         assert isinstance(page, FeedPage), page
         into += page.entries
         after = page.next_after

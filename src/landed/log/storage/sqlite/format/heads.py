@@ -1,9 +1,8 @@
-"""Heads as they lie in the file: a slot for each, and as many slots a row as fit a page.
+"""Encoding of aggregate heads into fixed-size slots of page-sized rows.
 
-Heads are written back by the thousand, in the order of their numbers. SQLite then writes one row
-where it would write ten. A slot has a fixed size, so that it is changed without reading the others,
-and a checksum of its own, over the aggregate's number and key as well: one that moved, or was never
-filled, is not what was written.
+Heads are written back in bulk, ordered by aggregate number, so sharing rows reduces the row count.
+A slot can be replaced without decoding the others. Its checksum also covers the aggregate's number
+and key, so a moved or empty slot is detected.
 """
 
 from __future__ import annotations
@@ -17,28 +16,34 @@ from zlib import crc32
 from msgspec import Struct
 
 from landed.log.rules import Head, Lifecycle
-from landed.log.storage.sqlite.format.rows import MALFORMED, column_of, damaged, id_of
+from landed.log.storage.sqlite.format.rows import (
+    MALFORMED,
+    corruption_message,
+    decode_id,
+    encode_id,
+)
 from landed.log.storage.sqlite.format.schema import PAGE_BYTES
 from landed.shared.errors import StorageDamagedError
 from landed.shared.ids import AggregateKey, ClientId, UserId
 
 _STATE: Final = struct.Struct(">4B7Q16s16s16s")
-"""Lifecycle and three flags: allow_recreate and allow_continuation, whether there is a user, and a
-writer. Generation, version, event_seq, first_version, last_ms, the position of the newest batch, and
-the highest sequence of the pair that wrote last. Client and user of the newest record, and that writer."""
+"""Slot layout: lifecycle, permission flags, has-user, has-writer, generation, version, event_seq,
+first_version, last_ms, position of the latest batch, the last writer's highest sequence, last
+client, last user, last writer.
+"""
 _SLOT: Final = struct.Struct(f">{_STATE.size}sI")
 _SLOT_BYTES: Final = _SLOT.size
 _SLOTS: Final = (PAGE_BYTES - 40) // _SLOT_BYTES
-"""Heads of a row: what fits a page besides the headers of the page and the row."""
+"""Number of heads that fit in a one-page row."""
 _CHUNK_BYTES: Final = _SLOTS * _SLOT_BYTES
 _AT_ONCE: Final = 256
-"""Heads that are encoded together: few enough to stay in the processor's cache."""
+"""Number of heads encoded together, small enough to stay in the CPU cache."""
 
-_LIVES: Final = tuple(Lifecycle)  # by number
-_NOBODY: Final = bytes(16)
+_LIVES: Final = tuple(Lifecycle)  # indexed by value
+_NO_ID: Final = bytes(16)
 
 HEADS: Final = f"aggregates LEFT JOIN heads ON chunk = number / {_SLOTS}"
-"""Where ``HEAD_COLUMNS`` are selected from. A head whose row is gone is found to be damaged."""
+"""The FROM clause for ``HEAD_COLUMNS``. The outer join makes a missing row fail its checksum."""
 HEAD_SLOT: Final = f"substr(states, 1 + number % {_SLOTS} * {_SLOT_BYTES}, {_SLOT_BYTES})"
 HEAD_COLUMNS: Final = f"number, key, {HEAD_SLOT}"
 _CREATE: Final = "INSERT INTO aggregates VALUES (?, ?)"
@@ -47,20 +52,20 @@ _REPLACE: Final = "REPLACE INTO heads VALUES (?, ?)"
 
 
 class HeadRow(Struct, frozen=True, gc=False):
-    """An aggregate's head with what the file keeps beside it."""
+    """An aggregate's head with its storage metadata."""
 
     number: int
     key: AggregateKey
     head: Head
     last_position: int
-    """Of its newest batch."""
+    """Position of the latest batch."""
     last_writer: bytes | None
-    """Whose highest sequence is kept here: most often the only writer's."""
+    """The client that ``highest_seq`` belongs to. Usually the only writer."""
     highest_seq: int
 
 
 def _states_of(rows: Sequence[HeadRow]) -> list[bytes]:
-    """Make what stands in the slots of heads, before the checksum."""
+    """Encode heads as slot contents, without checksums."""
     pack, heads = _STATE.pack, [row.head for row in rows]
     return [
         pack(
@@ -75,19 +80,19 @@ def _states_of(rows: Sequence[HeadRow]) -> list[bytes]:
             head.last_ms,
             row.last_position,
             row.highest_seq,
-            column_of(head.last_client.int),
-            _NOBODY if head.last_user is None else column_of(head.last_user.int),
-            row.last_writer or _NOBODY,
+            encode_id(head.last_client.int),
+            _NO_ID if head.last_user is None else encode_id(head.last_user.int),
+            row.last_writer or _NO_ID,
         )
         for row, head in zip(rows, heads, strict=True)
     ]
 
 
-def head_of(row: Sequence[Any]) -> HeadRow:
-    """Check a row of ``HEAD_COLUMNS`` and take it apart.
+def decode_head(row: Sequence[Any]) -> HeadRow:
+    """Verify and decode a row of ``HEAD_COLUMNS``.
 
     Raises:
-        StorageDamagedError: it is not what was written.
+        StorageDamagedError: The row is corrupt.
     """
     number, key, slot = row
     state = checked_state(number, key, slot)
@@ -117,8 +122,8 @@ def head_of(row: Sequence[Any]) -> HeadRow:
             bool(allowed & 1),
             bool(allowed & 2),
             last_ms,
-            ClientId(id_of(client)),
-            UserId(id_of(user)) if has_user else None,
+            ClientId(decode_id(client)),
+            UserId(decode_id(user)) if has_user else None,
         )
         return HeadRow(
             number,
@@ -129,14 +134,16 @@ def head_of(row: Sequence[Any]) -> HeadRow:
             highest_seq,
         )
     except MALFORMED:
-        raise StorageDamagedError(damaged(f"the head of aggregate number {number}")) from None
+        raise StorageDamagedError(
+            corruption_message(f"the head of aggregate number {number}")
+        ) from None
 
 
 def checked_state(number: int, key: bytes, slot: bytes) -> bytes:
-    """Check a row of ``HEAD_COLUMNS``, and return its slot without the checksum.
+    """Verify a row of ``HEAD_COLUMNS`` and return its slot without the checksum.
 
     Raises:
-        StorageDamagedError: it is not what was written.
+        StorageDamagedError: The row is corrupt.
     """
     state: bytes
     try:
@@ -145,7 +152,7 @@ def checked_state(number: int, key: bytes, slot: bytes) -> bytes:
             return state
     except MALFORMED:
         pass
-    raise StorageDamagedError(damaged(f"the head of aggregate number {number}"))
+    raise StorageDamagedError(corruption_message(f"the head of aggregate number {number}"))
 
 
 def _check_of(number: int, key: bytes, state: bytes) -> int:
@@ -153,16 +160,15 @@ def _check_of(number: int, key: bytes, state: bytes) -> int:
 
 
 def create_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> None:
-    """Give new aggregates their numbers and heads, in the transaction that is open, likewise."""
+    """Insert new aggregates and their heads in the current transaction, ordered by number."""
     connection.executemany(_CREATE, [(row.number, row.key.packed) for row in rows])
     write_heads(connection, rows)
 
 
 def write_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> None:
-    """Put heads in their slots, in the transaction that is open; their numbers rise."""
+    """Write heads, ordered by aggregate number, in the current transaction."""
     for at in range(0, len(rows), _AT_ONCE):
-        # Field by field: dirty heads have left the processor's caches, and a short loop waits for
-        # the memory of several at once.
+        # One short loop per field lets the CPU overlap the cache misses on dirty heads.
         some = rows[at : at + _AT_ONCE]
         numbers, keys = [row.number for row in some], [row.key for row in some]
         states = _states_of(some)
@@ -174,7 +180,7 @@ def write_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> None
 
 
 def _chunks_of(connection: sqlite3.Connection, numbers: Iterable[int]) -> dict[int, bytearray]:
-    """The rows that hold these heads. What is missing is found to be damaged when it is read."""
+    """Return the rows for these heads. Missing slots are zeroed, so reading one fails its check."""
     chunks = sorted({number // _SLOTS for number in numbers})
     found = dict(connection.execute(f"{_STATES} ({', '.join('?' * len(chunks))})", chunks))
     return {chunk: bytearray(found.get(chunk, b"").ljust(_CHUNK_BYTES, b"\0")) for chunk in chunks}

@@ -1,11 +1,9 @@
-"""Entries as they lie in the file: packs of a few, each with its checksums.
+"""Encoding of log entries into rows of the ``packs`` table.
 
-A row of ``packs`` holds some entries that were committed together, about as many as fit a page of
-the file. SQLite then writes one row where it would write sixteen, and what entries have in common
-stands there once. The row's key is the position of its first entry; in it follow what is known of
-each entry, encoded as one MessagePack value with a CRC-32 behind it, and the payloads, one after
-another. Each payload has a checksum of its own, so that an entry can be judged by its metadata
-without looking at payloads (rule R7).
+A pack holds about one page of entries from one commit, which reduces the row count and stores
+shared values once. Its key is the position of the first entry. The metadata is one MessagePack
+value followed by a CRC-32, and the payloads are concatenated. Each payload has its own checksum, so
+filters can use the metadata without reading payloads (rule R7).
 """
 
 from __future__ import annotations
@@ -18,31 +16,30 @@ from zlib import crc32
 import msgspec
 
 from landed.log.rules import Batch, FeedKind
-from landed.log.storage.sqlite.format.rows import damaged, id_of
+from landed.log.storage.sqlite.format.rows import corruption_message, decode_id
 from landed.log.storage.sqlite.format.schema import PAGE_BYTES
 from landed.shared.errors import StorageDamagedError
 from landed.shared.ids import ClientId, UserId
 
 _CHECK_BYTES: Final = 4
 _META_BYTES: Final = 34
-"""What an entry takes besides its payload, about."""
+"""Approximate size of an entry without its payload."""
 _ROOM: Final = PAGE_BYTES - 90
-"""For entries of one pack: a row that fits a page of its own, with the page's and the row's headers
-and what a pack takes besides its entries."""
+"""Bytes available for entries in a one-page row, after the page, row and pack headers."""
 
 SMALL_BODY_BYTES: Final = PAGE_BYTES
-"""Payloads fetched with their metadata; a larger one has a pack to itself and is fetched alone."""
+"""Payloads up to this size are fetched with their metadata. A larger one has its own pack."""
 
 
 class PackedEntry(NamedTuple):
-    """One batch, trim or delete, without its payload, checked."""
+    """Verified metadata of a batch, trim or delete."""
 
     position: int
     aggregate: int
-    """The number of its aggregate."""
+    """The aggregate's number."""
     kind: int
     flags: int
-    """2 allow_recreate, 4 allow_continuation."""
+    """Bit flags: 2 is allow_recreate, 4 is allow_continuation."""
     generation: int
     version: int
     event_seq: int
@@ -57,16 +54,17 @@ class PackedEntry(NamedTuple):
     body_check: int
 
     def batch(self) -> Batch:
+        """Return the entry as a ``Batch`` without events."""
         return Batch(
             self.version,
-            ClientId(id_of(self.client)),
-            None if self.user is None else UserId(id_of(self.user)),
+            ClientId(decode_id(self.client)),
+            None if self.user is None else UserId(decode_id(self.user)),
             self.server_ms,
             (),
         )
 
 
-Drafted = tuple[
+EntryFields = tuple[
     int, int, int, int, int, int, int, int, int, bytes, bytes | None, int, int, int, bytes
 ]
 """An entry to be written: the fields of ``PackedEntry`` up to ``max_seq``, then the payload."""
@@ -77,14 +75,14 @@ Pack = tuple[int, bytes, bytes]
 _Packed = tuple[
     int, int, int, int, int, int, int, int, int, int, int | None, int, int, int, int, int
 ]
-"""An entry in its pack: its distance from the first position, aggregate, kind, flags, generation,
-version, event_seq, event_count, the distance back to the previous batch or 0, the places of client
-and user among the names, milliseconds after the first stamp, min_seq, what max_seq is above it,
-size, body_check."""
+"""An encoded entry: offset from the first position, aggregate, kind, flags, generation, version,
+event_seq, event_count, distance to the previous batch (or 0), indexes of the client and user
+ids, milliseconds since the first timestamp, min_seq, max_seq - min_seq, size, body_check.
+"""
 
 _encode: Final = msgspec.msgpack.Encoder().encode
 _decode: Final = msgspec.msgpack.Decoder(tuple[int, tuple[bytes, ...], tuple[_Packed, ...]]).decode
-_new = tuple.__new__  # past the constructor, where one each is made
+_new = tuple.__new__  # bypasses the constructor on the hot path
 
 INSERT_PACK: Final = "INSERT INTO packs VALUES (?, ?, ?)"
 _UPDATE: Final = "UPDATE packs SET entries = ?2, bodies = ?3 WHERE position = ?1"
@@ -101,8 +99,8 @@ _NEWEST: Final = "SELECT position, entries, NULL FROM packs ORDER BY position DE
 _BODIES: Final = "SELECT bodies FROM packs WHERE position = ?"
 
 
-def pack(drafted: Iterable[Drafted]) -> list[Pack]:
-    """Make the rows that hold entries, which are in the order of their positions."""
+def pack(drafted: Iterable[EntryFields]) -> list[Pack]:
+    """Encode entries, ordered by position, as rows of ``packs``."""
     packs: list[Pack] = []
     rows: list[_Packed] = []
     bodies: list[bytes] = []
@@ -173,40 +171,42 @@ def _row(
 
 
 def _check_of(first: int, meta: bytes) -> bytes:
-    """The checksum covers the position as well: a row that moved is not what was written."""
+    """Return the checksum. It includes the position, so that a moved row is detected."""
     return crc32(meta, crc32(first.to_bytes(8))).to_bytes(_CHECK_BYTES)
 
 
-class Opened:
-    """A pack taken apart, its metadata checked; payloads are checked one by one."""
+class DecodedPack:
+    """A decoded pack with verified metadata. Payloads are verified separately."""
 
     __slots__ = ("_bodies", "_ms", "_names", "_rows", "first")
 
     first: int
-    """The position its row is found by."""
+    """The row's key."""
 
     def __init__(self, row: Sequence[Any]) -> None:
-        """``row``: position, entries, and bodies or None.
+        """Decode a row of (position, entries, bodies). ``bodies`` may be None.
 
         Raises:
-            StorageDamagedError: it is not what was written.
+            StorageDamagedError: The row is corrupt.
         """
         self.first, blob, self._bodies = row
         try:
-            memoryview(self._bodies or b"")  # bytes, and neither text nor a number
+            memoryview(self._bodies or b"")  # raises TypeError for text or a number
             meta = blob[:-_CHECK_BYTES]
             if _check_of(self.first, meta) != blob[-_CHECK_BYTES:]:
-                raise StorageDamagedError(damaged(f"the pack at position {self.first}"))
+                raise StorageDamagedError(corruption_message(f"the pack at position {self.first}"))
             self._ms, self._names, self._rows = _decode(meta)
         except (AttributeError, TypeError, ValueError, OverflowError, msgspec.MsgspecError):
-            raise StorageDamagedError(damaged(f"the pack at position {self.first}")) from None
+            raise StorageDamagedError(
+                corruption_message(f"the pack at position {self.first}")
+            ) from None
 
     def entries(self) -> Iterator[PackedEntry]:
-        """Every entry, in the order of their positions."""
+        """Return an iterator over the entries, in position order."""
         return map(self._entry, self._rows)
 
     def after(self, position: int) -> Iterator[tuple[PackedEntry, object]]:
-        """Entries after a position with their payloads, unchecked; None for what was not read."""
+        """Yield the entries after a position, each with its unverified payload if it was fetched."""
         at = 0
         for row in self._rows:
             end = at + row[14]
@@ -215,7 +215,7 @@ class Opened:
             at = end
 
     def find(self, position: int) -> tuple[PackedEntry, object] | None:
-        """One entry with its payload, unchecked; None for an entry that is not there."""
+        """Return the entry at a position with its unverified payload, or None."""
         distance = position - self.first
         at = 0
         for row in self._rows:
@@ -226,7 +226,7 @@ class Opened:
         return None
 
     def without(self, positions: set[int]) -> Pack | None:
-        """The row that is left when entries are taken out; None if none are left."""
+        """Return the row without the given entries, or None if no entries remain."""
         kept, bodies, at = [], [], 0
         for row in self._rows:
             end = at + row[14]
@@ -278,10 +278,10 @@ class Opened:
 
 
 def check_body(entry: PackedEntry, body: object) -> bytes:
-    """Return the payload of an entry if it is what was written.
+    """Verify and return the payload of an entry.
 
     Raises:
-        StorageDamagedError: it is not.
+        StorageDamagedError: The payload is corrupt.
     """
     if (
         not isinstance(body, bytes)
@@ -289,64 +289,67 @@ def check_body(entry: PackedEntry, body: object) -> bytes:
         or crc32(body) != entry.body_check
         or entry.kind != FeedKind.WRITTEN
     ):
-        raise StorageDamagedError(damaged(f"the payload at position {entry.position}"))
+        raise StorageDamagedError(corruption_message(f"the payload at position {entry.position}"))
     return body
 
 
-# --- finding them
+# --- queries
 
 
 def find_entry(
     connection: sqlite3.Connection, position: int, *, with_body: bool = False
 ) -> tuple[PackedEntry, object] | None:
-    """Return an entry, checked, and its payload, unchecked, if that is asked for and not large.
+    """Return the verified entry at a position and its unverified payload, or None.
+
+    The payload is None unless ``with_body`` is set and it is small.
 
     Raises:
-        StorageDamagedError: it is not what was written.
+        StorageDamagedError: The pack is corrupt.
     """
     row = connection.execute(_BOTH if with_body else _META, (position,)).fetchone()
-    return None if row is None else Opened(row).find(position)
+    return None if row is None else DecodedPack(row).find(position)
 
 
 def find_body(connection: sqlite3.Connection, position: int) -> object:
-    """Return the payload of an entry, however large, unchecked; None if there is none."""
+    """Return an entry's unverified payload of any size, or None if it does not exist."""
     row = connection.execute(_META, (position,)).fetchone()
     if row is None:
         return None
     (bodies,) = connection.execute(_BODIES, (row[0],)).fetchone()
-    found = Opened((*row[:2], bodies)).find(position)
+    found = DecodedPack((*row[:2], bodies)).find(position)
     return None if found is None else found[1]
 
 
 def packs_from(
     connection: sqlite3.Connection, position: int, *, with_bodies: bool = False
 ) -> Iterator[Sequence[Any]]:
-    """Rows from the one that holds a position, or would; with payloads that are not large.
+    """Yield unverified rows, starting with the one that covers ``position``.
 
-    ``Opened`` checks them: it is left to the caller how far a damaged one reaches.
+    ``with_bodies`` includes small payloads. The caller verifies each row with ``DecodedPack`` and
+    decides how to handle corruption.
     """
     yield from connection.execute(_BOTHS if with_bodies else _METAS, (position,))
 
 
 def whole_packs(connection: sqlite3.Connection, position: int) -> Iterator[Sequence[Any]]:
-    """The same with every payload."""
+    """Yield unverified rows with all payloads, starting with the one that covers ``position``."""
     yield from connection.execute(_ALL, (position,))
 
 
-def newest_packs(connection: sqlite3.Connection) -> Iterator[Opened]:
-    """Packs from the newest backwards, without payloads.
+def newest_packs(connection: sqlite3.Connection) -> Iterator[DecodedPack]:
+    """Yield packs without payloads, newest first.
 
     Raises:
-        StorageDamagedError: one is not what was written.
+        StorageDamagedError: A pack is corrupt.
     """
-    yield from map(Opened, connection.execute(_NEWEST))
+    yield from map(DecodedPack, connection.execute(_NEWEST))
 
 
 def newest_position(connection: sqlite3.Connection) -> int:
-    """The newest position in the file; 0 of an empty log.
+    """Return the last position in the file, or 0 for an empty log.
 
     Raises:
-        StorageDamagedError: the newest pack is not what was written.
+        StorageDamagedError: The last pack is corrupt.
     """
     for opened in newest_packs(connection):
         return max(entry.position for entry in opened.entries())
@@ -354,10 +357,10 @@ def newest_position(connection: sqlite3.Connection) -> int:
 
 
 def drop(connection: sqlite3.Connection, positions: Iterable[int]) -> None:
-    """Take entries out of their packs, in the transaction that is open.
+    """Remove entries from their packs in the current transaction.
 
     Raises:
-        StorageDamagedError: a pack is not what was written.
+        StorageDamagedError: A pack is corrupt.
     """
     by_pack: dict[int, set[int]] = {}
     for position in positions:
@@ -367,7 +370,7 @@ def drop(connection: sqlite3.Connection, positions: Iterable[int]) -> None:
         (blob, bodies) = connection.execute(
             "SELECT entries, bodies FROM packs WHERE position = ?", (first,)
         ).fetchone()
-        left = Opened((first, blob, bodies)).without(gone)
+        left = DecodedPack((first, blob, bodies)).without(gone)
         if left is None:
             connection.execute(_DELETE, (first,))
         else:

@@ -1,7 +1,6 @@
-"""Rows and their checksums: what was written is what is read, or it is not returned.
+"""Encoding and checksums for the ``meta`` and ``sequences`` tables.
 
-Every row carries a CRC-32 over all that is in it. Rows of ``packs`` and ``heads`` have modules of
-their own (``packs.py``, ``heads.py``).
+Every row has a CRC-32 of its contents. A row that fails the check is never returned.
 """
 
 from __future__ import annotations
@@ -29,30 +28,31 @@ MALFORMED: Final = (
     OverflowError,
     IndexError,
 )
-"""What taking a damaged row apart raises when something in it has another type or size."""
+"""Exceptions raised when a corrupt row has a value of the wrong type or size."""
 
 
-def pair_of(aggregate: int, client: bytes) -> bytes:
-    """Make the key of a row of ``sequences``. Ordered as its two parts are."""
+def encode_pair(aggregate: int, client: bytes) -> bytes:
+    """Return the ``sequences`` key, which sorts by aggregate number and then by client."""
     return _PAIR.pack(aggregate, client)
 
 
-def aggregate_of(pair: bytes) -> int:
-    """Take the aggregate's number back from the key of a row of ``sequences``, checked before."""
+def decode_aggregate_number(pair: bytes) -> int:
+    """Return the aggregate number from a verified ``sequences`` key."""
     number: int = _PAIR.unpack(pair)[0]
     return number
 
 
 def sequence_row(pair: bytes, highest_seq: int) -> tuple[bytes, int, int]:
+    """Return a ``sequences`` row with its checksum."""
     column = to_column(highest_seq)
     return (pair, column, crc32(_SEQUENCE.pack(pair, column)))
 
 
-def sequence_of(row: Sequence[Any]) -> int:
-    """Check a row of ``sequences`` (pair, highest_seq, row_check) and return the highest sequence.
+def decode_sequence(row: Sequence[Any]) -> int:
+    """Verify a ``sequences`` row (pair, highest_seq, row_check) and return its sequence.
 
     Raises:
-        StorageDamagedError: it is not what was written.
+        StorageDamagedError: The row is corrupt.
     """
     pair, column, row_check = row
     try:
@@ -60,40 +60,41 @@ def sequence_of(row: Sequence[Any]) -> int:
             return from_column(column)
     except MALFORMED:
         pass
-    raise StorageDamagedError(damaged("a highest sequence"))
+    raise StorageDamagedError(corruption_message("a highest sequence"))
 
 
 def meta_row(name: str, value: str) -> tuple[str, str, int]:
+    """Return a ``meta`` row with its checksum."""
     return (name, value, crc32(f"{name}={value}".encode()))
 
 
-def meta_of(row: Sequence[Any]) -> tuple[str, str]:
-    """Check a row of ``meta`` and return its name and value.
+def decode_meta(row: Sequence[Any]) -> tuple[str, str]:
+    """Verify a ``meta`` row and return its name and value.
 
     Raises:
-        StorageDamagedError: it is not what was written.
+        StorageDamagedError: The row is corrupt.
     """
     name, value, row_check = row
     if crc32(f"{name}={value}".encode()) != row_check:
-        raise StorageDamagedError(damaged(f"the setting {name!r}"))
+        raise StorageDamagedError(corruption_message(f"the setting {name!r}"))
     return name, value
 
 
 @lru_cache(4096)
-def id_of(column: bytes) -> UUID:
-    """Make the UUID of a column, once for all the rows that name the same writer or user."""
+def decode_id(column: bytes) -> UUID:
+    """Return the UUID stored in a column. Cached, because many rows share a client or user."""
     return UUID(bytes=column)
 
 
 @lru_cache(4096)
-def column_of(number: int) -> bytes:
-    """Make the column of a UUID, given as ``UUID.int``: what the rows of one writer share."""
+def encode_id(number: int) -> bytes:
+    """Return the column value for a UUID given as ``UUID.int``."""
     return number.to_bytes(16)
 
 
-def damaged(what: str) -> str:
-    """Say that something in the file is not what was written, and what to do."""
+def corruption_message(what: str) -> str:
+    """Return the error message for a corrupt record. The advice follows the semicolon."""
     return (
-        f"{what} is not what was written; it is not returned. "
-        "Stop the log and run `landed log verify PATH` to see what else is damaged"
+        f"{what} is corrupt; stop the log and run `landed log verify PATH` to check for "
+        "further damage"
     )

@@ -1,11 +1,9 @@
-"""The tables of a log file, and what each is for.
+"""The schema of a SQLite log file.
 
-The layout follows what was measured: the cost of a commit is the number of B-tree pages it touches,
-and of rows it writes. Entries are only ever appended, as many a row as fit a page. Each batch names
-the entry of the aggregate's previous batch, so no index over (aggregate, version) is kept.
-Everything a head holds can be told from the entries, so heads are written late, many in the order
-of their rows, and the newest entries are replayed when the log is opened
-(``log/storage/sqlite/dirty_heads.py``).
+The cost of a commit depends on the B-tree pages and rows that it writes, so the schema minimizes
+both. Entries are append-only and packed into page-sized rows. Each batch links to the aggregate's
+previous batch, which avoids an index on (aggregate, version). Heads can be derived from entries, so
+they are written lazily in row order, and the latest entries are replayed on open.
 """
 
 from __future__ import annotations
@@ -13,37 +11,37 @@ from __future__ import annotations
 from typing import Final
 
 APPLICATION_ID: Final = 0x4C4E4431
-"""``LND1`` in the file's header: whose file this is, for us and for file(1)."""
+"""``LND1``, which identifies a Landed log in the SQLite header."""
 
 SCHEMA_VERSION: Final = 1
-"""In the file's header too. A file with another one is refused."""
+"""Stored in the SQLite header. Files with another version are rejected."""
 
 HEADS_UNTIL: Final = "heads_until"
-"""The setting that says up to which position the rows of ``heads`` are complete."""
+"""Name of the setting that holds the position up to which ``heads`` is current."""
 
 ANCHOR_EVERY: Final = 64
-"""Every so many versions an anchor is kept, so that a walk along the links is never longer."""
+"""Number of versions between anchors, which limits the links that a read must follow."""
 
 PAGE_BYTES: Final = 4096
-"""SQLite's default and that of the machine's memory."""
+"""SQLite's default page size, equal to the usual memory page size."""
 
 HALF: Final = 2**63
-"""A 64-bit number without sign is stored with this taken off, so that SQL compares it rightly."""
+"""Offset subtracted from unsigned 64-bit numbers so that they sort correctly in SQL."""
 
 
 def to_column(number: int) -> int:
-    """Map a number of 0 to 2**64 - 1 to what a column holds, keeping the order."""
+    """Convert an unsigned 64-bit number to a signed column value, preserving order."""
     return number - HALF
 
 
 def from_column(value: int) -> int:
-    """Take a number back from ``to_column``."""
+    """Convert a column value back to an unsigned 64-bit number."""
     return value + HALF
 
 
 TABLES: Final = (
-    # Name and value; `row_check` over both. log_id, restore_epoch, num_shards, routing_rule, and
-    # `heads_until`: see HEADS_UNTIL.
+    # Settings: log_id, restore_epoch, num_shards, routing_rule and heads_until (see HEADS_UNTIL).
+    # `row_check` covers the name and value.
     """
     CREATE TABLE meta (
       name TEXT PRIMARY KEY,
@@ -51,11 +49,10 @@ TABLES: Final = (
       row_check INTEGER NOT NULL
     ) WITHOUT ROWID
     """,
-    # The log itself: batches, trims and deletes in the order of the feed, some of a commit a row.
-    #   position     of the first entry of the pack
-    #   entries      what is known of each entry, and a CRC-32 over it and `position` (packs.py)
-    #   bodies       the payloads, one after another; last, so that SQLite reads everything before
-    #                them without touching their pages
+    # Batches, trims and deletes in feed order. Each row holds several entries of one commit.
+    #   position  position of the first entry
+    #   entries   metadata of each entry, with a CRC-32 that also covers `position`
+    #   bodies    concatenated payloads; last, so that reading metadata skips their pages
     """
     CREATE TABLE packs (
       position INTEGER PRIMARY KEY,
@@ -63,30 +60,28 @@ TABLES: Final = (
       bodies BLOB NOT NULL
     )
     """,
-    # The number of each aggregate, by which everything else names it. Written with its first entry.
+    # The number by which other tables refer to an aggregate. Written with its first entry.
     """
     CREATE TABLE aggregates (
       number INTEGER PRIMARY KEY,
       key BLOB NOT NULL UNIQUE
     )
     """,
-    # Heads, complete up to the position in `heads_until`; what is newer is told by the entries. A
-    # new aggregate's head is written with its first entry, and a highest sequence that another
-    # writer displaces from here goes to `sequences` at once. A row has slots for the heads of so
-    # many aggregates (heads.py). Each holds the head, the position of the newest batch, where walks
-    # begin, and the pair that wrote last with its highest sequence, which holds for it whatever
-    # `sequences` says: one writer an aggregate is the common case, and costs no page of `sequences`
-    # then.
+    # Heads, current up to `heads_until`. Later changes are derived from the entries. A new
+    # aggregate's head is written with its first entry. Each row has slots for several aggregates. A
+    # slot holds the head, the position of the latest batch, and the last writer's highest sequence,
+    # which takes precedence over `sequences`. An aggregate with one writer therefore needs no row
+    # in `sequences`. When the writer changes, the previous writer's sequence moves there in the
+    # same commit.
     """
     CREATE TABLE heads (
       chunk INTEGER PRIMARY KEY,
       states BLOB NOT NULL
     )
     """,
-    # The highest sequences of every other pair. Never deleted: neither trims nor deletes free a
-    # sequence.   pair         the aggregate's number, 8 bytes with the highest first, then the
-    # client id;                one column, so that a search downwards passes by no row, whatever is
-    # in it
+    # The highest sequences of all other writers. Trims and deletes never remove them. `pair` is the
+    # aggregate number (8 bytes, big-endian) followed by the client id. It is a single column so
+    # that a descending search cannot skip a corrupt row.
     """
     CREATE TABLE sequences (
       pair BLOB PRIMARY KEY NOT NULL,
@@ -94,7 +89,7 @@ TABLES: Final = (
       row_check INTEGER NOT NULL
     ) WITHOUT ROWID
     """,
-    # Where each 64th version of an aggregate stands. A hint: what it points to is checked.
+    # The position of every 64th version. Only a hint: readers verify the entry it points to.
     """
     CREATE TABLE anchors (
       aggregate INTEGER NOT NULL,
@@ -104,8 +99,8 @@ TABLES: Final = (
       PRIMARY KEY (aggregate, generation, version)
     ) WITHOUT ROWID
     """,
-    # Batches to be reclaimed, by the position of the trim or delete: those of `generation` below
-    # version `below`, found by walking from `start`.
+    # Batches to reclaim, keyed by the position of the trim or delete. Each row covers the versions
+    # of `generation` less than `below`, found by following links from `start`.
     """
     CREATE TABLE dead (
       position INTEGER PRIMARY KEY,
@@ -115,7 +110,7 @@ TABLES: Final = (
       start INTEGER NOT NULL
     )
     """,
-    # What operators did to the file by hand, and why.
+    # Audit log of manual repairs.
     """
     CREATE TABLE repairs (
       number INTEGER PRIMARY KEY,

@@ -1,1 +1,1 @@
-"""Check, copy and repair a log file that nobody has open."""
+"""Tools to verify, copy and repair a closed log file."""

@@ -1,7 +1,7 @@
-"""The log in one file, as one side of a copy. See ``log/storage/copy.py``.
+"""A SQLite log file as the source or target of ``copy_log``.
 
-A copy is made in a file of its own beside its path and moved there when it is whole, so no engine
-ever finds half of one.
+The copy is written to a temporary file and renamed when complete, so no engine opens a partial
+copy.
 """
 
 from __future__ import annotations
@@ -17,7 +17,13 @@ from uuid import UUID
 
 from landed.log.limits import Limits
 from landed.log.rules import FeedKind, Lifecycle
-from landed.log.storage.copy import CopiedEntry, CopiedSequence, Frozen, HeadOf, same_log
+from landed.log.storage.copy import (
+    CopiedEntry,
+    CopiedHead,
+    CopiedSequence,
+    ShardingSettings,
+    check_same_log,
+)
 from landed.log.storage.interface import LogIdentity
 from landed.log.storage.sqlite.append import (
     INSERT_ANCHOR,
@@ -31,19 +37,19 @@ from landed.log.storage.sqlite.file import (
     create,
     read_meta,
     resolve,
-    translated,
+    translate_error,
 )
 from landed.log.storage.sqlite.format.heads import (
     HEAD_COLUMNS,
     HEADS,
     HeadRow,
     create_heads,
-    head_of,
+    decode_head,
 )
 from landed.log.storage.sqlite.format.packs import (
     INSERT_PACK,
-    Drafted,
-    Opened,
+    DecodedPack,
+    EntryFields,
     check_body,
     drop,
     newest_position,
@@ -52,32 +58,32 @@ from landed.log.storage.sqlite.format.packs import (
 )
 from landed.log.storage.sqlite.format.packs import PackedEntry as EntryRow
 from landed.log.storage.sqlite.format.rows import (
+    decode_sequence,
+    encode_pair,
     meta_row,
-    pair_of,
-    sequence_of,
     sequence_row,
 )
 from landed.log.storage.sqlite.format.schema import ANCHOR_EVERY, HEADS_UNTIL
 from landed.log.storage.sqlite.lock import FileLock
 from landed.log.storage.sqlite.lookup import find_head_by_number
 from landed.log.storage.sqlite.replay import replay
-from landed.log.storage.sqlite.wal_check import check_recovered
+from landed.log.storage.sqlite.wal_check import check_wal_recovery
 from landed.shared.errors import ConfigurationError, StorageError
 from landed.shared.ids import AggregateKey
 
 SUFFIX: Final = ".copying"
-"""Of the file that a copy is made in."""
+"""Suffix of the temporary file."""
 _CACHE_KIB: Final = 16_384
 _ALLOWED: Final = 2 | 4
-"""Of an entry's flags: allow_recreate and allow_continuation."""
-_STOP_IT: Final = "stop that process first"
+"""Mask for the allow_recreate and allow_continuation flags."""
+_LOCK_ADVICE: Final = "stop that process first"
 
 _HEADS: Final = f"SELECT {HEAD_COLUMNS} FROM {HEADS} ORDER BY number"
 _SEQUENCES: Final = "SELECT pair, highest_seq, row_check FROM sequences ORDER BY pair"
 
 
 class SourceFile:
-    """A log file's records, read in order on one connection."""
+    """A ``ReadableLog`` on one SQLite connection."""
 
     def __init__(self, path: Path, connection: sqlite3.Connection | None) -> None:
         self._path = path
@@ -87,15 +93,16 @@ class SourceFile:
 
     @property
     def name(self) -> str:
-        """For messages."""
+        """The file's path."""
         return str(self._path)
 
     @property
     def _connection(self) -> sqlite3.Connection:
-        assert self._opened is not None, "begin first"
+        assert self._opened is not None, "call begin() first"
         return self._opened
 
     def entries(self, after: int) -> Iterator[CopiedEntry]:
+        """Yield all trims, deletes and readable batches after a position."""
         for entry, found in self._entries(after):
             is_batch = entry.kind == FeedKind.WRITTEN
             if not is_batch or self._is_readable(entry):
@@ -118,19 +125,20 @@ class SourceFile:
                     entry.previous,
                 )
 
-    def heads(self) -> Iterator[HeadOf]:
+    def heads(self) -> Iterator[CopiedHead]:
+        """Yield all heads, ordered by aggregate number."""
         for row in self._head_rows():
-            yield HeadOf(row.number, row.key.packed, row.head, row.last_position)
+            yield CopiedHead(row.number, row.key.packed, row.head, row.last_position)
 
     def sequences(self) -> Iterator[CopiedSequence]:
-        """See ``Place.sequences``. A head's own highest sequence holds, whatever the table says of its pair."""
+        """Yield all highest sequences. A value in a head takes precedence over the table."""
         own = (
-            (pair_of(row.number, row.last_writer), 0, row.highest_seq, row.last_writer)
+            (encode_pair(row.number, row.last_writer), 0, row.highest_seq, row.last_writer)
             for row in self._head_rows()
             if row.last_writer is not None
         )
         others = (
-            (row[0], 1, sequence_of(row), bytes(row[0][8:])) for row in self._rows(_SEQUENCES)
+            (row[0], 1, decode_sequence(row), bytes(row[0][8:])) for row in self._rows(_SEQUENCES)
         )
         previous = b""
         for pair, _, highest_seq, client in merge(own, others):
@@ -140,7 +148,7 @@ class SourceFile:
 
     def _head_rows(self) -> Iterator[HeadRow]:
         for row in self._rows(_HEADS):
-            stored = head_of(row)
+            stored = decode_head(row)
             yield self._dirty.get(stored.number, stored)
 
     def _is_readable(self, entry: EntryRow) -> bool:
@@ -157,33 +165,33 @@ class SourceFile:
     def _entries(self, after: int) -> Iterator[tuple[EntryRow, object]]:
         try:
             for row in whole_packs(self._connection, after):
-                yield from Opened(row).after(after)
+                yield from DecodedPack(row).after(after)
         except sqlite3.Error as error:
-            raise translated(error, f"cannot read {self._path}") from error
+            raise translate_error(error, f"cannot read {self._path}") from error
 
     def _rows(self, query: str, values: tuple[int, ...] = ()) -> Iterator[Any]:
         try:
             yield from self._connection.execute(query, values)
         except sqlite3.Error as error:
-            raise translated(error, f"cannot read {self._path}") from error
+            raise translate_error(error, f"cannot read {self._path}") from error
 
 
 class FileSource(SourceFile):
-    """A closed log file. Its lock is held until ``close``, so no engine opens it meanwhile."""
+    """A ``CopySource`` for a closed log file. It holds the log's lock until ``close``."""
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
-        """Open it, changing nothing.
+        """Lock and open the log without modifying it.
 
         Raises:
-            ConfigurationError: there is no log at this path.
-            StorageInUseError: a process has it open.
-            StorageForeignError, StorageDamagedError: as for opening it.
+            ConfigurationError: There is no log at this path.
+            StorageInUseError: A process has the log open.
+            IncompatibleStorageError, StorageDamagedError: As for ``open_sqlite``.
         """
         real = resolve(path)
         if not real.exists():
             raise ConfigurationError(f"there is no log at {real}")
-        self._lock = FileLock(real, advice=_STOP_IT)
-        self._lock.take()
+        self._lock = FileLock(real, advice=_LOCK_ADVICE)
+        self._lock.acquire()
         try:
             super().__init__(real, _opened(real))
             self._settings = read_meta(self._connection, real)
@@ -196,59 +204,62 @@ class FileSource(SourceFile):
 
     @property
     def identity(self) -> LogIdentity:
+        """The log's id and restore epoch."""
         return _identity_of(self._settings)
 
     @property
-    def frozen(self) -> Frozen:
-        """What its keys were placed by."""
-        return Frozen(int(self._settings["num_shards"]), self._settings["routing_rule"])
+    def frozen(self) -> ShardingSettings:
+        """The log's sharding settings."""
+        return ShardingSettings(int(self._settings["num_shards"]), self._settings["routing_rule"])
 
     def count(self) -> int:
-        """Records, about: a pair's highest sequence may stand in its head."""
+        """Return the approximate number of records. Sequences stored in heads are not counted."""
         tables = ("aggregates", "sequences")
         rows = sum(next(self._rows(f"SELECT count(*) FROM {table}"))[0] for table in tables)
         return int(rows) + newest_position(self._connection)
 
     def close(self) -> None:
-        """Let go of the file. Idempotent."""
+        """Close the file and release the lock. Idempotent."""
         self._connection.close()
         self._lock.release()
 
 
 class FileTarget(SourceFile):
-    """A log file that is being made. The lock of its path is held until ``close``."""
+    """A ``CopyTarget`` for a new log file. It holds the path's lock until ``close``."""
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
-        """Look whether a log can be made there; nothing is made before ``begin``.
+        """Lock the path and check that it is unused. ``begin`` creates the file.
 
         Raises:
-            ConfigurationError: there is a file already, or no file can be there.
-            StorageInUseError: another copy is being made there.
+            ConfigurationError: The path is invalid or already exists.
+            StorageInUseError: Another process is using the path.
         """
         real = resolve(path)
-        self._lock = FileLock(real, advice=_STOP_IT)
-        self._lock.take()
+        self._lock = FileLock(real, advice=_LOCK_ADVICE)
+        self._lock.acquire()
         self._draft = real.with_name(real.name + SUFFIX)
         for found in (real, real.with_name(real.name + "-wal")):
             if found.exists():
                 self._lock.release()
                 raise ConfigurationError(
-                    f"{found} is there already, and nothing is copied over a log: name another file"
+                    f"{found} already exists, and a copy never overwrites a log. Specify "
+                    "another file."
                 )
         super().__init__(real, None)
 
-    def begin(self, identity: LogIdentity, frozen: Frozen) -> int:
+    def begin(self, identity: LogIdentity, frozen: ShardingSettings) -> int:
+        """Create or reopen the temporary file, and return the last position already copied."""
         self._frozen = frozen
         limits = Limits(num_shards=frozen.num_shards, routing_rule=frozen.routing_rule)
         if not check_header(self._draft):
             create(self._draft, limits)
-        check_recovered(self._draft)
+        check_wal_recovery(self._draft)
         self._opened = connect(self._draft, cache_kib=_CACHE_KIB, is_writer=True)
         self._identity = identity._replace(restore_epoch=identity.restore_epoch + 1)
         if position := newest_position(self._connection):
             found = _identity_of(read_meta(self._connection, self._draft))
-            if found != self._identity:  # it was whole, and a kill came before it was moved
-                same_log(found, identity, self.name)
+            if found != self._identity:  # equal if a crash came just before the rename
+                check_same_log(found, identity, self.name)
             return position
         with Transaction(self._connection):
             self._set("log_id", str(identity.log_id))
@@ -258,15 +269,20 @@ class FileTarget(SourceFile):
         return 0
 
     def add_entries(self, entries: list[CopiedEntry]) -> None:
+        """Store entries in one transaction."""
         self._insert(INSERT_PACK, pack(map(_drafted, entries)))
 
-    def forget_heads(self) -> None:
+    def clear_heads(self) -> None:
+        """Delete the heads and highest sequences left by an earlier attempt."""
         with Transaction(self._connection):
             for table in ("aggregates", "heads", "sequences", "anchors"):
                 self._connection.execute(f"DELETE FROM {table}")
 
-    def add_heads(self, heads: list[HeadOf]) -> None:
-        """See ``Target.add_heads``. Highest sequences all go into their table; the next write moves its own."""
+    def add_heads(self, heads: list[CopiedHead]) -> None:
+        """Store heads without sequences.
+
+        The next write moves its client's sequence into the head.
+        """
         rows = [
             HeadRow(h.number, AggregateKey.from_packed(h.key), h.head, h.last_position, None, 0)
             for h in heads
@@ -275,23 +291,25 @@ class FileTarget(SourceFile):
             create_heads(self._connection, rows)
 
     def add_sequences(self, sequences: list[CopiedSequence]) -> None:
+        """Store highest sequences in one transaction."""
         self._insert(
             UPSERT_SEQUENCE,
             [
                 sequence_row(
-                    pair_of(highest_seq.number, highest_seq.client), highest_seq.highest_seq
+                    encode_pair(highest_seq.number, highest_seq.client), highest_seq.highest_seq
                 )
                 for highest_seq in sequences
             ],
         )
 
-    def tidy(self) -> None:
+    def remove_unreadable(self) -> None:
+        """Delete batches that are no longer readable."""
         with Transaction(self._connection):
             batches = (entry for entry, _ in self._entries(0) if entry.kind == FeedKind.WRITTEN)
             drop(self._connection, [one.position for one in batches if not self._is_readable(one)])
 
     def publish(self) -> LogIdentity:
-        """See ``Target.publish``. The file is moved to its path when everything is flushed."""
+        """Flush the temporary file, rename it to the target path and return its identity."""
         with Transaction(self._connection):
             self._connection.execute("DELETE FROM anchors")
             self._connection.executemany(INSERT_ANCHOR, self._anchors())
@@ -301,7 +319,7 @@ class FileTarget(SourceFile):
             self._connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
             self._connection.close()
             if self._draft.with_name(self._draft.name + "-wal").exists():
-                raise StorageError(f"{self._draft} cannot be made whole: run this again")
+                raise StorageError(f"Could not checkpoint {self._draft}. Run the copy again.")
             self._draft.rename(self._path)
             descriptor = os.open(self._path.parent, os.O_RDONLY)
             try:
@@ -309,13 +327,13 @@ class FileTarget(SourceFile):
             finally:
                 os.close(descriptor)
         except sqlite3.Error as error:
-            raise translated(error, f"cannot finish {self._draft}") from error
+            raise translate_error(error, f"cannot finish {self._draft}") from error
         except OSError as error:
             raise StorageError(f"cannot finish {self._draft}: {error.strerror}") from error
         return self._identity
 
     def close(self) -> None:
-        """Let go of the file. Idempotent."""
+        """Close the file and release the lock. Idempotent."""
         if self._opened is not None:
             with suppress(sqlite3.Error):
                 self._opened.close()
@@ -340,7 +358,7 @@ class FileTarget(SourceFile):
 def _opened(path: Path) -> sqlite3.Connection:
     if not check_header(path):
         raise ConfigurationError(f"{path} is empty")
-    check_recovered(path)
+    check_wal_recovery(path)
     return connect(path, cache_kib=_CACHE_KIB)
 
 
@@ -348,7 +366,7 @@ def _identity_of(settings: dict[str, str]) -> LogIdentity:
     return LogIdentity(UUID(settings["log_id"]), int(settings["restore_epoch"]))
 
 
-def _drafted(entry: CopiedEntry) -> Drafted:
+def _drafted(entry: CopiedEntry) -> EntryFields:
     return (
         entry.position,
         entry.number,

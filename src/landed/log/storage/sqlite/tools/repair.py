@@ -1,4 +1,4 @@
-"""What an operator may change in a closed log by hand. Each change is recorded, with its reason."""
+"""Manual repairs of a closed log. Each repair is recorded with its reason."""
 
 from __future__ import annotations
 
@@ -24,16 +24,16 @@ from landed.log.storage.sqlite.file import (
     connect,
     read_meta,
     resolve,
-    translated,
+    translate_error,
 )
 from landed.log.storage.sqlite.format.heads import HeadRow, write_heads
-from landed.log.storage.sqlite.format.rows import meta_row, pair_of, sequence_row
+from landed.log.storage.sqlite.format.rows import encode_pair, meta_row, sequence_row
 from landed.log.storage.sqlite.format.schema import HEADS_UNTIL
 from landed.log.storage.sqlite.lock import FileLock
 from landed.log.storage.sqlite.lookup import find_head, find_highest_seq
 from landed.log.storage.sqlite.pages import walk_generation
 from landed.log.storage.sqlite.replay import check_newest, replay
-from landed.log.storage.sqlite.wal_check import check_recovered
+from landed.log.storage.sqlite.wal_check import check_wal_recovery
 from landed.shared.clock import WallMs
 from landed.shared.errors import ConfigurationError
 from landed.shared.ids import AggregateKey, ClientId
@@ -46,14 +46,14 @@ _RECORD = (
 
 
 class Change(NamedTuple):
-    """A number before and after a repair."""
+    """A value before and after a repair."""
 
     before: int
     after: int
 
 
 class RecordedRepair(NamedTuple):
-    """One repair on record."""
+    """An entry in the repair audit log."""
 
     at_ms: int
     action: str
@@ -74,29 +74,34 @@ def lower_sequence(
     at_ms: WallMs,
     by: str = "",
 ) -> Change:
-    """Lower the highest sequence of a pair that an absurd sequence has closed.
+    """Lower a client's highest sequence after an erroneously high value has blocked its writes.
 
-    Sequences above ``to`` become free again, also those of batches that were trimmed or deleted:
-    nothing is left that could tell whether they were used. Never below one that is still readable.
+    Sequences above ``to`` can be used again, including those of trimmed or deleted batches. ``to``
+    cannot be lower than the sequence of a readable batch.
 
     Transaction: the highest sequence and the record of the repair.
 
     Args:
-        path: the log, closed.
-        key: the aggregate.
-        client_id: the writer whose highest sequence is wrong.
-        to: the new highest sequence; 0 as if the pair had never written.
-        reason: why, for the record; not empty.
-        at_ms: when, for the record.
-        by: who, likewise.
+        path: Path of the closed log.
+        key: The aggregate.
+        client_id: The client whose highest sequence is wrong.
+        to: The new highest sequence. 0 means that the client has never written.
+        reason: Reason for the audit log. Must not be empty.
+        at_ms: Time of the repair, in milliseconds since the Unix epoch.
+        by: The operator's name.
+
+    Returns:
+        The highest sequence before and after the repair.
 
     Raises:
-        ConfigurationError: no such log or pair, not lower than the highest sequence, below a
-            readable sequence, or no reason. Nothing was changed.
-        StorageError: as for opening and committing.
+        ConfigurationError: The log or aggregate does not exist, ``to`` is out of range, or the
+            reason is empty. Nothing was changed.
+        StorageError: The log could not be opened or written.
     """
     if not reason.strip():
-        raise ConfigurationError("say why, with --reason: it is kept with the log")
+        raise ConfigurationError(
+            "A repair requires a reason, which is stored in the log. Pass --reason."
+        )
     with _closed_log(path) as connection:
         row = find_head(connection, key.packed)
         if row is None:
@@ -108,22 +113,23 @@ def lower_sequence(
         )
         if not 0 <= to < highest_seq:
             raise ConfigurationError(
-                f"the highest sequence of client {client_id} on {key} is {highest_seq}: it can only be lowered, "
-                f"to 0 or more, not to {to}"
+                f"The highest sequence of client {client_id} on {key} is {highest_seq}. It "
+                f"can only be lowered, to 0 or more, not set to {to}."
             )
         if to < (stored := _highest_readable(connection, row, client)):
             raise ConfigurationError(
-                f"sequence {stored} of client {client_id} is still readable on {key}; a highest sequence below "
-                "it would let that write be repeated. Trim or delete the batch first"
+                f"Sequence {stored} of client {client_id} is still readable on {key}, so a "
+                "lower value would allow a duplicate write. Trim or delete the batch first."
             )
         with Transaction(connection):
             if is_last:
                 changed = replace(row, last_writer=client if to else None, highest_seq=to)
                 write_heads(connection, [changed])
-            # In the table too where the head names the pair: an older highest sequence of it may
-            # stand there.
+            # The table may hold an older sequence for the last writer, so lower that too.
             if not is_last or find_highest_seq(connection, row.number, client) > to:
-                connection.execute(UPSERT_SEQUENCE, sequence_row(pair_of(row.number, client), to))
+                connection.execute(
+                    UPSERT_SEQUENCE, sequence_row(encode_pair(row.number, client), to)
+                )
             subject = f"{key} {client_id}"
             connection.execute(
                 _RECORD, (at_ms, "lower-sequence", subject, str(highest_seq), str(to), reason, by)
@@ -134,16 +140,21 @@ def lower_sequence(
 def raise_restore_epoch(
     path: str | PathLike[str], *, reason: str, at_ms: WallMs, by: str = ""
 ) -> Change:
-    """Say that a log was restored from a backup, so that every projection of it notices.
+    """Increment the restore epoch, so that projections detect that the log was restored.
 
     Transaction: the epoch and the record of the repair.
 
+    Returns:
+        The epoch before and after the repair.
+
     Raises:
-        ConfigurationError: no such log, or no reason. Nothing was changed.
-        StorageError: as for opening and committing.
+        ConfigurationError: The log does not exist or the reason is empty. Nothing was changed.
+        StorageError: The log could not be opened or written.
     """
     if not reason.strip():
-        raise ConfigurationError("say why, with --reason: it is kept with the log")
+        raise ConfigurationError(
+            "A repair requires a reason, which is stored in the log. Pass --reason."
+        )
     with _closed_log(path) as connection:
         settings = read_meta(connection, Path(path))
         before = int(settings["restore_epoch"])
@@ -158,10 +169,10 @@ def raise_restore_epoch(
 
 
 def repairs(path: str | PathLike[str]) -> list[RecordedRepair]:
-    """Return every repair on record, the oldest first.
+    """Return all recorded repairs, oldest first.
 
     Raises:
-        ConfigurationError, StorageError: as for opening.
+        ConfigurationError, StorageError: The log could not be opened.
     """
     with _closed_log(path) as connection:
         rows = connection.execute(
@@ -172,30 +183,30 @@ def repairs(path: str | PathLike[str]) -> list[RecordedRepair]:
 
 @contextmanager
 def _closed_log(path: str | PathLike[str]) -> Iterator[sqlite3.Connection]:
-    """A writing connection to a log that nobody has open, and the lock with it."""
+    """Lock a closed log and yield a write connection to it."""
     real = resolve(path)
     if not real.exists():
         raise ConfigurationError(f"there is no log at {real}")
     lock = FileLock(real)
-    lock.take()
+    lock.acquire()
     try:
         if not check_header(real):
-            raise ConfigurationError(f"{real} is empty")  # the lock must go
-        check_recovered(real)
+            raise ConfigurationError(f"{real} is empty")
+        check_wal_recovery(real)
         connection = connect(real, cache_kib=_CACHE_KIB, is_writer=True)
         try:
-            _settle(connection, real)
+            _recover(connection, real)
             yield connection
         except sqlite3.Error as error:
-            raise translated(error, f"cannot repair {real}") from error
+            raise translate_error(error, f"cannot repair {real}") from error
         finally:
             connection.close()
     finally:
         lock.release()
 
 
-def _settle(connection: sqlite3.Connection, path: Path) -> None:
-    """Write back what a killed process left dirty, or it would be replayed over a repair."""
+def _recover(connection: sqlite3.Connection, path: Path) -> None:
+    """Write back heads left dirty by a crash, so that a later replay cannot undo a repair."""
     settings = read_meta(connection, path)
     until = int(settings[HEADS_UNTIL])
     rows = replay(connection, until)

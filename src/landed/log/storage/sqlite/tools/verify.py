@@ -1,4 +1,4 @@
-"""The full check of a log file: every row, every link, every head and highest sequence against the entries."""
+"""Full integrity check of a log file's rows, links, heads and highest sequences."""
 
 from __future__ import annotations
 
@@ -17,76 +17,76 @@ from landed.log.storage.sqlite.file import (
     connect,
     read_meta,
     resolve,
-    translated,
+    translate_error,
 )
-from landed.log.storage.sqlite.format.heads import HEAD_COLUMNS, HEADS, HeadRow, head_of
+from landed.log.storage.sqlite.format.heads import HEAD_COLUMNS, HEADS, HeadRow, decode_head
 from landed.log.storage.sqlite.format.packs import (
-    Opened,
+    DecodedPack,
     PackedEntry,
     check_body,
     find_entry,
     newest_position,
     whole_packs,
 )
-from landed.log.storage.sqlite.format.rows import aggregate_of, sequence_of
+from landed.log.storage.sqlite.format.rows import decode_aggregate_number, decode_sequence
 from landed.log.storage.sqlite.format.schema import HEADS_UNTIL
 from landed.log.storage.sqlite.lock import FileLock
 from landed.log.storage.sqlite.lookup import find_head_by_number, find_highest_seq
 from landed.log.storage.sqlite.replay import replay
-from landed.log.storage.sqlite.wal_check import check_recovered
+from landed.log.storage.sqlite.wal_check import check_wal_recovery
 from landed.shared.errors import ConfigurationError, StorageDamagedError
 
 FINDINGS_MAX: Final = 1_000
-"""Findings kept; a file with more is beyond telling them one by one."""
+"""Maximum number of problems that are reported."""
 PROGRESS_EVERY: Final = 1_024
 _CACHE_KIB: Final = 16_384
 
 VerifyProgress = Callable[[int, int], None]
-"""Called now and then with the rows checked and the rows there are, about."""
+"""Progress callback. Receives the rows checked and the approximate total."""
 
 
 @dataclass(slots=True)
 class VerifyReport:
-    """What a full check saw."""
+    """The record counts and problems found by ``verify``."""
 
     entries: int = 0
     aggregates: int = 0
     sequences: int = 0
     findings: list[str] = field(default_factory=list)
-    """One sentence each; empty if the log is sound."""
+    """One message per problem. Empty if the log is intact."""
 
     @property
     def is_sound(self) -> bool:
-        """Whether everything is what was written."""
+        """Whether no problems were found."""
         return not self.findings
 
 
 def verify(
     path: str | PathLike[str], *, progress: VerifyProgress = lambda _done, _all: None
 ) -> VerifyReport:
-    """Check a whole log and say what is wrong with it. Changes nothing; the log must be closed.
+    """Check a closed log in full and return a report. Does not modify the log.
 
     Raises:
-        ConfigurationError: there is no log at this path.
-        StorageInUseError: a process has it open.
-        StorageForeignError: it is not a log, or a newer one.
-        StorageDamagedError: so damaged that it cannot be checked at all.
+        ConfigurationError: There is no log at this path.
+        StorageInUseError: A process has the log open.
+        IncompatibleStorageError: The file is not a Landed log, or has another schema version.
+        StorageDamagedError: The file is too corrupt to be checked.
     """
     real = resolve(path)
     lock = FileLock(real)
     if not real.exists():
         raise ConfigurationError(f"there is no log at {real}")
-    lock.take()
+    lock.acquire()
     try:
         if not check_header(real):
-            raise ConfigurationError(f"{real} is empty")  # the lock must go
-        check_recovered(real)
+            raise ConfigurationError(f"{real} is empty")
+        check_wal_recovery(real)
         connection = connect(real, cache_kib=_CACHE_KIB)
         try:
             until = int(read_meta(connection, real)[HEADS_UNTIL])
             return _Check(connection, progress).run(until)
         except DRIVER_ERRORS as error:
-            raise translated(error, f"cannot check {real}") from error
+            raise translate_error(error, f"cannot check {real}") from error
         finally:
             connection.close()
     finally:
@@ -103,11 +103,11 @@ class _Check:
         self._dirty: dict[bytes, HeadRow] = {}
 
     def run(self, until: int) -> VerifyReport:
-        """Check everything; heads are complete up to ``until``, the rest the entries tell."""
+        """Run all checks. Heads after position ``until`` are rebuilt from the entries."""
         for (text,) in self._connection.execute(f"PRAGMA integrity_check({FINDINGS_MAX})"):
             if text != "ok":
-                self._find(f"SQLite finds: {text}")
-        with suppress(StorageDamagedError):  # it is found again below
+                self._find(f"SQLite integrity check: {text}")
+        with suppress(StorageDamagedError):  # reported by the entry check below
             self._all = newest_position(self._connection)
         for table in ("aggregates", "sequences", "anchors"):
             (count,) = self._connection.execute(f"SELECT count(*) FROM {table}").fetchone()
@@ -115,7 +115,7 @@ class _Check:
         try:
             self._dirty = replay(self._connection, until)
         except StorageDamagedError as error:
-            self._find(f"the newest heads cannot be told: {str(error).partition(';')[0]}")
+            self._find(f"the latest heads cannot be rebuilt: {str(error).partition(';')[0]}")
         self._run(self._entries(), self._entry)
         select = self._connection.execute
         self._run(select(f"SELECT {HEAD_COLUMNS} FROM {HEADS} ORDER BY number"), self._head)
@@ -136,10 +136,10 @@ class _Check:
                 self._progress(self._done, self._all)
 
     def _entries(self) -> Iterator[tuple[PackedEntry, object]]:
-        """Every entry of every pack that is sound, with its payload."""
+        """Yield the entries and payloads of all intact packs, and report corrupt packs."""
         for row in whole_packs(self._connection, 0):
             try:
-                yield from Opened(row).after(0)
+                yield from DecodedPack(row).after(0)
             except StorageDamagedError as error:
                 self._find(str(error).partition(";")[0])
 
@@ -167,15 +167,15 @@ class _Check:
         highest_seq = self._highest_seq_of(head, entry.client)
         if entry.max_seq > highest_seq:
             self._find(
-                f"the entry at position {entry.position} holds sequence {entry.max_seq}, "
-                f"above its pair's highest sequence {highest_seq}"
+                f"the entry at position {entry.position} has sequence {entry.max_seq}, above "
+                f"its client's highest sequence {highest_seq}"
             )
 
     def _newest(self, row: HeadRow) -> HeadRow:
         return self._dirty.get(row.key.packed, row)
 
     def _check_link(self, entry: PackedEntry, row: HeadRow) -> None:
-        """Every readable batch but the first one left is linked to the one before it."""
+        """Check that a readable batch, other than the first, links to the previous version."""
         head = row.head
         if (
             head.lifecycle is not Lifecycle.LIVE
@@ -190,7 +190,7 @@ class _Check:
             or before.generation != entry.generation
             or before.version != entry.version - 1
         ):
-            self._find(f"the batch before the one at position {entry.position} is gone")
+            self._find(f"the batch before the one at position {entry.position} is missing")
 
     def _find_batch(self, position: int) -> PackedEntry | None:
         try:
@@ -206,7 +206,7 @@ class _Check:
 
     def _head(self, row: Any) -> None:
         self._report.aggregates += 1
-        stored = self._newest(head_of(row))
+        stored = self._newest(decode_head(row))
         head = stored.head
         if head.lifecycle is not Lifecycle.LIVE:
             return
@@ -218,12 +218,12 @@ class _Check:
             or newest.version != head.version
             or newest.event_seq != head.event_seq
         ):
-            self._find(f"the head of {stored.key} does not agree with its newest batch")
+            self._find(f"the head of {stored.key} does not match its latest batch")
 
     def _highest_seq(self, row: Any) -> None:
         self._report.sequences += 1
-        sequence_of(row)
-        find_head_by_number(self._connection, aggregate_of(row[0]))
+        decode_sequence(row)
+        find_head_by_number(self._connection, decode_aggregate_number(row[0]))
 
     def _anchor(self, row: Any) -> None:
         aggregate, generation, version, position = row
@@ -234,4 +234,4 @@ class _Check:
             or entry.generation != generation
             or entry.version != version
         ):
-            self._find(f"an anchor of aggregate number {aggregate} points to another batch")
+            self._find(f"an anchor of aggregate number {aggregate} points to the wrong batch")
