@@ -35,7 +35,7 @@ VALUE: Final = 6
 _MANY_EVENTS: Final = EVENT_OVERHEAD * EVENTS_MAX
 """Minimum size of a request that has more than ``EVENTS_MAX`` events."""
 
-_WRITTEN: Final = FeedKind.WRITTEN  # enum member lookups are slow
+_KIND_WRITTEN: Final = FeedKind.WRITTEN  # enum member lookups are slow
 
 _new = tuple.__new__
 
@@ -104,7 +104,7 @@ class Group:
             events = part.events
             numbered = _numbered(events, head.event_seq - len(events))
             self.staged.append(
-                Staged(state.key, _WRITTEN, position, head, numbered, highest_seq, state)
+                Staged(state.key, _KIND_WRITTEN, position, head, numbered, highest_seq, state)
             )
             self.bytes += size_of(events)
         return position

@@ -10,7 +10,7 @@ from landed.shared.ids import ClientId
 WRITERS_MAX: Final = 1024
 """Maximum number of interned ids. Exceeding it only increases memory use."""
 
-_new = tuple.__new__  # bypasses the constructor on the hot path
+_new_tuple = tuple.__new__  # bypasses the constructor on the hot path
 
 
 class ClientIdCache:
@@ -32,4 +32,4 @@ class ClientIdCache:
             if len(self._known) > WRITERS_MAX:
                 self._known.clear()
             return write
-        return _new(Write, (known, write.parts, write.user_id))
+        return _new_tuple(Write, (known, write.parts, write.user_id))

@@ -20,7 +20,7 @@ PACE: Final = 4
 A pass touches nearly every page of heads, so a faster pace is cheaper: passes can start later and
 run less often.
 """
-SLICE: Final = 256
+WRITE_BACK_SLICE: Final = 256
 """Minimum number of heads per write-back, since adjacent heads share a page.
 
 Capped at a quarter of the dirty limit, so that a pass always has several steps.
@@ -78,7 +78,7 @@ class DirtyHeads:
                 return None
             self._begin(self._changed, position)
         self._due += PACE * changes
-        if self._due < min(SLICE, self._changes_max // 4):
+        if self._due < min(WRITE_BACK_SLICE, self._changes_max // 4):
             return None
         end = self._at + self._due
         return DirtyHeadBatch(

@@ -18,7 +18,7 @@ from landed.log.storage.sqlite.file import connect, translate_error
 from landed.shared.errors import StorageDamagedError
 
 _CACHE_KIB: Final = 64
-_HEADER_BYTES: Final = 32
+_WAL_HEADER_BYTES: Final = 32
 _FRAME_HEADER_BYTES: Final = 24
 _SALT: Final = slice(16, 24)
 _FRAME_SALT: Final = slice(8, 16)
@@ -75,11 +75,11 @@ def _check_frames(path: Path) -> None:
 
 def _frames_behind(wal: BinaryIO, last: int) -> Iterator[bool]:
     """Yield whether each frame after ``last`` ends a commit, skipping frames with an old salt."""
-    header = wal.read(_HEADER_BYTES)
-    if len(header) < _HEADER_BYTES:
+    header = wal.read(_WAL_HEADER_BYTES)
+    if len(header) < _WAL_HEADER_BYTES:
         return
     size = _FRAME_HEADER_BYTES + int.from_bytes(header[8:12])
-    wal.seek(_HEADER_BYTES + last * size)
+    wal.seek(_WAL_HEADER_BYTES + last * size)
     while len(frame := wal.read(size)) == size:
         if frame[_FRAME_SALT] == header[_SALT]:
             yield any(frame[_FRAME_COMMIT])

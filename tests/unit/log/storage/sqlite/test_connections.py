@@ -199,7 +199,7 @@ def test_a_lookup_never_goes_back_while_heads_move_from_memory_into_the_file(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Whatever was durable when a lookup began is found by it, dirty or written back (rule I17)."""
-    monkeypatch.setattr("landed.log.storage.sqlite.dirty_heads.SLICE", 1)
+    monkeypatch.setattr("landed.log.storage.sqlite.dirty_heads.WRITE_BACK_SLICE", 1)
     rounds = 120
     durable = 1
     with opened(path, replayed_max=4) as log:

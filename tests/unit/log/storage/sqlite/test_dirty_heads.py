@@ -72,7 +72,7 @@ def change(log: LogFile, rng: random.Random) -> None:
 
 def crash_everywhere(path: Path, monkeypatch: pytest.MonkeyPatch, *, seed: int, count: int) -> int:
     """Copy the files before every statement that the writer runs; each copy is opened later."""
-    monkeypatch.setattr("landed.log.storage.sqlite.dirty_heads.SLICE", 1)
+    monkeypatch.setattr("landed.log.storage.sqlite.dirty_heads.WRITE_BACK_SLICE", 1)
     rng = random.Random(seed)
     crashes: list[Known] = []
     with opened(path, replayed_max=16) as log:
@@ -152,7 +152,7 @@ def setting(path: Path) -> str:
 def test_a_slice_that_cannot_be_written_refuses_the_commit_and_is_paid_later(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("landed.log.storage.sqlite.dirty_heads.SLICE", 1)
+    monkeypatch.setattr("landed.log.storage.sqlite.dirty_heads.WRITE_BACK_SLICE", 1)
     with opened(path, replayed_max=4) as log:
         log.fill(*KEYS, seqs=[1])
         log.fill(*KEYS, seqs=[2])

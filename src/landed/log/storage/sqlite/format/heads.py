@@ -148,14 +148,14 @@ def checked_state(number: int, key: bytes, slot: bytes) -> bytes:
     state: bytes
     try:
         state, check = _SLOT.unpack(slot)
-        if _check_of(number, key, state) == check:
+        if _slot_checksum(number, key, state) == check:
             return state
     except MALFORMED:
         pass
     raise StorageDamagedError(corruption_message(f"the head of aggregate number {number}"))
 
 
-def _check_of(number: int, key: bytes, state: bytes) -> int:
+def _slot_checksum(number: int, key: bytes, state: bytes) -> int:
     return crc32(state, crc32(key, number))
 
 
@@ -172,7 +172,7 @@ def write_heads(connection: sqlite3.Connection, rows: Sequence[HeadRow]) -> None
         some = rows[at : at + _AT_ONCE]
         numbers, keys = [row.number for row in some], [row.key for row in some]
         states = _states_of(some)
-        checks = map(_check_of, numbers, [key.packed for key in keys], states)
+        checks = map(_slot_checksum, numbers, [key.packed for key in keys], states)
         chunks, put = _chunks_of(connection, numbers), _SLOT.pack_into
         for number, state, check in zip(numbers, states, checks, strict=True):
             put(chunks[number // _SLOTS], number % _SLOTS * _SLOT_BYTES, state, check)

@@ -167,10 +167,10 @@ def _row(
     bodies: Iterable[bytes],
 ) -> Pack:
     meta = _encode((first_ms, tuple(names), rows))
-    return first, meta + _check_of(first, meta), b"".join(bodies)
+    return first, meta + _pack_checksum(first, meta), b"".join(bodies)
 
 
-def _check_of(first: int, meta: bytes) -> bytes:
+def _pack_checksum(first: int, meta: bytes) -> bytes:
     """Return the checksum. It includes the position, so that a moved row is detected."""
     return crc32(meta, crc32(first.to_bytes(8))).to_bytes(_CHECK_BYTES)
 
@@ -193,7 +193,7 @@ class DecodedPack:
         try:
             memoryview(self._bodies or b"")  # raises TypeError for text or a number
             meta = blob[:-_CHECK_BYTES]
-            if _check_of(self.first, meta) != blob[-_CHECK_BYTES:]:
+            if _pack_checksum(self.first, meta) != blob[-_CHECK_BYTES:]:
                 raise StorageDamagedError(corruption_message(f"the pack at position {self.first}"))
             self._ms, self._names, self._rows = _decode(meta)
         except (AttributeError, TypeError, ValueError, OverflowError, msgspec.MsgspecError):

@@ -38,7 +38,7 @@ from landed.shared.clock import WallMs
 from landed.shared.errors import ConfigurationError
 from landed.shared.ids import AggregateKey, ClientId
 
-_CACHE_KIB = 2_048
+_REPAIR_CACHE_KIB = 2_048
 _RECORD = (
     "INSERT INTO repairs (at_ms, action, subject, before, after, reason, actor) "
     "VALUES (?, ?, ?, ?, ?, ?, ?)"
@@ -193,7 +193,7 @@ def _closed_log(path: str | PathLike[str]) -> Iterator[sqlite3.Connection]:
         if not check_header(real):
             raise ConfigurationError(f"{real} is empty")
         check_wal_recovery(real)
-        connection = connect(real, cache_kib=_CACHE_KIB, is_writer=True)
+        connection = connect(real, cache_kib=_REPAIR_CACHE_KIB, is_writer=True)
         try:
             _recover(connection, real)
             yield connection
