@@ -92,4 +92,4 @@ def test_released_migrations_are_never_edited() -> None:
     assert {step.number: crc32(step.sql.encode()) for step in STEPS} == RELEASED
 
 
-RELEASED = {1: 0}
+RELEASED = {1: 1088286631}
