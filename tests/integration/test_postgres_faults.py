@@ -636,10 +636,12 @@ async def test_a_transaction_takes_a_few_hundred_advisory_locks_at_most(
     )
     async with opened(url) as engine, opened(url, lock_wait_s=0.05) as other:
         engine.gate.hold()
-        writing = asyncio.ensure_future(ask_all(engine, writes))
+        writing = asyncio.ensure_future(submit_all(engine, writes))
         await until(lambda: asyncio.to_thread(lambda: engine._uncommitted is not None))
         assert 0 < ask_server(url, held) <= 300
-        assert await ask(other, write(keys[0], 2)) == Busy(), "the aggregates are still locked"
+        assert await submit_request(other, write(keys[0], 2)) == Busy(), (
+            "the aggregates are still locked"
+        )
         engine.gate.release()
         assert {type(response) for response in await writing} == {Appended}
-        assert await ask(other, write(keys[0], 2)) == Appended((2,))
+        assert await submit_request(other, write(keys[0], 2)) == Appended((2,))
