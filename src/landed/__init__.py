@@ -16,7 +16,6 @@ from landed.shared.errors import (
     NotSentError,
     Outcome,
     OutcomeUnknownError,
-    RetryAction,
 )
 from landed.shared.extras import missing_extra_error
 from landed.shared.refused import Rejected
@@ -63,7 +62,6 @@ __all__ = [
     "ReceivedEvent",
     "Rejected",
     "Result",
-    "RetryAction",
     "SyncApiClient",
     "Tombstoned",
     "__version__",

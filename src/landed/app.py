@@ -763,7 +763,7 @@ class Landed:
         self,
         *,
         auth: Callable[[Request], object] | None = None,
-        only: Literal["webhooks", "page"] | None = None,
+        only: Literal["webhooks", "dashboard"] | None = None,
         queues: Sequence[str | Path] = (),
     ) -> ASGIApp:
         """What vendors and browsers call, and the page of what needs a person: ``app.mount("/landed", landed.asgi())``.
@@ -781,7 +781,7 @@ class Landed:
         if self._gateway is not None and isinstance(self._database, str):
             return self._gateway  # a log only: there are no webhooks and no effects
         console = Console(self.intake, auth=auth, only=only, queues=queues)
-        if self._gateway is None or only == "page":
+        if self._gateway is None or only == "dashboard":
             return console
         return self._gateway.with_fallback(console)
 

@@ -56,7 +56,7 @@ class FakeRecipients:
     @property
     def effects(self) -> int:
         """How many effects there were, all told."""
-        return sum(self.acted.values())
+        return sum(self.executions.values())
 
     def take_fault(self) -> str:
         with self.lock:
@@ -79,7 +79,7 @@ class FakeRecipients:
                 ):
                     return 412, b"stale"
                 self.fences[place.domain, place.key] = (place.version, key)
-            self.acted[key] += 1
+            self.executions[key] += 1
             document = json.loads(body)
             self.values[str(document.get("id"))] = document
             self.answers[key] = json.dumps({"acted": key}).encode()

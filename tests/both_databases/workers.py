@@ -54,7 +54,7 @@ class Turned:
     def monotonic_ms(self) -> MonotonicMs:
         return MonotonicMs(self.ms)
 
-    def turn(self, seconds: float) -> None:
+    def advance(self, seconds: float) -> None:
         self.ms += seconds * 1000
 
 

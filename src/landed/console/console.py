@@ -58,7 +58,7 @@ class Console:
         intake: Intake,
         *,
         auth: Callable[[Request], object] | None,
-        only: Literal["webhooks", "page"] | None,
+        only: Literal["webhooks", "dashboard"] | None,
         queues: Sequence[str | Path] = (),
     ) -> None:
         self._devices = DeviceQueues(queues)
@@ -78,7 +78,7 @@ class Console:
         if scope["type"] != "http":
             return
         path = scope["path"].removeprefix(scope.get("root_path", "")).strip("/")
-        if path in self._intake.sources and self._only != "page":
+        if path in self._intake.sources and self._only != "dashboard":
             receiving = await self._intake.app()
             await receiving(scope, receive, send)
         elif self._only == "webhooks":

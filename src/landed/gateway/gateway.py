@@ -285,7 +285,7 @@ class Gateway:
             )
         if self._follower.is_full:
             raise Rejected(
-                "busy",
+                "temporarily_unavailable",
                 "This server has too many open streams. Retry later.",
                 status=503,
                 retryable=True,

@@ -54,12 +54,12 @@ class IdempotencyError(Rejected):
     Args:
         reason: one of ``RejectionReason``.
         detail: for a person; holds nothing of the payload.
-        facts: members of the answer, as the ``current_version`` of the fence that refused it.
+        extensions: members of the answer, as the ``current_version`` of the fence that refused it.
     """
 
-    def __init__(self, reason: RejectionReason, detail: str, **facts: int) -> None:
+    def __init__(self, reason: RejectionReason, detail: str, **extensions: int) -> None:
         super().__init__(
-            reason, detail, status=STATUS_OF[reason], retryable=reason in _RETRYABLE, **facts
+            reason, detail, status=STATUS_OF[reason], retryable=reason in _RETRYABLE, **extensions
         )
         self.reason = reason
 

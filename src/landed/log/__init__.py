@@ -35,7 +35,7 @@ from landed.log.rules import (
     Trim,
     Write,
 )
-from landed.shared.errors import NotSentError, OutcomeUnknownError
+from landed.shared.errors import NotSentError, OutcomeUnknownError, RetryAction
 from landed.shared.ids import AggregateKey, ClientId, EventId, UserId
 
 __all__ = [
@@ -67,6 +67,7 @@ __all__ = [
     "Read",
     "ReadFailedError",
     "ReadFilters",
+    "RetryAction",
     "SequenceInFlightError",
     "SequenceTakenError",
     "Trim",

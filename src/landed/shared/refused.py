@@ -23,7 +23,7 @@ class Rejected(LandedError):  # noqa: N818  # a decision, not a fault
         detail: for people.
         status: of HTTP.
         retryable: nothing is decided yet. The same request may be sent again, and then acts.
-        facts: members of the answer, as ``left=3``.
+        extensions: members of the answer, as ``left=3``.
     """
 
     outcome = Outcome.REJECTED
@@ -35,14 +35,14 @@ class Rejected(LandedError):  # noqa: N818  # a decision, not a fault
         *,
         status: int = 409,
         retryable: bool = False,
-        **facts: Any,
+        **extensions: Any,
     ) -> None:
         super().__init__(f"{code}: {detail}" if detail else code)
         self.code = code
         self.detail = detail
         self.status = status
         self.retryable = retryable
-        self.facts = facts
+        self.extensions = extensions
 
     @property
     def headers(self) -> dict[str, str]:
@@ -57,7 +57,7 @@ class Rejected(LandedError):  # noqa: N818  # a decision, not a fault
             "detail": self.detail,
             "code": self.code,
         }
-        return msgspec.json.encode({**self.facts, **told})
+        return msgspec.json.encode({**self.extensions, **told})
 
     @classmethod
     def from_document(cls, body: bytes, *, retryable: bool = False) -> Rejected:

@@ -69,13 +69,13 @@ class Boundary(NamedTuple):
     """One point at which a program can crash. ``number`` counts from 1, in the order of passing."""
 
     number: int
-    what: str
+    description: str
     """``before the commit of bills, effects``, for example, or ``awaiting in send``."""
-    where: str
+    location: str
     """The line of the program's own code; empty where none of it was running."""
 
     def __str__(self) -> str:
-        return f"{self.what}, {self.where}" if self.where else self.what
+        return f"{self.description}, {self.location}" if self.location else self.description
 
 
 class BoundaryError(AssertionError):

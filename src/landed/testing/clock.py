@@ -24,7 +24,7 @@ class ManualClock:
     def monotonic_ms(self) -> MonotonicMs:
         return MonotonicMs(self._passed_ms)
 
-    def turn(self, seconds: float) -> None:
+    def advance(self, seconds: float) -> None:
         """Let time pass."""
         if seconds < 0:
             raise ValueError("time does not go back")

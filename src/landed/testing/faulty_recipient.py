@@ -77,11 +77,11 @@ class RecipientFault(StrEnum):
     """It acts, and the connection is reset after ``n`` bytes of the answer."""
     HANG = "hang"
     """It waits until ``release``, then acts and answers."""
-    ACT_AND_HANG = "act-and-hang"
+    EXECUTE_AND_HANG = "execute-and-hang"
     """It acts, and waits until ``release`` before it answers."""
     STATUS = "status"
     """It does not act, and answers the status ``n``."""
-    ACT_AND_STATUS = "act-and-status"
+    EXECUTE_AND_STATUS = "execute-and-status"
     """It acts, and answers the status ``n`` all the same."""
     TWICE = "twice"
     """The request arrives a second time right after, as a network may repeat it."""
@@ -146,7 +146,7 @@ class FaultyRecipient:
         return f"http://127.0.0.1:{self.port}"
 
     @property
-    def acted(self) -> Counter[str]:
+    def executions(self) -> Counter[str]:
         """Effects by key: the numbers that must be what was intended."""
         with self._engine.connect() as conn:
             counted = conn.execute(select(_effects.c.key, func.count()).group_by(_effects.c.key))
@@ -155,7 +155,7 @@ class FaultyRecipient:
     @property
     def effects(self) -> int:
         """How many effects there were, all told."""
-        return sum(self.acted.values())
+        return sum(self.executions.values())
 
     def newest(self, order_key: str) -> tuple[int, bytes] | None:
         """Version and body of what acted last within an order key: where its state stands now."""
@@ -319,14 +319,14 @@ class _Handler(BaseHTTPRequestHandler):
                 far._act(asked)
         except IdempotencyError as refused:
             answer = StoredResponse(refused.status, refused.reason.encode())
-        if fault is RecipientFault.ACT_AND_HANG:
+        if fault is RecipientFault.EXECUTE_AND_HANG:
             far._released.wait(60)
         if fault is RecipientFault.LOSE:
             self._reset()
         elif told is not None and fault is RecipientFault.CUT:
             self.wfile.write(self._head(answer.status, answer.body)[: told.n])
             self._reset()
-        elif told is not None and fault is RecipientFault.ACT_AND_STATUS:
+        elif told is not None and fault is RecipientFault.EXECUTE_AND_STATUS:
             self._answer(told.n)
         else:
             self._answer(answer.status, None, answer.body)

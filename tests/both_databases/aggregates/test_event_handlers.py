@@ -220,7 +220,7 @@ async def test_crash_test_crashes_the_feed_and_the_handler(request, tmp_path: Pa
     def check(cards: Cards) -> None:
         assert cards.notes() == ["record c 5"]
 
-    survived = [boundary.what for boundary in await crash_test(make_app, scenario, check)]
+    survived = [boundary.description for boundary in await crash_test(make_app, scenario, check)]
     for moment in ("before", "after"):
         for table in ("feed_cursors", "notes"):
             assert any(what.startswith(moment) and table in what for what in survived), survived

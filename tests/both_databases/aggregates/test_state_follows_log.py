@@ -345,7 +345,7 @@ async def test_erasure_reaches_responses_that_wrote_no_event_to_the_aggregate(ur
         with pytest.raises(Rejected, match=email):
             await landed.run(reject, key=3, customer="ann")
         assert await landed.run(pay, key=4, card="c", customer="ann") == email
-    erase = ["erase", "Customer/ann", "--log", url, "--program", "cards", "--yes"]
+    erase = ["erase", "Customer/ann", "--log", url, "--app-name", "cards", "--yes"]
     assert await asyncio.to_thread(run, erase) == 0
     async with await connect(url) as log:
         batches = [entry.batch for entry in (await log.feed(FeedRead(0))).entries]

@@ -520,7 +520,7 @@ def with_contract(**fields: Any) -> Callable[[Landed], Any]:
             ),
             "only to a write through `api`",
         ),
-        (with_contract(statuses=StatusMap(refusals=tuple(range(200, 300)))), "no success status"),
+        (with_contract(statuses=StatusMap(rejections=tuple(range(200, 300)))), "no success status"),
         (with_contract(statuses=StatusMap(rejections=(409,), in_flight=(409,))), "409 is in both"),
         (with_contract(timeout_s=-1), "timeout_s=-1 is invalid"),
         (with_contract(key=Key(length_max=32)), "too short"),

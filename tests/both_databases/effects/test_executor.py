@@ -39,7 +39,7 @@ async def test_a_due_effect_is_sent_once_and_confirmed(ledger_db):
             assert await acme.executor.run_once() == 1
             effect = acme.see(effect_id)
             assert (effect.state, effect.certainty) == (EffectState.CONFIRMED, "proven")
-            assert far.acted == {str(effect.idempotency_key): 1}
+            assert far.executions == {str(effect.idempotency_key): 1}
             assert effect.result == far.answers[str(effect.idempotency_key)]
             assert await acme.executor.run_once() == 0
 
@@ -194,7 +194,7 @@ async def test_a_worker_that_comes_to_itself_after_the_deadline_does_not_send(le
 
     def pause(name, fields):
         if fields.get("point") == "crash-15":
-            clock.turn(worker_lives.REPLAYS.timeout_s + 1)
+            clock.advance(worker_lives.REPLAYS.timeout_s + 1)
 
     async with workers.acme(ledger_db, clock=clock, send=send, note=pause) as acme:
         effect_id = acme.ask("k1")
@@ -240,7 +240,7 @@ async def test_a_stop_lets_open_sends_finish_and_leaves_the_rest_open(ledger_db)
             for effect_id in [*ids, late]:
                 assert (await acme.settle(effect_id)).state is EffectState.CONFIRMED
             assert far.effects == 21
-            assert set(far.acted.values()) == {1}
+            assert set(far.executions.values()) == {1}
 
 
 async def test_an_answer_in_hand_is_written_although_the_worker_is_cancelled(ledger_db):
@@ -447,14 +447,14 @@ async def test_a_recipient_that_is_down_is_left_alone_and_drained_when_it_is_bac
         ids = [acme.ask(f"k{n}") for n in range(20)]
         for _ in range(600):  # ten minutes, a second at a time
             await acme.executor.run_once()
-            clock.turn(1)
+            clock.advance(1)
         assert 5 <= len(sent) <= 60, "a probe now and then, no storm"
         states = {acme.see(effect_id).state for effect_id in ids}
         assert states <= {EffectState.PENDING, EffectState.RETRY}
         assert any(name == "recipient.paused" for name, _ in acme.facts)
         is_down = False
         sent.clear()
-        clock.turn(61)
+        clock.advance(61)
         for _ in range(30):
             await acme.executor.run_once()
         assert {acme.see(effect_id).state for effect_id in ids} == {EffectState.CONFIRMED}
@@ -478,7 +478,7 @@ async def test_a_rate_is_kept_and_what_exceeds_it_stays_due(ledger_db):
             await acme.executor.run_once()
             await acme.executor.run_once()
             counts.append(len(sent))
-            clock.turn(1)
+            clock.advance(1)
         assert counts == [2, 4, 6]
 
 

@@ -115,7 +115,7 @@ async def test_a_stored_error_is_not_looped_and_gets_a_review(ledger_db):
             await acme.executor.run_once()
             for _ in range(12):
                 _due_now(ledger_db)
-                clock.turn(60)
+                clock.advance(60)
                 await acme.reconciler.run_once()
             effect = acme.see(effect_id)
             assert effect.state is EffectState.UNKNOWN

@@ -125,7 +125,7 @@ def test_a_repeat_of_what_acted_gets_its_own_answer_after_newer_versions_passed(
     assert again.replayed
     assert again.response == first.response
     late = refusal(db.engine, "k0", **fence(1))
-    assert (late.status, late.code, late.facts) == (412, "fenced", {"current_version": 2})
+    assert (late.status, late.code, late.extensions) == (412, "fenced", {"current_version": 2})
     assert count(db) == 2
 
 

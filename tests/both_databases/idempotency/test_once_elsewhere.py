@@ -167,7 +167,7 @@ async def test_do_acts_once_and_gives_what_the_function_returned(ledger_db, driv
     for _ in "ab":
         with pytest.raises(Rejected) as caught:
             await landed.run(place, key="2", what="gone")
-        assert (caught.value.code, caught.value.facts) == ("sold_out", {"left": 0})
+        assert (caught.value.code, caught.value.extensions) == ("sold_out", {"left": 0})
     with pytest.raises(Rejected, match="idempotency_key_reused"):
         await landed.run(place, key="1", what="milk")
     await engine.dispose()

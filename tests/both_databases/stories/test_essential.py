@@ -50,7 +50,7 @@ async def is_done_once(service: Billing) -> None:
     """One receipt, one row, one effect at the bank, one message under one id, nothing broken."""
     effect = await service.charge()
     assert effect.state == "confirmed"
-    assert service.bank.acted == {str(service.stored().idempotency_key): 1}
+    assert service.bank.executions == {str(service.stored().idempotency_key): 1}
     assert (service.receipts(), service.count(bills)) == (1, 1)
     assert len(set(service.published())) == 1
     service.check()
@@ -121,7 +121,7 @@ async def test_an_old_event_after_a_newer_one_is_refused_by_the_bank(
         await service.work()
         newer, older = await service.terms_effect(2), await service.terms_effect(1)
         assert (newer.state, older.state) == ("confirmed", "fenced")
-        assert bank.acted == {str(service.stored("481/2").idempotency_key): 1}
+        assert bank.executions == {str(service.stored("481/2").idempotency_key): 1}
         assert [seen.fence for seen in bank.requests] == ["bank/481/2", "bank/481/1"]
         standing = bank.newest("481")
         assert standing is not None
@@ -146,11 +146,11 @@ async def test_a_changed_payload_under_a_known_key_fails_and_reuses_nothing(
         service.check()
 
 
-@pytest.mark.parametrize("fault", ["lose", "cut", "act-and-status"])
+@pytest.mark.parametrize("fault", ["lose", "cut", "execute-and-status"])
 async def test_an_unknown_result_is_reconciled_and_not_charged_again(
     ledger_db: LedgerDb, bank: FaultyRecipient, bus: Path, fault: str
 ):
-    bank.next(fault, n=500 if fault == "act-and-status" else 12)
+    bank.next(fault, n=500 if fault == "execute-and-status" else 12)
     async with billing(ledger_db, bank, bus) as service:
         await service.invoice()
         await service.work()

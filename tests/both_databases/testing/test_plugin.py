@@ -141,7 +141,7 @@ def test_it(crash_test, tmp_path):
         program.charged_once()
 
     survived = crash_test(program.open, begin, check)
-    what = [boundary.what for boundary in survived]
+    what = [boundary.description for boundary in survived]
     assert sum(name == "awaiting in collect" for name in what) == 2, what
     assert any(name.startswith("before the commit of bills") for name in what), what
     assert any(name.startswith("after the commit of attempts, effects") for name in what), what
@@ -159,7 +159,7 @@ def test_a_webhook_that_was_not_answered_is_delivered_again(pytester: pytest.Pyt
 def test_it(crash_test, tmp_path):
     program = Program(tmp_path, careful, keyed)
     survived = crash_test(program.open, program.begin, program.check)
-    what = " ".join(boundary.what for boundary in survived)
+    what = " ".join(boundary.description for boundary in survived)
     assert "before the commit of outbox, payloads, receipts" in what, what
     assert "before the commit of bills" in what, what
 """,

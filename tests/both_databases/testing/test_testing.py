@@ -47,7 +47,7 @@ def test_it_acts_once_per_key_and_counts_it(far, client):
     assert act(client, far, body=b"2").status_code == 422
     assert act(client, far, "k2", Landed_Fence="d/i/2").status_code == 200
     assert act(client, far, "k1", Landed_Fence="d/i/1").status_code == 412
-    assert (far.acted, far.newest("i")) == ({"k": 1, "k2": 1}, (2, b"1"))
+    assert (far.executions, far.newest("i")) == ({"k": 1, "k2": 1}, (2, b"1"))
     assert [seen.key for seen in far.requests] == ["k", "k", "k", "k2", "k1"]
     assert check_contract(far.contract(), recipient="f") == ()
 
@@ -65,14 +65,14 @@ def test_a_connection_breaks_before_or_after_it_acted(far, client, fault, n, act
     assert far.effects == 1
 
 
-@pytest.mark.parametrize(("fault", "acted"), [("status", 0), ("act-and-status", 1)])
+@pytest.mark.parametrize(("fault", "acted"), [("status", 0), ("execute-and-status", 1)])
 def test_an_answer_may_say_anything(far, client, fault, acted):
     far.next(fault, n=503)
     assert act(client, far).status_code == 503
     assert far.effects == acted
 
 
-@pytest.mark.parametrize(("fault", "acted"), [("hang", 0), ("act-and-hang", 1)])
+@pytest.mark.parametrize(("fault", "acted"), [("hang", 0), ("execute-and-hang", 1)])
 def test_a_request_hangs_until_it_is_let_go(far, client, fault, acted):
     far.next(fault)
     with pytest.raises(httpx.ReadTimeout):
@@ -91,7 +91,7 @@ def test_a_repeat_by_the_network_acts_twice_only_without_keys(far, client):
     with FaultyRecipient(has_keys=False) as careless:
         careless.next("twice")
         act(client, careless)
-        assert careless.acted == {"k": 2}
+        assert careless.executions == {"k": 2}
         assert client.get(f"{careless.url}/effects/k").headers["landed-key-state"] == "completed"
 
 
@@ -99,7 +99,7 @@ def test_forgotten_keys_act_again(far, client):
     act(client, far)
     far.next("forget")
     act(client, far)
-    assert far.acted == {"k": 2}
+    assert far.executions == {"k": 2}
 
 
 def test_it_can_be_asked_and_sealed_as_far_as_it_promises(far, client):
@@ -158,7 +158,7 @@ def test_a_connection_where_none_may_be_is_found(far, client):
 def test_a_clock_moves_only_when_it_is_turned():
     clock = ManualClock(1_000)
     assert (clock.wall_ms(), clock.monotonic_ms()) == (1_000, 0)
-    clock.turn(1.5)
+    clock.advance(1.5)
     assert (clock.wall_ms(), clock.monotonic_ms()) == (2_500, 1_500)
     with pytest.raises(ValueError, match="does not go back"):
-        clock.turn(-1)
+        clock.advance(-1)

@@ -64,7 +64,7 @@ async def test_handled_events_go_once_more_through_the_corrected_function_and_ch
         )
         selection = {"since_us": 0, "until_us": context.now_us() + 1000, "handler": "refunded"}
         plan = runs.RunPlan(
-            kind=runs.AGAIN, label="t", namespace="stripe", source="handled", selection=selection
+            kind=runs.RERUN, label="t", namespace="stripe", source="handled", selection=selection
         )
         source = HandledEvents(ledger.engine, "stripe", selection, not_after=context.new_id())
         assert await preview(run_context, plan, source) == Preview({"events": 2}, (), ())

@@ -284,7 +284,7 @@ async def test_the_page_is_closed_to_strangers_and_other_sites(ledger_db: Ledger
             assert (
                 await ann.post("/api/incidents/x", content="{}", headers=headers)
             ).status_code == 403
-        sides = [program.landed.asgi(auth=staff, only=only) for only in ("webhooks", "page")]
+        sides = [program.landed.asgi(auth=staff, only=only) for only in ("webhooks", "dashboard")]
         for side, path, status in (
             (sides[0], "/", 404),
             (sides[1], "/", 200),

@@ -129,7 +129,7 @@ async def test_no_log_line_holds_a_key_a_subject_or_a_payload(
         facts.append(f"{name} {dict(fields)}")
         printed(name, fields)
 
-    for fault, n in (("lose", 0), ("status", 500), ("drop", 0), ("act-and-status", 503)):
+    for fault, n in (("lose", 0), ("status", 500), ("drop", 0), ("execute-and-status", 503)):
         bank.next(fault, n=n)
     async with billing(ledger_db, bank, bus, note=note) as service:
         for number in range(4):
@@ -238,7 +238,7 @@ def test_a_worker_that_is_stopped_with_twenty_open_sends_sends_none_of_them_agai
     capsys.readouterr()
     del sys.modules[name]
     assert states(ledger_db, ids) == {EffectState.CONFIRMED.value}
-    assert (bank.effects, set(bank.acted.values())) == (20, {1})
+    assert (bank.effects, set(bank.executions.values())) == (20, {1})
     assert count(ledger_db, attempts, attempts.c.outcome == "abandoned") == 20
 
 

@@ -307,7 +307,7 @@ async def test_all_queues_together_settle_what_was_asked(ledger_db):
             worker.stop()
             await running
             assert {acme.see(effect_id).state for effect_id in ids} == {EffectState.CONFIRMED}
-            assert set(far.acted.values()) == {1}
+            assert set(far.executions.values()) == {1}
             assert far.effects == 20
             with ledger_db.engine.connect() as conn:
                 assert invariants.check(ledger_db.on(conn)) == []
@@ -328,7 +328,7 @@ async def test_a_schedule_lost_under_load_costs_no_effect(ledger_db):
             await until(lambda: _settled(ledger_db) == len(ids), within_s=60)
             worker.stop()
             await running
-            assert set(far.acted.values()) == {1}
+            assert set(far.executions.values()) == {1}
             assert far.effects == 30
 
 
@@ -400,14 +400,14 @@ def test_a_breaker_opens_after_failures_in_a_row_lets_one_probe_by_and_closes_on
         rate_limiter.answered(NotSent())
     assert rate_limiter.is_open
     assert rate_limiter.room(8) == 0
-    clock.turn(11)
+    clock.advance(11)
     assert rate_limiter.room(8) == 1
     assert rate_limiter.take_some(1)
     assert not rate_limiter.take_some(1), "one probe at a time"
     rate_limiter.answered(NotSent())
-    clock.turn(9)
+    clock.advance(9)
     assert rate_limiter.room(8) == 0, "the pause grows"
-    clock.turn(12)
+    clock.advance(12)
     assert rate_limiter.take_some(1)
     rate_limiter.answered(RejectedByRecipient())
     assert rate_limiter.room(8) == 8
@@ -428,9 +428,9 @@ def test_a_rate_is_a_bucket_that_is_given_back_what_was_not_used():
     assert [rate_limiter.take_some(1) for _ in range(3)] == [True, True, False]
     rate_limiter.give_back()
     assert rate_limiter.take_some(1)
-    clock.turn(0.5)
+    clock.advance(0.5)
     assert rate_limiter.room(8) == 1
-    clock.turn(60)
+    clock.advance(60)
     assert rate_limiter.room(8) == 2, "a pause saves nothing up"
 
 

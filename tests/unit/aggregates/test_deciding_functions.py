@@ -165,7 +165,7 @@ def test_who_has_not_seen_the_newest_version_changes_nothing(landed):
     landed.run_sync(add, key="2", card="x", cents=1, expect_version=seen.version)
     with pytest.raises(Rejected, match="version_conflict") as refused:
         landed.run_sync(add, key="3", card="x", cents=1, expect_version=seen.version)
-    assert refused.value.facts == {"version": 2}
+    assert refused.value.extensions == {"version": 2}
     assert landed.get_sync(Card, "x").cents == 6
 
 

@@ -53,7 +53,7 @@ def test_erasing_an_aggregate_permanently_removes_its_snapshots_and_responses(
     for key in range(5):
         asyncio.run(in_new_process(key, "ann"))
     asyncio.run(in_new_process(9, "bob", "bob@example.org"))
-    erase = ["erase", "customer/ann", "--log", url, "--program", "shop"]
+    erase = ["erase", "customer/ann", "--log", url, "--app-name", "shop"]
     assert run(erase) == 0
     assert "aggregate Customer/ann with 5 events, and 5 answers" in capsys.readouterr().out
     assert asyncio.run(_everything(url)).count(PERSON.encode()) > 10

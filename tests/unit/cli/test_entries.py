@@ -67,7 +67,7 @@ def test_a_value_that_json_cannot_show_is_shown_as_text(tmp_path, capsys):
 
 def test_a_key_for_a_program_may_write_as_another_client_of_it(capsys):
     """Guards against an option that is taken and then forgotten."""
-    assert door.run(["log", "keygen", "gateway", "--program", "shop", "--client-id", "any"]) == 0
+    assert door.run(["log", "keygen", "gateway", "--app-name", "shop", "--client-id", "any"]) == 0
     out, err = capsys.readouterr()
     assert 'client_id = "any"\norganisation = "' in out
     assert err.startswith("LANDED_API_KEY=")

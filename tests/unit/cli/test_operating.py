@@ -92,7 +92,7 @@ def test_a_run_and_what_it_sets_aside_are_decided_with_commands(landed, tmp_path
     )
     assert [row["run_id"] for row in landed("replay", "report")[1]] == [draft["run_id"]]
 
-    again = ("replay", "create", "shop", *declared, "--kind", "again", "--since", "2020-01-01")
+    again = ("replay", "create", "shop", *declared, "--kind", "rerun", "--since", "2020-01-01")
     again = (*again, "--reason", "the function is corrected")
     foreseen = {"events": 1, "effects": [], "failures": []}
     assert landed(*again, "--dry-run") == (0, foreseen)

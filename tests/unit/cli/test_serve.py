@@ -156,7 +156,7 @@ def test_what_strangers_can_cause_is_one_line_a_second():
     note = log_to(LogFormat.TEXT, clock, out=out)
     for _ in range(100):
         note("server.protocol_violated", {"reason": "garbage"})
-    clock.turn(1)
+    clock.advance(1)
     note("server.protocol_violated", {"reason": "garbage"})
     first, second = out.getvalue().splitlines()
     assert first.endswith("reason=garbage")

@@ -17,7 +17,7 @@ def keygen(
     program: Annotated[
         str | None,
         typer.Option(
-            "--program",
+            "--app-name",
             metavar="NAME",
             help="Restrict the caller to the data of the application with this Landed(…) name.",
         ),
@@ -45,7 +45,7 @@ def keygen(
     The key is printed once, to standard error. The entry for the callers file is printed to
     standard output, so you can append it with >> callers.toml.
 
-    Example: landed log keygen till-1 --program shop
+    Example: landed log keygen till-1 --app-name shop
     """
     from landed.aggregates.key_records import Names
     from landed.log.protocol.key_pair import KeyPair

@@ -23,7 +23,7 @@ _WORDS: Final = {
     "receipts": "event",
     "effects": "effect",
     "messages": "job",
-    "answers": "answer",
+    "responses": "response",
     "aggregates": "aggregate",
 }
 
@@ -47,7 +47,7 @@ def _erase(
     ] = None,
     program: Annotated[
         str | None,
-        typer.Option("--program", metavar="NAME", help="Whose aggregate, if no database says it."),
+        typer.Option("--app-name", metavar="NAME", help="Whose aggregate, if no database says it."),
     ] = None,
     with_names: Annotated[
         bool,
@@ -67,7 +67,7 @@ def _erase(
     name = program or (None if db is None else db.app_context.name)
     if name is None or (db is None and log is None):
         raise ConfigurationError(
-            "say where to look: --database URL, --app MODULE:APP, or --log URL with --program NAME"
+            "say where to look: --database URL, --app MODULE:APP, or --log URL with --app-name NAME"
         )
     if db is None and (caller is not None or with_names):
         raise ConfigurationError("--caller and --names need --app or --database.")
@@ -130,13 +130,13 @@ def _in_database(
         "effects": len(kept.effects),
         "messages": len(kept.messages),
         "needed": len(kept.needed),
-        "answers": len(given),
+        "responses": len(given),
         "unreadable": unreadable,
     }
     if erasing is not None:
         found |= db.act(forget, action, what, kept, **erasing).after
         now_us = time.time_ns() // 1_000
-        found["answers"] = db.transact(lambda conn: purge_responses(conn, given, now_us=now_us))
+        found["responses"] = db.transact(lambda conn: purge_responses(conn, given, now_us=now_us))
         if not overwrite_erased(db.engine):
             remarks.append(STILL_IN_FILE)
     else:

@@ -46,18 +46,18 @@ class RunKind(StrEnum):
 
     BACKFILL = "backfill"
     REPROCESS = "reprocess"
-    AGAIN = "again"
+    RERUN = "rerun"
 
 
 @command(replay)
 def create(
     db: OpenedDatabase,
-    namespace: Annotated[str, typer.Argument(metavar="PRODUCER", help="Whose events.")],
+    namespace: Annotated[str, typer.Argument(metavar="SOURCE", help="Whose events.")],
     why: WhyOption,
     by: ByOption = None,
     label: Annotated[str, typer.Option(help="A name for people.")] = "replay",
     kind: Annotated[
-        RunKind, typer.Option(help="reprocess: what was set aside; again: what was handled.")
+        RunKind, typer.Option(help="reprocess: what was set aside; rerun: what was handled.")
     ] = RunKind.BACKFILL,
     source: Annotated[
         Path | None,
@@ -69,11 +69,11 @@ def create(
     ] = None,
     since: Annotated[
         str | None,
-        typer.Option(metavar="TIME", help="again: events from then on, 2026-12-13T08:00."),
+        typer.Option(metavar="TIME", help="rerun: events from then on, 2026-12-13T08:00."),
     ] = None,
-    until: Annotated[str | None, typer.Option(metavar="TIME", help="again: up to then.")] = None,
-    event_type: Annotated[str | None, typer.Option("--type", help="again: only this type.")] = None,
-    handler: Annotated[str | None, typer.Option(help="again: only this function.")] = None,
+    until: Annotated[str | None, typer.Option(metavar="TIME", help="rerun: up to then.")] = None,
+    event_type: Annotated[str | None, typer.Option("--type", help="rerun: only this type.")] = None,
+    handler: Annotated[str | None, typer.Option(help="rerun: only this function.")] = None,
     rate: Annotated[float | None, typer.Option(min=0.001, help="Items a second.")] = None,
     events: Annotated[
         int | None, typer.Option("--max-events", min=0, help="It pauses after so many.")
@@ -129,7 +129,7 @@ def create(
         if again:
             return _dry_run(db, plan)
         if source is None:
-            raise ConfigurationError("--dry-run is for events from a file, or --kind again")
+            raise ConfigurationError("--dry-run is for events from a file, or --kind rerun")
         _load_secrets(db)
         return _dry_run(db, plan, DeliveryFile(source))
     replay_id = db.act(runs.create, plan, by=actor_of(by), why=why)
@@ -152,10 +152,10 @@ def _check_options(
 
     if (kind is RunKind.BACKFILL) != (source is not None):
         raise ConfigurationError("a backfill reads --source FILE; others read none")
-    if (kind is RunKind.AGAIN) != (since is not None):
-        raise ConfigurationError('say since when: --kind again --since "2026-12-13T08:00"')
-    if kind is not RunKind.AGAIN and is_narrowed:
-        raise ConfigurationError("--until, --type and --handler apply only to --kind again.")
+    if (kind is RunKind.RERUN) != (since is not None):
+        raise ConfigurationError('say since when: --kind rerun --since "2026-12-13T08:00"')
+    if kind is not RunKind.RERUN and is_narrowed:
+        raise ConfigurationError("--until, --type and --handler apply only to --kind rerun.")
     if kind is not RunKind.BACKFILL and stale:
         raise ConfigurationError("--stale-signatures applies only to a backfill from --source.")
 

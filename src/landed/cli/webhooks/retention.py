@@ -95,7 +95,7 @@ def check(
     delays = _delays(registry.installation, backlog, operator, look_back, audit, legal)
     refused = list(unsafe(registry, delays, limits))
     return Answer(
-        {"is_safe": not refused, "refused": refused},
+        {"is_safe": not refused, "errors": refused},
         [f"refused: {reason}" for reason in refused] or ["safe"],
         is_good=not refused,
     )

@@ -114,13 +114,13 @@ class Api:
         """
         del environ  # the application's own function reads the environment
         try:
-            self.made_headers()
+            self.resolve_headers()
         except KeyError as e:
             raise ConfigurationError(
                 f"{self.name}: its headers need {e}, which is not set"
             ) from None
 
-    def made_headers(self) -> Mapping[str, str]:
+    def resolve_headers(self) -> Mapping[str, str]:
         """Return the headers for every request. A fake transport needs no secret."""
         if not callable(self.headers):
             return self.headers

@@ -229,7 +229,7 @@ def _client_options(recorder: Recorder) -> dict[str, Any]:
     timeout_s = recorder.timeout_s
     return {
         "base_url": recorder.api.url,
-        "headers": dict(recorder.api.made_headers()),
+        "headers": dict(recorder.api.resolve_headers()),
         # The connect timeout proves that nothing was sent, so it must fire before the attempt's.
         "timeout": httpx.Timeout(timeout_s, connect=timeout_s / 3),
         "trust_env": False,

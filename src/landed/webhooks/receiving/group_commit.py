@@ -241,7 +241,7 @@ def unavailable(
 ) -> RejectedDelivery:
     """Durability cannot be promised: come again."""
     return RejectedDelivery(
-        status=503, reason="unavailable", detail=detail, retry_after_s=retry_after_s
+        status=503, reason="temporarily_unavailable", detail=detail, retry_after_s=retry_after_s
     )
 
 

@@ -22,7 +22,7 @@ from landed.webhooks.records.receipts import Conflicting, ReceiptResult, SeenBef
 
 BACKFILL: Final = "backfill"
 REPROCESS: Final = "reprocess"
-AGAIN: Final = "again"
+RERUN: Final = "rerun"
 _MILLI: Final = 1000
 _MILLITOKEN_US: Final = 1000
 """At one token a second, one thousandth of it takes a thousand microseconds."""
@@ -44,7 +44,7 @@ class RunPlan:
 
     kind: str
     """``backfill``: events from outside that we may not have; ``reprocess``: events that were set aside;
-    ``again``: events that were handled."""
+    ``rerun``: events that were handled."""
     label: str
     namespace: str
     source: str
@@ -81,8 +81,8 @@ class RunPlan:
 
 def create(db: AppConnection, plan: RunPlan, *, by: str, why: str) -> UUID:
     """Write down a run as a draft. It does nothing before it is approved."""
-    if plan.kind not in (BACKFILL, REPROCESS, AGAIN):
-        raise ActionRejectedError(f"a run is {BACKFILL}, {REPROCESS} or {AGAIN}, not {plan.kind!r}")
+    if plan.kind not in (BACKFILL, REPROCESS, RERUN):
+        raise ActionRejectedError(f"a run is {BACKFILL}, {REPROCESS} or {RERUN}, not {plan.kind!r}")
     replay_id = db.new_id()
     at = db.now
     db.conn.execute(

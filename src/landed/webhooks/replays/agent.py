@@ -60,7 +60,7 @@ class ReplayAgent:
 
 def stored_events(engine: Engine, run: RowMapping) -> ReceiptList | HandledEvents:
     """The events of a run that reads no file."""
-    if run["kind"] == runs.AGAIN:
+    if run["kind"] == runs.RERUN:
         selection = runs.selection_of(run)
         return HandledEvents(engine, run["namespace"], selection, not_after=run["replay_id"])
     return ReceiptList(engine, run["namespace"], not_after=run["replay_id"])

@@ -57,7 +57,7 @@ def _planned(run_context: RunContext, receipt_id: UUID) -> tuple[runs.RunPlan, H
         raise ActionRejectedError("There is no such event.")
     since_us = (receipt_id.int >> 80) * 1000  # an id of version 7 begins with its millisecond
     plan = runs.RunPlan(
-        kind=runs.AGAIN,
+        kind=runs.RERUN,
         label=row.event_id or str(receipt_id),
         namespace=row.namespace,
         source="handled",
