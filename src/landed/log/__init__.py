@@ -1,6 +1,6 @@
-"""An append-only event log: its rules, its storage, and a server and client for it.
+"""An append-only event log with storage engines, a server and a client.
 
-Start with connect.py; rules/judge.py decides what may be written.
+Open a log with ``landed.connect``. This package exports its requests, responses and errors.
 """
 
 from landed.log.client.log import Log, LogInfo

@@ -1,6 +1,6 @@
-"""``connect``: one URL in, one ``Log`` out. Packages are imported only when their scheme is used."""
+"""Opening a log from a URL."""
 
-# ruff: noqa: PLC0415  # a scheme that is not used costs nothing and needs nothing installed
+# ruff: noqa: PLC0415  # backends are imported on demand, because their drivers are optional
 
 from __future__ import annotations
 
@@ -29,8 +29,8 @@ _JETSTREAM: Final = "nats"
 _ENGINES: Final = ("memory", "sqlite", *_POSTGRES_SCHEMES, _JETSTREAM)
 _LIMITS: Final = frozenset(field.name for field in fields(Limits))
 _HOW: Final = (
-    "an engine is memory:, sqlite:///path (four slashes for an absolute one), "
-    "postgresql://user@host/database or nats://a,b,c/name?file=path"
+    "Use memory:, sqlite:///path (four slashes for an absolute path), "
+    "postgresql://user@host/database or nats://a,b,c/name?file=path."
 )
 
 
@@ -43,34 +43,36 @@ async def connect(
     password: str | None = None,
     **options: object,
 ) -> Log:
-    """Open the log that a URL names.
+    """Open the event log at a URL.
 
-    Close it when done, or let a block do so: ``async with await connect(url) as log: ...``
+    Close the log when you are done, or use ``async with await connect(url) as log: ...``.
 
     Args:
-        url: ``memory:`` (gone with the process), ``sqlite:///path`` (a file that this process
-            alone owns), ``postgresql://user@host/database`` (a database that any number of
-            processes write), or ``landed://host:port[,host:port]`` (nodes that ``landed serve``
-            runs; the port is 10000 unless said). ``landed+tls://`` encrypts, and ``landed+unix:///path``
-            is a socket on this machine; both send the key in ``LANDED_API_KEY``, if there is one.
-        limits: of an engine in this process; ``Limits()`` if None.
-        clock: of an engine in this process; the machine's if None.
-        password: of the user in the database, if it is not in the URL. It is never shown.
-        options: as keywords or as the URL's query, keywords winning. For an engine in this process
-            the names of ``Limits``, and for PostgreSQL also those of libpq, ``accept_data_loss``
-            and ``prepare``; for ``landed:`` those of ``PoolOptions``.
+        url: One of ``memory:`` (not persisted), ``sqlite:///path`` (one process only),
+            ``postgresql://user@host/database`` (any number of processes), or
+            ``landed://host:port[,host:port]`` (log servers, default port 10000).
+            ``landed+tls://`` uses TLS and ``landed+unix:///path`` uses a Unix socket. Both send
+            ``LANDED_API_KEY`` if it is set.
+        limits: Limits for an in-process engine. Defaults to ``Limits()``.
+        clock: Clock for an in-process engine. Defaults to the system clock.
+        on_event: Called with the name and fields of each instrumentation event.
+        password: The database password, if it is not in the URL.
+        options: Options that override the URL's query parameters. In-process engines accept the
+            fields of ``Limits``. PostgreSQL also accepts libpq parameters, ``accept_data_loss``
+            and ``prepare``. ``landed:`` URLs accept the fields of ``PoolOptions``.
 
     Raises:
-        ConfigurationError: no such scheme or option, or a value that cannot work.
-        StorageError: the log cannot be opened: in use, damaged, not ours, or no server.
+        ConfigurationError: The scheme, an option or its value is invalid.
+        StorageError: The storage is in use, damaged, incompatible or unreachable.
     """
     scheme, colon, rest = url.partition(":")
     if not colon or scheme not in {*_ENGINES, *_SERVED}:
-        raise ConfigurationError(f"no log is at {redacted(url)!r}; possible are  {POSSIBLE}")
+        raise ConfigurationError(f"Unsupported log URL {redacted(url)!r}. Use one of:  {POSSIBLE}")
     if scheme == _JETSTREAM:
         raise ConfigurationError(
-            "a log on JetStream is reached through its nodes: run `landed serve --engine "
-            "'nats://a,b,c/NAME?file=NAME.db' --advertise HOST:PORT` on two or three machines, and "
+            "A JetStream log cannot be opened directly. Run `landed log serve --engine "
+            "'nats://a,b,c/NAME?file=NAME.db' --advertise HOST:PORT` on two or three "
+            "machines, and "
             "connect to landed://HOST:PORT,HOST:PORT"
         )
     if scheme in _SERVED:
@@ -102,23 +104,25 @@ async def open_engine(
     password: str | None = None,
     **options: object,
 ) -> Engine:
-    """Open the engine that a URL names, in this process.
+    """Open a storage engine in this process.
 
     Args:
         url: ``memory:``, ``sqlite:///path``, ``postgresql://user@host/database`` or
-            ``nats://host,host,host/name``, with options as its query.
-        limits: of this process; options of the URL and keywords change them.
-        clock: of this process.
-        password: for a database. One in the URL is refused: command lines show it.
-        options: as for ``connect``.
+            ``nats://host,host,host/name``, with options as query parameters.
+        limits: Base limits, which query parameters and ``options`` override.
+        clock: The source of timestamps.
+        on_event: Called with the name and fields of each instrumentation event.
+        password: The database password. A password in the URL is rejected, because command
+            lines are visible to other users.
+        options: See ``connect``.
 
     Raises:
-        ConfigurationError: no engine has such a URL, or an option cannot work.
-        StorageError: the log cannot be opened.
+        ConfigurationError: The URL or an option is invalid.
+        StorageError: The log cannot be opened.
     """
     scheme, colon, rest = url.partition(":")
     if not colon or scheme not in _ENGINES:
-        raise ConfigurationError(f"{_HOW}: {redacted(url)!r}")
+        raise ConfigurationError(f"Unsupported engine URL {redacted(url)!r}. {_HOW}")
     address, _, query = rest.partition("?")
     chosen = {**_parse_query(query), **options}
     bounds = {name: chosen.pop(name) for name in list(chosen) if name in _LIMITS}
@@ -129,20 +133,20 @@ async def open_engine(
         return await _on_jetstream(address, chosen, limits, clock, on_event)
     if chosen:
         raise ConfigurationError(
-            f"{next(iter(chosen))!r} is no option of this engine; there are: "
+            f"Unknown engine option {next(iter(chosen))!r}. Valid options: "
             + ", ".join(sorted(_LIMITS))
         )
     if scheme == "memory":
         if address:
-            raise ConfigurationError(f"a log in memory has no name; {_HOW}: {redacted(url)!r}")
+            raise ConfigurationError(
+                f"An in-memory log URL takes no path: {redacted(url)!r}. {_HOW}"
+            )
         from landed.log.storage.memory import open_memory
 
         return await open_memory(limits=limits, clock=clock, on_event=on_event)
     path = unquote(address.removeprefix("///"))
     if not address.startswith("///") or not path:
-        raise ConfigurationError(
-            f"a log on SQLite is named by its file: sqlite:///path: {redacted(url)!r}"
-        )
+        raise ConfigurationError(f"Invalid SQLite URL {redacted(url)!r}. Use sqlite:///path.")
     from landed.log.storage.sqlite import open_sqlite
 
     return await open_sqlite(path, limits=limits, clock=clock, on_event=on_event)
@@ -161,7 +165,7 @@ async def _on_postgres(
     own = ("accept_data_loss", "migrate", "prepare")
     query = "&".join(f"{name}={quote(str(value))}" for name, value in options.items())
     dsn = parse_dsn(f"{SCHEME}{address.removeprefix('//')}?{query}", own=own, password=password)
-    # Only now: without the driver this package cannot be imported, and parsing has just told so.
+    # Import after parse_dsn(), which reports a missing driver with a clear message.
     from landed.log.storage.postgres import open_postgres
 
     return await open_postgres(dsn, limits=limits, clock=clock, on_event=on_event)
@@ -186,7 +190,7 @@ def _parse_query(query: str) -> dict[str, object]:
         pairs = parse_qsl(query, keep_blank_values=True, strict_parsing=bool(query))
     except ValueError:
         raise ConfigurationError(
-            f"options are written name=value&name=value: {redacted(f'?{query}')[1:]!r}"
+            f"Invalid URL query {redacted(f'?{query}')[1:]!r}. Use name=value&name=value."
         ) from None
     return dict(pairs)
 
@@ -207,13 +211,13 @@ def _connect_pool(
         path = unquote(address.removeprefix("//"))
         if not path.startswith("/"):
             raise ConfigurationError(
-                "a Unix socket is named by its path: landed+unix:///run/log.sock"
+                "A Unix socket URL needs an absolute path, such as landed+unix:///run/log.sock"
             )
         return Pool(pool_options([path], options), jitter=Random(), on_event=on_event)  # noqa: S311
     nodes = address.removeprefix("//").rstrip("/")
     if not address.startswith("//") or not nodes or "/" in nodes or "@" in nodes:
         raise ConfigurationError(
-            f"nodes are named host:port[,host:port], not {redacted(address)!r}"
+            f"Invalid server list {redacted(address)!r}. Use host:port[,host:port]."
         )
     addresses = [str(parse_address(text, default_port=PORT)) for text in nodes.split(",")]
     return Pool(pool_options(addresses, options), jitter=Random(), on_event=on_event)  # noqa: S311  # no secret

@@ -10,11 +10,14 @@ if TYPE_CHECKING:
     from landed.shared.ids import AggregateKey
 
 
-# --- The answer is no; this attempt changed nothing -------------------------------------------
+# --- Rejected: the attempt changed nothing ---
 
 
 class LogRejectedError(LandedError):
-    """The log's no. This attempt appended nothing. ``code`` is the protocol's number."""
+    """The log rejected the request, and this attempt changed nothing.
+
+    ``code`` is the protocol's error code.
+    """
 
     outcome = Outcome.REJECTED
     code: int = 0
@@ -26,10 +29,10 @@ class LogRejectedError(LandedError):
 
 
 class VersionConflictError(LogRejectedError):
-    """The aggregate is not at the version the request insisted on (2003; a delete's 4002).
+    """The aggregate is not at the expected version (code 2003, or 4002 for a delete).
 
-    ``expected`` and ``actual`` are versions; None where the node did not say. ``others`` has key,
-    expected and actual version of every other aggregate of the request that was not as expected.
+    ``expected`` and ``actual`` are ``None`` if the node did not report them. ``others`` holds
+    ``(key, expected, actual)`` for each other aggregate in the request that has a conflict.
     """
 
     move = RetryAction.REDERIVE
@@ -43,7 +46,9 @@ class VersionConflictError(LogRejectedError):
         key: AggregateKey | None = None,
         code: int = 2003,
     ) -> None:
-        super().__init__(f"expected version {expected}, but it is at {actual}", code=code)
+        super().__init__(
+            f"Expected version {expected}, but the aggregate is at version {actual}.", code=code
+        )
         self.expected = expected
         self.actual = actual
         self.key = key
@@ -51,9 +56,10 @@ class VersionConflictError(LogRejectedError):
 
 
 class SequenceTakenError(LogRejectedError):
-    """The sequence was consumed, by someone (2002). Never success by itself: ask whose it is.
+    """The client sequence was already used (code 2002).
 
-    ``highest_seq`` is what it was compared with; None where the node did not say.
+    This does not prove that your write succeeded. Read the event with that sequence to see which
+    request wrote it. ``highest_seq`` is ``None`` if the node did not report it.
     """
 
     move = RetryAction.ASK_OWNER
@@ -66,7 +72,9 @@ class SequenceTakenError(LogRejectedError):
         attempted_seq: int | None,
         key: AggregateKey | None = None,
     ) -> None:
-        super().__init__(f"sequence {attempted_seq} is taken; the highest seen is {highest_seq}")
+        super().__init__(
+            f"Client sequence {attempted_seq} was already used. The highest is {highest_seq}."
+        )
         self.highest_seq = highest_seq
         self.attempted_seq = attempted_seq
         self.key = key
@@ -85,39 +93,44 @@ class SequenceInFlightError(LogRejectedError):
         attempted_seq: int | None,
         key: AggregateKey | None = None,
     ) -> None:
-        super().__init__(f"sequence {attempted_seq} is in flight; the highest is {highest_seq}")
+        super().__init__(
+            f"Client sequence {attempted_seq} conflicts with a write in flight (highest: "
+            f"{highest_seq})."
+        )
         self.highest_seq = highest_seq
         self.attempted_seq = attempted_seq
         self.key = key
 
 
 class TrimmedError(LogRejectedError):
-    """The version asked for is gone (1000). ``first_version`` is the lowest one left."""
+    """The requested version was trimmed (code 1000). Read again from ``first_version``."""
 
     move = RetryAction.REREAD
     code = 1000
 
     def __init__(self, *, requested: int | None, first_version: int | None) -> None:
-        super().__init__(f"version {requested} is gone; the first one left is {first_version}")
+        super().__init__(
+            f"Version {requested} was trimmed. The first readable version is {first_version}."
+        )
         self.requested = requested
         self.first_version = first_version
 
 
 class AggregateMissingError(LogRejectedError):
-    """There is no such aggregate, or it is deleted (1001, 2005, 3000, 4000, 7001)."""
+    """The aggregate does not exist or was deleted (codes 1001, 2005, 3000, 4000, 7001)."""
 
 
 class AggregateClosedError(LogRejectedError):
-    """The aggregate was deleted for good; it can never be written again (2006)."""
+    """The aggregate was permanently deleted and cannot be recreated (code 2006)."""
 
     code = 2006
 
 
 class InvalidWriteError(LogRejectedError):
-    """The request is malformed or not allowed by a rule; it would be refused again.
+    """The request is invalid. Retrying it unchanged will fail again.
 
-    2000 no events, 2001 event type 0, 2004, 2900 sequence jump, 3004 trim beyond the end, 9001 and
-    9002 routing. ``fields`` holds what the node said, by the protocol's field names.
+    Codes: 2000 (no events), 2001 (event type 0), 2004, 2900 (sequence jump), 3004 (trim beyond the
+    end), 9001 and 9002 (routing). ``fields`` holds the fields of the error response.
     """
 
     def __init__(self, message: str, *, code: int, fields: dict[str, object] | None = None) -> None:
@@ -126,52 +139,54 @@ class InvalidWriteError(LogRejectedError):
 
 
 class MalformedWriteError(InvalidWriteError):
-    """This process refused it before anything was sent: no aggregate, or no event for one."""
+    """The request has no aggregates, or a part has no events. Nothing was sent."""
 
     outcome = Outcome.NOT_SENT
 
 
 class NotAllowedError(LogRejectedError):
-    """The caller's identity or access level forbids it (10001 to 10007)."""
+    """The client's identity or access level does not permit the request (codes 10001 to 10007)."""
 
 
 class BusyError(LogRejectedError):
-    """The node is shedding load and did not accept it (11000, 2012, 3006, 4007)."""
+    """The node is overloaded and did not accept the request (codes 11000, 2012, 3006, 4007)."""
 
     move = RetryAction.HOLD
     code = 11000
 
     def __init__(self, *, retry_after_s: float | None = None, code: int = 11000) -> None:
-        super().__init__("the node is busy; back off and send again", code=code)
+        super().__init__("The node is busy. Retry after a delay.", code=code)
         self.retry_after_s = retry_after_s
 
 
 class NotLeaderError(LogRejectedError):
-    """This node does not accept changes now (2011, 2027, 3005, 4006)."""
+    """The node is not the leader and does not accept writes (codes 2011, 2027, 3005, 4006)."""
 
     move = RetryAction.SEND_AGAIN
     code = 2011
 
     def __init__(self, *, leader_address: str | None, code: int = 2011) -> None:
-        super().__init__(f"not the leader; it is {leader_address or 'not known'}", code=code)
+        super().__init__(
+            f"The node is not the leader (leader: {leader_address or 'unknown'}).", code=code
+        )
         self.leader_address = leader_address
 
 
 class NoFeedError(LogRejectedError):
-    """The node has no feed: it does not know the extension. Read aggregate by aggregate instead."""
+    """The node does not support the feed extension. Read each aggregate separately instead."""
 
 
 class NodeFailedError(LogRejectedError):
-    """The node could not do it and says that it did nothing (1002 to 1005, 2009, 2010, ...)."""
+    """The request failed on the node and changed nothing (codes 1002 to 1005, 2009, 2010, ...)."""
 
     move = RetryAction.HOLD
 
 
-# --- Not sent
+# --- Not sent ---
 
 
 class PoolUnavailableError(NotSentError):
-    """This process's own pool refused before dialling anything."""
+    """The connection pool rejected the request before connecting to a node."""
 
 
 class PoolClosedError(PoolUnavailableError):
@@ -181,32 +196,32 @@ class PoolClosedError(PoolUnavailableError):
 
 
 class PoolExhaustedError(PoolUnavailableError):
-    """No connection became free in time."""
+    """Timed out waiting for a free connection."""
 
 
 class CircuitOpenError(PoolUnavailableError):
-    """The node failed a moment ago and is not dialled again yet."""
+    """The circuit breaker is open because a recent connection attempt to the node failed."""
 
 
 class ConnectFailedError(NotSentError):
-    """No connection could be made: refused, unreachable, or the handshake failed."""
+    """The connection was refused, the node is unreachable, or the handshake failed."""
 
 
 class ConnectTimeoutError(ConnectFailedError, TimeoutError):
-    """Dialling and handshake did not finish in time."""
+    """The connection attempt or handshake timed out."""
 
 
 class IdentityRejectedError(ConnectFailedError):
-    """The server does not know this caller: give the key or the certificate that it was told of."""
+    """The server rejected the client's credentials. Check the API key or client certificate."""
 
     move = RetryAction.GIVE_UP
 
 
 class LeaderNotFoundError(ConnectFailedError):
-    """No node known to the pool accepts changes. ``tried`` lists (address, error)."""
+    """No known node accepts writes. ``tried`` lists ``(address, error)`` for each attempt."""
 
     def __init__(self, tried: list[tuple[str, LandedError]]) -> None:
-        super().__init__("no node accepts changes: " + ", ".join(a for a, _ in tried))
+        super().__init__("No leader was found. Tried: " + ", ".join(a for a, _ in tried))
         self.tried = tried
 
 
@@ -220,28 +235,28 @@ class RequestTooLargeError(NotSentError):
         self.code = code
 
 
-# --- Reads that got no answer -------------------------------------------------------------------
+# --- Failed reads ---
 
 
 class ReadFailedError(LandedError):
-    """A read got no usable answer. Nothing was changed; read again."""
+    """A read received no usable response. It is safe to retry."""
 
     move = RetryAction.SEND_AGAIN
     outcome = Outcome.REJECTED
 
 
 class ReadTimeoutError(ReadFailedError, TimeoutError):
-    """A read was not answered in time."""
+    """The read timed out."""
 
 
 class ConnectionLostError(ReadFailedError):
-    """The connection broke while a read was under way."""
+    """The connection was lost during a read."""
 
 
 class UndecodableEventError(LandedError):
-    """The domain does not understand a stored event. A fold stops here: it never skips one.
+    """The application cannot decode a stored event. Loading stops instead of skipping the event.
 
-    ``version`` is the batch's, ``type_major`` the event's; 0 where the domain did not say.
+    ``version`` and ``type_major`` identify the event, and are 0 if unknown.
     """
 
     def __init__(self, message: str = "", *, version: int = 0, type_major: int = 0) -> None:
@@ -250,11 +265,11 @@ class UndecodableEventError(LandedError):
         self.type_major = type_major
 
 
-# --- Broken protocol ----------------------------------------------------------------------------
+# --- Protocol violations ---
 
 
 class ProtocolError(LandedError):
-    """The bytes break the protocol. Cannot be raised itself: its subclasses say which side broke it."""
+    """Abstract base class for protocol violations by either side."""
 
     def __init__(self, message: str = "") -> None:
         if type(self) is ProtocolError:
@@ -263,10 +278,10 @@ class ProtocolError(LandedError):
 
 
 class LocalProtocolError(ProtocolError):
-    """We tried to send something that the protocol cannot say. Nothing was sent."""
+    """The request cannot be encoded in the protocol. Nothing was sent."""
 
 
 class RemoteProtocolError(ProtocolError):
-    """The peer sent something that the protocol does not allow. Close the connection."""
+    """The peer violated the protocol. The connection must be closed."""
 
     outcome = Outcome.UNKNOWN

@@ -1,7 +1,7 @@
-"""The bounds of a log and its server in one frozen table, each with its reason.
+"""Resource limits of a log and its server.
 
-``--set name=value`` changes any of them for one process.
-Sizes are bytes, times are seconds unless the name says otherwise.
+Override a limit with ``--set name=value``. Sizes are in bytes, and times are in seconds unless the
+name ends in ``_ms``.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from landed.shared.errors import ConfigurationError
 
 MIB = 1024 * 1024
 EVENTS_MAX = 16_384
-"""Events of one write. Each costs a server some microseconds in which it answers nobody else."""
+"""Maximum events per write. Each event blocks the server for a few microseconds."""
 AGGREGATES_MAX = 4_096
-"""Aggregates of one write or delete, likewise."""
+"""Maximum aggregates per write or delete."""
 _AT_LEAST_ONE = (
     "max_request_size",
     "max_frame_size",
@@ -30,119 +30,139 @@ _AT_LEAST_ONE = (
     "connection_requests_max",
     "unfiltered_watches_max",
 )
-"""With 0 of them a process would start and serve nothing."""
+"""Limits that must be positive for the process to serve any request."""
 ROUTING_RULES = ("org_id", "aggregate_type_id", "aggregate_id")
-"""The parts of a key, in their order."""
+"""The key components that can select the shard, in key order."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Limits:
-    """The bounds of one process."""
+    """Resource limits for one process. Sizes are in bytes."""
 
     # --- wire
     max_request_size: int = 16 * MIB
-    """Body of a request; the reference server's own bound."""
+    """Maximum size of a request body. The default matches the reference server."""
     max_frame_size: int = 64 * MIB
-    """Body of any answer; what the published clients accept at most."""
+    """Maximum size of a response body. The default is the most that published clients accept."""
     max_response_size: int = 1 * MIB
-    """Page budget, encoded bytes. Not a hard cap: one batch always fits (rule R8)."""
+    """Target size of an encoded page. A larger single batch is still returned (rule R8)."""
 
     # --- log
     client_seq_jump_max: int = 2**32
-    """How far above the highest sequence an enforced sequence may lie; 0 lifts the bound. A highest
-    sequence is never lowered, so one absurd number would close the pair for good."""
+    """Maximum distance of an enforced sequence above the highest one, or 0 for no limit.
+
+    The highest sequence never decreases, so one huge value would lock the client out of the
+    aggregate.
+    """
     num_shards: int = 1
-    """Frozen by the first start on a data directory (rule G3)."""
+    """Number of shards. It cannot change after the log is created (rule G3)."""
     routing_rule: str = "aggregate_id"
     """Which part of the key picks the shard: org_id, aggregate_type_id or aggregate_id."""
 
     # --- engines
     group_writes_max: int = 4096
-    """Changes that share one flush. Bounds the length of a commit and what a failed one fails."""
+    """Maximum changes per group commit. Limits commit time and the impact of a failed commit."""
     group_bytes_max: int = 16 * MIB
-    """Event bytes that share one flush, likewise."""
+    """Maximum event bytes per group commit."""
     inline_commit_ms: float = 3.0
-    """While commits take less, they run on the event loop's own thread: handing one over and back
-    costs more than a fast disk's flush. Otherwise the loop's thread still writes the rows and hands
-    over only the flush, while that takes less for each 64 changes, and less than 16 times as long
-    in all. 0: always on a thread of their own."""
+    """Commits faster than this run on the event loop's thread, because a thread switch costs more
+    than a flush to a fast disk.
+
+    For slower commits, only the flush moves to another thread, as long as writing the rows takes
+    less than this per 64 changes and less than 16 times this in total. 0 always uses a separate
+    thread.
+    """
     inline_lookup_ms: float = 1.0
-    """The same for looking up aggregates that are not in memory, such as new ones."""
+    """Lookups of uncached aggregates that are faster than this run on the event loop's thread."""
     queued_writes_max: int = 65_536
-    """Accepted but not durable; above it the answer is busy (11000)."""
+    """Maximum accepted changes that are not yet durable.
+
+    Further writes get a busy error (11000).
+    """
     queued_bytes_max: int = 128 * MIB
-    """The same in bytes, so that memory stays bounded whatever the size of a write."""
+    """Maximum total size of accepted changes that are not yet durable."""
     cached_heads_max: int = 106_496
-    """Heads kept in memory; the rest is read back when touched. A hundred thousand and some: a
-    server then stays below 150 MB, however many aggregates its log has."""
+    """Maximum aggregate heads in the cache. The default keeps a server below 150 MB."""
     cached_sequences_max: int = 106_496
-    """Highest sequences kept in memory, likewise, besides that of each aggregate's last writer,
-    which comes with its head."""
+    """Maximum client sequences in the cache, not counting each head's last writer."""
     replayed_max: int = 65_536
-    """Entries that the SQLite engine replays when it is opened after a kill, about: half a second.
-    Heads are written so seldom that this many may be dirty; fewer would cost each change more."""
+    """Approximate maximum of entries that SQLite replays after a crash (about half a second).
+
+    Lower values write heads more often, which slows down writes.
+    """
     readers_max: int = 4
-    """Reading threads, each with its own connection; more than the cores gains nothing."""
+    """Number of reader threads, each with its own connection.
+
+    More than one per core does not help.
+    """
     reclaim_after_s: float = 60.0
-    """How long dead batches stay on the disk; dropping them one by one would slow writers."""
+    """Delay before trimmed and deleted batches are removed from disk in bulk."""
     feed_wait_max_s: float = 30.0
-    """Longest wait of one feed request; below the clients' response timeout."""
+    """Maximum wait of a feed request. Must be below the clients' response timeout."""
     feed_poll_s: float = 0.05
-    """On PostgreSQL: how often waiting feed requests look for what other processes committed."""
+    """PostgreSQL only.
+
+    Interval at which waiting feed requests poll for other processes' commits.
+    """
     lock_wait_s: float = 1.0
-    """On PostgreSQL: how long a group waits for an aggregate's lock; then who needs it is busy."""
+    """PostgreSQL only. Maximum wait for an aggregate's lock before its writes get a busy error."""
     commit_wait_s: float = 5.0
-    """On PostgreSQL: how long changes wait behind one commit, of a lost standby perhaps; then they
-    are busy, and so is who comes after them, until it is through."""
+    """PostgreSQL only.
+
+    Maximum wait behind a stalled commit, for example after losing a standby. After that, queued and
+    new writes get a busy error until the commit completes.
+    """
 
     # --- server
     connections_max: int = 4096
-    """Above it a new connection is closed at once."""
+    """Maximum open connections. Further connections are closed immediately."""
     handshakes_max: int = 1024
-    """Connections whose TLS handshake is not finished; one more ends the oldest of them."""
+    """Maximum TLS handshakes in progress. A further connection evicts the oldest."""
     address_handshakes_max: int = 256
-    """The same from one address, behind which a whole shop may be."""
+    """Maximum TLS handshakes in progress per address. Many clients may share one address."""
     handshake_timeout_s: float = 5.0
-    """A client that does not finish its TLS handshake by then is gone."""
+    """Time allowed for a TLS handshake."""
     connection_requests_max: int = 256
     """Requests of one connection executed or waiting; reading pauses above it."""
     unfiltered_watches_max: int = 64
     """Watches without aggregate ids per caller, or per address if callers are not authenticated.
     Further ones get a busy response."""
     admitted_bytes_max: int = 32 * MIB
-    """Request bytes in memory over all connections; reading pauses above it. While it is worked on, a
-    request takes up to four times its bytes."""
+    """Maximum request bytes in memory across all connections.
+
+    Reading pauses at the limit. Processing a request can use up to four times its size.
+    """
     unsent_bytes_max: int = 80 * MIB
-    """Answers one client has not taken yet; above one whole frame, so that a frame always fits."""
+    """Maximum unsent response bytes per client. Must exceed ``max_frame_size``."""
     idle_timeout_s: float = 30.0
-    """A connection without a request, or one that does not finish sending it, is closed."""
+    """Time after which an idle connection, or one with an incomplete request, is closed."""
     send_timeout_s: float = 30.0
-    """A client that takes no byte of its answers for so long is dropped."""
+    """Time after which a client that does not read its responses is disconnected."""
     drain_timeout_s: float = 2.0
-    """After its last answer a connection is read on for so long, and what comes is thrown away:
-    closing over unread input sends a reset, which can destroy the answer."""
+    """Time to read and discard input after the last response.
+
+    Closing a socket with unread input sends a TCP reset, which can discard the response.
+    """
     shutdown_grace_s: float = 10.0
-    """After SIGTERM, what was received whole is finished within this time."""
+    """Time allowed after SIGTERM to finish requests that were fully received."""
 
     def __post_init__(self) -> None:
-        """Refuse what nothing could be served with.
-
-        Raises:
-            ConfigurationError: a bound of 0 that has to be 1 or more, or no such rule.
-        """
+        """Raise ``ConfigurationError`` if a limit is out of range."""
         for name in _AT_LEAST_ONE:
             if getattr(self, name) < 1:
-                raise ConfigurationError(f"{name} is 1 or more: {getattr(self, name)}")
+                raise ConfigurationError(f"{name} must be at least 1, not {getattr(self, name)}.")
         if self.routing_rule not in ROUTING_RULES:
             known = ", ".join(ROUTING_RULES)
-            raise ConfigurationError(f"routing_rule is one of {known}: {self.routing_rule!r}")
+            raise ConfigurationError(
+                f"routing_rule must be one of {known}, not {self.routing_rule!r}."
+            )
 
 
 def with_settings(limits: Limits, settings: Iterable[str]) -> Limits:
-    """Apply ``name=value`` settings, as ``--set`` takes them.
+    """Return a copy of ``limits`` with ``name=value`` overrides applied.
 
     Raises:
-        ConfigurationError: no such limit, or not a value of its kind.
+        ConfigurationError: A name is unknown or a value is invalid.
     """
     kinds = {field.name: field.type for field in fields(Limits)}
     changes: dict[str, object] = {}
@@ -150,13 +170,14 @@ def with_settings(limits: Limits, settings: Iterable[str]) -> Limits:
         name, equals, text = setting.partition("=")
         if not equals or name not in kinds:
             raise ConfigurationError(
-                f"--set takes limit=value; {setting!r} is not one of: " + ", ".join(sorted(kinds))
+                f"Invalid setting {setting!r}. Use name=value with one of these limits: "
+                + ", ".join(sorted(kinds))
             )
         try:
             changes[name] = _parse(str(kinds[name]), text)
         except ValueError:
             raise ConfigurationError(
-                f"{name} takes a value of kind {kinds[name]}: {text!r}"
+                f"{name} must be a non-negative {kinds[name]}, not {text!r}."
             ) from None
     return replace(limits, **changes)  # type: ignore[arg-type]  # checked against the fields above
 

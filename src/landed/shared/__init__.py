@@ -1,1 +1,1 @@
-"""What all other packages use: identities, errors, clocks, fingerprints, PostgreSQL connections."""
+"""Internal utilities: IDs, errors, clocks, fingerprints and PostgreSQL connections."""

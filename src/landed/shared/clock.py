@@ -1,7 +1,6 @@
-"""What time it is: wall time for stamps, monotonic time for lifetimes and deadlines.
+"""Clocks: wall time for timestamps, and monotonic time for durations and deadlines.
 
-Nothing below the engines asks a clock; it is handed in, so that the simulator can hand in
-its own.
+Clocks are injected so that the simulator can replace them.
 """
 
 from __future__ import annotations
@@ -11,38 +10,41 @@ import time
 from typing import Final, NewType, Protocol
 
 WallMs = NewType("WallMs", int)
-"""Milliseconds since 1970, by some host's idea of the time. Only fit to be stored and shown."""
+"""Milliseconds since the Unix epoch on some host. Use only for storage and display."""
 
 MonotonicMs = NewType("MonotonicMs", float)
-"""Milliseconds on a clock that never goes back. Only fit to be compared within one process."""
+"""Milliseconds on a monotonic clock. Comparable only within one process."""
 
 
 class Clock(Protocol):
-    """Tell the time. Two numbers of different types, so that nobody subtracts one from the other."""
+    """A source of wall and monotonic time. The distinct return types prevent mixing them."""
 
-    def wall_ms(self) -> WallMs: ...
+    def wall_ms(self) -> WallMs:
+        """Return the milliseconds since the Unix epoch."""
 
-    def monotonic_ms(self) -> MonotonicMs: ...
+    def monotonic_ms(self) -> MonotonicMs:
+        """Return the monotonic time in milliseconds."""
 
 
 class SystemClock:
-    """The machine's own clocks."""
+    """The operating system's clocks."""
 
     __slots__ = ()
 
     def wall_ms(self) -> WallMs:
+        """Return the milliseconds since the Unix epoch."""
         return WallMs(time.time_ns() // 1_000_000)
 
     def monotonic_ms(self) -> MonotonicMs:
+        """Return the monotonic time in milliseconds."""
         return MonotonicMs(time.monotonic_ns() / 1_000_000)
 
 
 class ServerTime:
-    """Stamp accepted records: the wall clock at start, moved on by the monotonic clock.
+    """A source of server timestamps: the wall time at startup plus elapsed monotonic time.
 
-    A step of the wall clock while the server runs is thus never seen, and a stamp is never below
-    the last one given or the last one stored. Stamps still do not define
-    order: versions do.
+    Timestamps never decrease, and later wall clock adjustments have no effect. Records are ordered
+    by version, not by timestamp.
     """
 
     __slots__ = ("_clock", "_last", "_start_monotonic", "_start_wall")
@@ -55,7 +57,7 @@ class ServerTime:
         self._last = not_below
 
     def stamp(self) -> WallMs:
-        """Return milliseconds since 1970, at or above every stamp given before."""
+        """Return Unix milliseconds, never less than an earlier result."""
         now = int(self._start_wall + (self._clock.monotonic_ms() - self._start_monotonic))
         if now > self._last:
             self._last = WallMs(now)
@@ -63,14 +65,14 @@ class ServerTime:
 
 
 STEP_US: Final = 1_000_000
-"""A wall clock that lost more than this against the monotonic one was put back; less is drift."""
+"""A wall clock that falls further behind the monotonic clock was set back. Less is drift."""
 
 
 class NonDecreasingClock:
-    """The wall clock, except that it never goes back: then it goes on by the monotonic clock.
+    """A thread-safe wall clock that never goes back.
 
-    It must go on, or what is due a second later would wait until the wall clock has caught up.
-    Threads may share it.
+    If the system clock is set back, this clock advances with the monotonic clock. Otherwise,
+    scheduled work would stall until the system clock caught up.
     """
 
     __slots__ = ("_anchor_ms", "_anchor_us", "_clock", "_last_us", "_lock")
@@ -82,7 +84,7 @@ class NonDecreasingClock:
         self._anchor_ms = clock.monotonic_ms()
 
     def now_us(self) -> int:
-        """Microseconds since 1970, at or above whatever it said before."""
+        """Return Unix microseconds, never less than an earlier result."""
         with self._lock:
             wall_us = int(self._clock.wall_ms()) * 1000
             passed_ms = self._clock.monotonic_ms() - self._anchor_ms
@@ -95,7 +97,7 @@ class NonDecreasingClock:
             return self._last_us
 
     def not_below(self, stored_us: int) -> int:
-        """Go on from a time that was stored before; returns how far the wall clock is behind it."""
+        """Advance to at least ``stored_us``. Return how many microseconds the clock was behind."""
         behind_us = stored_us - self.now_us()
         if behind_us > 0:
             with self._lock:

@@ -1,4 +1,4 @@
-"""Where a program brings its digest key from: handed in, an environment variable, a file."""
+"""Loading of the key used to hash identifiers."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ KEY_BYTES_MIN: Final = 16
 
 
 def load_digest_key(given: bytes | None) -> bytes | None:
-    """Find the key that identities are digested with; None: the one that is kept in the database.
+    """Return the configured digest key, or ``None`` to use the key stored in the database.
 
-    In order: what was handed in, ``LANDED_DIGEST_KEY`` (text), the file that ``LANDED_DIGEST_KEY_FILE``
-    names. Losing it stops the next start.
+    The sources are, in order: ``given``, ``LANDED_DIGEST_KEY`` and the file named by
+    ``LANDED_DIGEST_KEY_FILE``. The application cannot start if the key is lost.
 
     Raises:
-        ConfigurationError: it is shorter than 16 bytes, or its file cannot be read.
+        ConfigurationError: The key is shorter than 16 bytes, or its file cannot be read.
     """
     if given is not None:
         return _checked(given, "digest_key=")
@@ -28,5 +28,7 @@ def load_digest_key(given: bytes | None) -> bytes | None:
 
 def _checked(key: bytes, where: str) -> bytes:
     if len(key) < KEY_BYTES_MIN:
-        raise ConfigurationError(f"{where}: a digest key has at least {KEY_BYTES_MIN} bytes")
+        raise ConfigurationError(
+            f"{where}: the digest key must have at least {KEY_BYTES_MIN} bytes."
+        )
     return key

@@ -1,8 +1,8 @@
-"""What may go wrong, sorted by what the caller may do next.
+"""Base exception classes.
 
-Within the library answers are values; these are raised to its callers. Every error says two things
-besides its text: ``outcome``, whether the request may have been applied, and ``move``, what the
-caller may do next. Errors that only one package raises are in its own ``errors`` module.
+Every error has an ``outcome``, which states whether the request may have been applied, and a
+``move``, which states how the caller may retry. Package-specific errors are in that package's
+``errors`` module.
 """
 
 from __future__ import annotations
@@ -12,42 +12,42 @@ from typing import ClassVar
 
 
 class Outcome(Enum):
-    """Was the request applied? Three answers; the third is never folded into the second."""
+    """The outcome of a failed request. ``UNKNOWN`` must never be treated as a rejection."""
 
     NOT_SENT = "not_sent"
-    """No byte of it left this process, and every earlier try of the same call was refused."""
+    """The request was not sent, and any earlier attempt of the same call was rejected."""
     REJECTED = "rejected"
-    """A complete answer says that it was not applied."""
+    """A complete response states that the request was not applied."""
     UNKNOWN = "unknown"
-    """It left, and no trustworthy answer came back."""
+    """The request was sent, but no reliable response arrived."""
 
 
 class RetryAction(Enum):
-    """What the caller may do next."""
+    """The action that a caller should take after an error."""
 
-    SEND_AGAIN = "send again as it is"
-    HOLD = "hold the sequence, catch up, send again"
-    REDERIVE = "catch up, decide again, take a fresh sequence"
-    ASK_OWNER = "read the contested sequence back and see whose it is"
-    REREAD = "read again from the first version that is left"
-    GIVE_UP = "do not repeat it; change the request or the configuration"
+    SEND_AGAIN = "retry the request unchanged"
+    HOLD = "catch up, then retry with the same client sequence"
+    REDERIVE = "catch up, run the command again and use a new client sequence"
+    ASK_OWNER = "read the event with that client sequence to see which request wrote it"
+    REREAD = "read again from the first readable version"
+    GIVE_UP = "do not retry; change the request or the configuration"
 
 
 class LandedError(Exception):
-    """The root of every error this library raises on purpose."""
+    """Base class for all errors raised by Landed."""
 
     outcome: ClassVar[Outcome] = Outcome.NOT_SENT
     move: ClassVar[RetryAction] = RetryAction.GIVE_UP
     served_by: str | None = None
-    """Address of the node that answered, where one did."""
+    """Address of the node that responded, if any."""
     attempts: int = 0
-    """Request frames sent by the call that failed; 0 in the process itself."""
+    """Number of requests that the failed call sent. 0 for an in-process log."""
 
     def __init__(self, message: str = "") -> None:
         super().__init__(message or (self.__doc__ or "").partition("\n")[0])
 
     def __reduce__(self) -> tuple[object, ...]:
-        """Pickle by what it holds, since most errors take named arguments."""
+        """Pickle the attributes directly, because most subclasses take keyword-only arguments."""
         return _unpickled, (type(self), self.args, self.__dict__)
 
 
@@ -61,11 +61,11 @@ def _unpickled(
 
 
 class ConfigurationError(LandedError, ValueError):
-    """A setting cannot work: wrong value, wrong combination, missing extra. Nothing was done."""
+    """A setting is invalid or a required extra is missing. Nothing was changed."""
 
 
 class ListenFailedError(LandedError):
-    """An address cannot be listened on: it is taken, not of this machine, or not allowed."""
+    """The server cannot listen on an address because it is in use, not local or not permitted."""
 
     def __init__(self, host: str, port: int, reason: str) -> None:
         address = host if host.startswith("/") else f"{host}:{port}"
@@ -75,28 +75,23 @@ class ListenFailedError(LandedError):
 
     @classmethod
     def of(cls, host: str, port: int, error: OSError) -> ListenFailedError:
-        """Say it in the system's own words; asyncio puts a sentence of its own before them."""
+        """Build the error from an ``OSError``, without the prefix that asyncio adds."""
         reason = (error.strerror or str(error)).rpartition(": ")[2]
         return cls(host, port, reason)
 
 
-# --- Nothing left this process ------------------------------------------------------------------
-
-
 class NotSentError(LandedError):
-    """Nothing left this process; sending it again as it is is safe."""
+    """The request was not sent. It is safe to retry."""
 
     outcome = Outcome.NOT_SENT
     move = RetryAction.SEND_AGAIN
 
 
-# --- Nobody knows -------------------------------------------------------------------------------
-
-
 class OutcomeUnknownError(LandedError):
-    """Sent, and no trustworthy answer: it may have landed or not. Hold the sequence and look.
+    """The request was sent, but no reliable response arrived. It may or may not have been applied.
 
-    ``reason`` is one of timeout, eof, reset, protocol, closing, cancelled, server.
+    Catch up and retry with the same client sequence. ``reason`` is one of ``timeout``, ``eof``,
+    ``reset``, ``protocol``, ``closing``, ``cancelled`` or ``server``.
     """
 
     outcome = Outcome.UNKNOWN
@@ -108,11 +103,8 @@ class OutcomeUnknownError(LandedError):
         self.code = code
 
 
-# --- Storage ------------------------------------------------------------------------------------
-
-
 class StorageError(LandedError):
-    """The database failed. ``is_outcome_known`` is False after a commit whose answer was lost."""
+    """A database operation failed. ``is_outcome_known`` is false if a commit may have succeeded."""
 
     def __init__(self, message: str, *, is_outcome_known: bool = True) -> None:
         super().__init__(message)
@@ -120,16 +112,16 @@ class StorageError(LandedError):
 
 
 class StorageRejectedError(StorageError):
-    """The database refuses, and will until it is changed: a right is missing, its disk is full."""
+    """The database rejects writes until it is fixed, for example a missing privilege or full disk."""
 
 
 class StorageInUseError(StorageError):
-    """Another process owns the file. Use ``landed serve`` to share it."""
+    """Another process has the file open. Use ``landed log serve`` to share it."""
 
 
 class StorageDamagedError(StorageError):
-    """A checksum failed: the stored bytes are not what was written. They are not returned."""
+    """Stored data failed its checksum."""
 
 
 class IncompatibleStorageError(StorageError):
-    """The file is not ours, or was written by a newer or differently configured version."""
+    """The storage was not created by Landed, or by a newer or differently configured version."""

@@ -1,4 +1,4 @@
-"""Which extra brings a package that may be missing: the one table behind every such sentence."""
+"""Optional dependencies and the extras that install them."""
 
 from __future__ import annotations
 
@@ -19,21 +19,21 @@ EXTRA_OF: Final = {
     "uvloop": "speed",
     "zstandard": "celeriant",
 }
-"""Packages that a plain installation lacks, by the name they are imported under."""
+"""The extra for each optional package, by import name."""
 
 
 def install_hint(module: str) -> str:
-    """Say which extra brings a module, in one sentence; empty if none of ours does."""
+    """Return installation instructions for a module, or "" if no extra provides it."""
     package = module.partition(".")[0]
     if package not in EXTRA_OF:
         return ""
     return (
-        f'this needs {package}, which is not installed: pip install "landed[{EXTRA_OF[package]}]"'
+        f'{package} is required but not installed. Run: pip install "landed[{EXTRA_OF[package]}]"'
     )
 
 
 def import_optional(module: str) -> Any:
-    """Import a module that a program may have for itself; None where it is missing."""
+    """Import and return a module, or return ``None`` if it is not installed."""
     try:
         return import_module(module)
     except ModuleNotFoundError:
@@ -41,5 +41,5 @@ def import_optional(module: str) -> Any:
 
 
 def missing_extra_error(error: ModuleNotFoundError) -> ImportError:
-    """The error to raise in place of one about a missing package."""
+    """Return an ``ImportError`` that names the extra to install."""
     return ImportError(install_hint(error.name or "") or str(error), name=error.name)

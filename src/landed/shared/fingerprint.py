@@ -1,8 +1,8 @@
-"""Canonical bytes of a payload, and digests that never confuse two lists of parts.
+"""Canonical JSON, payload fingerprints and unambiguous digests.
 
-A fingerprint answers "is this the same payload?" across spellings: member order, white
-space, escapes and number spelling of a JSON document do not matter (RFC 8785), anything else is
-taken byte for byte. Unlike in RFC 8785, an integer keeps all its digits, so 64-bit ids are never rounded.
+A JSON fingerprint ignores member order, whitespace, escapes and number formatting (RFC 8785). Other
+payloads are compared byte for byte. Unlike in RFC 8785, an integer keeps all its digits, so 64-bit
+IDs are never rounded.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _DIGITS_MAX: Final = 600
 """Digits of an integer. Python's limit for converting integers cannot be set below 640."""
 _INTEGER_LIMIT: Final[int] = 10**_DIGITS_MAX
 DEPTH_MAX: Final = 64
-"""Nesting of a JSON document; deep enough for people, shallow enough for the parser's stack."""
+"""Maximum nesting depth of a JSON document, which protects the parser's stack."""
 
 _STRING: Final = re.compile(rb'"(?:[^"\\]|\\.)*"', re.DOTALL)
 _BRACKET: Final = re.compile(rb"[\[\]{}]")
@@ -34,7 +34,7 @@ Json = None | bool | int | float | str | Sequence["Json"] | Mapping[str, "Json"]
 
 
 class Fingerprint(NamedTuple):
-    """A digest and the name of the form it was taken over; comparable only under one form."""
+    """A digest and the name of its scheme. Only digests of the same scheme are comparable."""
 
     form: str
     digest: bytes
@@ -42,9 +42,10 @@ class Fingerprint(NamedTuple):
 
 
 class NotExactError(ValueError):
-    """The document means something that canonical JSON cannot hold.
+    """The document cannot be represented exactly as canonical JSON.
 
-    ``reason`` is a fixed word: syntax, encoding, repeated_member, number_out_of_domain, too_deep.
+    ``reason`` is ``syntax``, ``encoding``, ``repeated_member``, ``number_out_of_domain`` or
+    ``too_deep``.
     """
 
     def __init__(self, reason: str, detail: str) -> None:
@@ -53,11 +54,11 @@ class NotExactError(ValueError):
 
 
 def parse_json(data: bytes, *, depth_max: int = DEPTH_MAX) -> Json:
-    """Read a JSON document strictly.
+    """Parse a JSON document strictly.
 
     Raises:
-        NotExactError: not UTF-8, not JSON, a member twice in one object, nested too deep, or a
-            number that would lose digits before its decimal point.
+        NotExactError: The data is not UTF-8 JSON, has a duplicate member, is nested too deeply,
+            or has a number that would lose digits before the decimal point.
     """
     _check_depth(data, depth_max)
     try:
@@ -74,11 +75,10 @@ def parse_json(data: bytes, *, depth_max: int = DEPTH_MAX) -> Json:
 
 
 def canonical_json(value: Json) -> bytes:
-    """Write the one canonical form of a JSON value (RFC 8785).
+    """Return the canonical encoding of a JSON value (RFC 8785).
 
     Raises:
-        NotExactError: a number outside the exact domain, a text that is not Unicode, or a value
-            that JSON does not have.
+        NotExactError: The value has an out-of-range number, invalid Unicode or a non-JSON type.
     """
     try:
         pieces: list[str] = []
@@ -104,24 +104,24 @@ def fingerprint_raw(data: bytes) -> Fingerprint:
 
 
 def join_parts(parts: Iterable[bytes]) -> bytes:
-    """Join parts so that different lists never give the same bytes: each behind its length."""
+    """Concatenate length-prefixed parts, so that different lists never give the same bytes."""
     return b"".join([len(part).to_bytes(8, "big") + part for part in parts])
 
 
 def digest_parts(*parts: bytes) -> bytes:
-    """SHA-256 over length-prefixed parts."""
+    """Return the SHA-256 digest of length-prefixed parts."""
     return hashlib.sha256(join_parts(parts)).digest()
 
 
 def keyed_digest(key: bytes, *parts: bytes) -> bytes:
-    """HMAC-SHA-256 under an installation's key, over length-prefixed parts."""
+    """Return the HMAC-SHA-256 of length-prefixed parts."""
     return hmac.digest(key, join_parts(parts), "sha256")
 
 
 def _check_depth(data: bytes, depth_max: int) -> None:
     """Bound the nesting before the parser recurses; brackets inside strings do not count."""
     if data.count(b"[") + data.count(b"{") <= depth_max:
-        return  # as deep as all of them, and no deeper
+        return  # the depth cannot exceed the number of brackets
     depth = 0
     for bracket in _BRACKET.findall(_STRING.sub(b"", data)):
         depth += 1 if bracket in b"[{" else -1
@@ -177,7 +177,7 @@ def _write(value: Json, depth: int, pieces: list[str]) -> None:
         # RFC 8785 sorts by UTF-16 code units.
         for name in sorted(value, key=lambda text: text.encode("utf-16-be", "surrogatepass")):
             if not isinstance(name, str):
-                raise NotExactError("syntax", "a member's name is not a text")
+                raise NotExactError("syntax", "an object key is not a string")
             pieces.append(f"{separator}{encode_basestring(name)}:")
             _write(value[name], depth + 1, pieces)
             separator = ","
@@ -190,7 +190,7 @@ def _write(value: Json, depth: int, pieces: list[str]) -> None:
             separator = ","
         pieces.append("]" if separator == "," else "[]")
     else:
-        raise NotExactError("syntax", f"JSON has no {type(value).__name__}")
+        raise NotExactError("syntax", f"{type(value).__name__} is not a JSON type")
 
 
 def _number(value: float) -> str:
@@ -206,8 +206,8 @@ def _number(value: float) -> str:
     mantissa, _, exponent = repr(value).partition("e")
     if not exponent:
         return mantissa
-    # Only small numbers come here: large ones are integers. Python turns to exponents below 1e-4,
-    # ECMAScript below 1e-6.
+    # Only small numbers get here, because large ones are integers. Python uses an exponent below
+    # 1e-4, and ECMAScript below 1e-6.
     power = int(exponent)
     digits = mantissa.replace("-", "").replace(".", "")
     sign = "-" if value < 0 else ""

@@ -1,8 +1,8 @@
-"""What a process has open stays its own when it forks.
+"""Protection of open resources against use in a forked child process.
 
-A child inherits every descriptor and every object, but no thread. A connection used there talks
-into the parent's, a lock outlives the parent, and even closing one changes files that the parent is
-writing.
+A child inherits descriptors and objects, but not threads. Using an inherited connection corrupts
+the parent's session, an inherited lock outlives the parent, and closing a connection can modify
+files that the parent is writing.
 """
 
 from __future__ import annotations
@@ -16,35 +16,33 @@ from landed.shared.errors import ConfigurationError
 
 
 class OwnedByProcess:
-    """Base of what has files, sockets or threads open. Call ``own`` when they are opened."""
+    """Base class for objects with open files, sockets or threads. Call ``own`` after opening."""
 
     __slots__ = ("__weakref__", "_process")
 
     _process: int
 
     def own(self) -> None:
-        """From now on it belongs to this process."""
+        """Record the current process as the owner."""
         self._process = os.getpid()
         _OWNED.add(self)
 
     @property
     def is_inherited(self) -> bool:
-        """It belongs to the parent: use nothing of it, and close nothing."""
+        """Whether this is a forked child, which must not use or close the resources."""
         return self._process != os.getpid()
 
     def raise_if_inherited(self, what: str) -> None:
-        """Say what to do instead of using it in a forked child.
-
-        Raises:
-            ConfigurationError: this is one.
-        """
+        """Raise ``ConfigurationError`` in a forked child. ``what`` names the resource."""
         if self.is_inherited:
             raise ConfigurationError(
-                f"{what} belongs to the parent process: open one after the fork"
+                f"Cannot use {what} in a forked child, because it belongs to the parent "
+                "process. "
+                "Open it after the fork."
             )
 
     def leave_to_parent(self) -> None:
-        """In a new child: close descriptors that would hold a lock for as long as the child lives."""
+        """Close inherited descriptors that hold locks. Called in the child after a fork."""
 
 
 _OWNED: Final[WeakSet[OwnedByProcess]] = WeakSet()
@@ -57,7 +55,7 @@ def _leave_all() -> None:
 
 
 def keep_open(owner: object) -> None:
-    """Never finalise an object, so that nothing it refers to is closed, not even when Python ends."""
+    """Leak a reference so that the object is never finalized, even at interpreter exit."""
     ctypes.pythonapi.Py_IncRef(ctypes.py_object(owner))
 
 

@@ -1,4 +1,4 @@
-"""An ASGI application on a bound socket, until SIGTERM or Ctrl-C."""
+"""Serving an ASGI application with Uvicorn."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ from landed.shared.listening import (
 )
 
 REQUEST_S: Final = 10.0
-"""How long a connection may take to begin a request, and again to finish sending it."""
+"""Seconds a connection has to start a request, and again to finish sending it."""
 HEAD_BYTES_MAX: Final = 32 * 1024
-"""Request line and headers; more is answered with 400."""
+"""Maximum size of the request line and headers. Larger requests get status 400."""
 
 
 async def serve(
@@ -37,18 +37,17 @@ async def serve(
     connections_max: int | None = None,
     is_open: bool = False,
 ) -> None:
-    """Serve until the process is told to end; then finish what is under way, and return.
+    """Serve until SIGTERM or SIGINT, then finish the requests in progress and return.
 
     Args:
-        app: ASGI.
-        listening: where.
-        on_ready: called once connections are accepted.
-        on_stop: called before open connections are waited for: it ends those that would not end by
-            themselves.
-        running: entered in place of the app's own lifespan, so that what fails in it is raised here.
-        grace_s: how long requests under way may take to end.
-        connections_max: more at once are answered with 503.
-        is_open: the app asks nobody who he is; see ``is_direct_host``.
+        app: The ASGI application.
+        listening: A bound socket.
+        on_ready: Called once the server accepts connections.
+        on_stop: Called at shutdown to close long-lived connections.
+        running: Entered instead of the application's lifespan, so that its errors are raised here.
+        grace_s: Seconds to wait for requests in progress at shutdown.
+        connections_max: Maximum concurrent connections. Further ones get status 503.
+        is_open: Whether the application has no authentication. See ``is_direct_host``.
     """
     config = uvicorn.Config(
         _Open(app) if is_open else app,
@@ -57,7 +56,7 @@ async def serve(
         access_log=False,
         backlog=ACCEPTED_AT_ONCE,
         server_header=False,
-        http=_Timely,  # the faster parser has no bound for headers
+        http=_Timely,  # httptools does not limit the header size
         h11_max_incomplete_event_size=HEAD_BYTES_MAX,
         limit_concurrency=connections_max,
         timeout_graceful_shutdown=grace_s,
@@ -74,7 +73,7 @@ async def serve(
 
 
 class _Open:
-    """An application that everybody on this machine may use, but no web page."""
+    """ASGI middleware that rejects requests that fail ``is_direct_host``."""
 
     def __init__(self, app: Any) -> None:
         self._app = app
@@ -91,14 +90,14 @@ class _Open:
 
 
 class _Timely(H11Protocol):
-    """A connection that ends if it begins no request, or does not finish one.
+    """An HTTP protocol that closes connections that do not start or finish a request in time.
 
-    Otherwise a few hundred silent ones would take the place of all callers.
+    Otherwise, a few hundred idle connections could use up the connection limit.
     """
 
     _looking: asyncio.TimerHandle | None = None
     _known: object = None
-    """The request that was there at the last look."""
+    """The current request at the previous check."""
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
         super().connection_made(transport)

@@ -1,7 +1,7 @@
-"""What an ``Idempotency-Key`` header says. Every part of the library that takes keys reads them here.
+"""Parsing of the ``Idempotency-Key`` header.
 
-The grammar is the IETF draft's "The Idempotency-Key HTTP Header Field" (a structured-field string,
-RFC 9651), and the bare words that clients send in practice.
+Accepts the structured-field string (RFC 9651) of the IETF draft "The Idempotency-Key HTTP Header
+Field", and the unquoted tokens that clients send in practice.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import Final
 from uuid import UUID
 
 KEY_LENGTH_MAX: Final = 255
-"""Characters of a key's text; what every proxy and log lets through."""
+"""Maximum key length in characters."""
 
 _BARE: Final = re.compile(r"[A-Za-z0-9_.:~+/=-]+")
 _UUID: Final = re.compile(r"[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
@@ -27,33 +27,34 @@ _ITEM: Final = re.compile(rf"({_STRING})(?:; *[a-z*][a-z0-9_.*-]*(?:={_BARE_ITEM
 
 
 class BadKeyError(ValueError):
-    """The header is no key. The text says how to write one; no other key is taken in its place."""
+    """The ``Idempotency-Key`` header is missing or invalid."""
 
 
 def parse_key_header(lines: Sequence[str]) -> str:
-    """Return the text of a request's one key.
+    """Return the request's idempotency key.
 
     Args:
-        lines: the values of every ``Idempotency-Key`` line of the request.
+        lines: The values of all ``Idempotency-Key`` headers in the request.
 
     Raises:
-        BadKeyError: none, several, or one that cannot be read.
+        BadKeyError: The header is missing, repeated or invalid.
     """
     if not lines:
         raise BadKeyError(
-            "send an Idempotency-Key header: a new random text, such as a UUID, for each thing you "
-            "want done, and the same one again when you retry it"
+            "The Idempotency-Key header is required. Send a new random value, such as a "
+            "UUID, for "
+            "each operation, and the same value when you retry it."
         )
     if len(lines) > 1:
-        raise BadKeyError("more than one Idempotency-Key line: send one")
+        raise BadKeyError("The request has more than one Idempotency-Key header. Send only one.")
     return key_text(lines[0])
 
 
 def key_text(value: str) -> str:
-    """Return the text that a header value means: quoted and bare forms of a text are one key.
+    """Return the key in a header value. Quoted and unquoted forms give the same key.
 
     Raises:
-        BadKeyError: empty, blank, too long, the nil UUID, or outside both grammars.
+        BadKeyError: The value is blank, too long, the nil UUID or malformed.
     """
     value = value.strip(" \t")
     if item := _ITEM.fullmatch(value):
@@ -62,25 +63,27 @@ def key_text(value: str) -> str:
         text = value
     else:
         raise BadKeyError(
-            'a key is a quoted string such as "8e03978e-40d5-43e8-bc93-6894a57f9324", or bare '
-            "letters, digits and -_.:~+/="
+            "The idempotency key must be a quoted string such as "
+            '"8e03978e-40d5-43e8-bc93-6894a57f9324", or contain only letters, digits and -_.:~+/='
         )
     if not text.strip():
-        raise BadKeyError("the key is blank")
+        raise BadKeyError("The idempotency key is blank.")
     if len(text) > KEY_LENGTH_MAX:
-        raise BadKeyError(f"a key has at most {KEY_LENGTH_MAX} characters, not {len(text)}")
+        raise BadKeyError(
+            f"The idempotency key must have at most {KEY_LENGTH_MAX} characters, not {len(text)}."
+        )
     if not _UUID.fullmatch(text):
         return text
     if UUID(text).int == 0:
-        raise BadKeyError("the nil UUID names nothing")
+        raise BadKeyError("The nil UUID is not a valid idempotency key.")
     return text.lower()
 
 
 def key_in_path(segment: str) -> str:
-    """Return the key that a URL asks about, its percent-encoding undone: the header's value, or its text.
+    """Return the key in a percent-decoded URL path segment, which may be quoted or not.
 
     Raises:
-        BadKeyError: no header could say this key.
+        BadKeyError: The segment is not a valid key.
     """
     try:
         return key_text(segment)

@@ -1,7 +1,4 @@
-"""Every identity on one page, so that no two of them are mixed up.
-
-Three 128-bit numbers name an aggregate, one names a writer, one names a request.
-"""
+"""Identifier types for aggregates, clients, events and users."""
 
 from __future__ import annotations
 
@@ -10,30 +7,30 @@ from typing import Final, NewType
 from uuid import UUID, SafeUUID
 
 ClientId = NewType("ClientId", UUID)
-"""A writer's durable identity. It names the service, never a replica and never a request."""
+"""A writer's permanent ID. It identifies the service, not a replica or a request."""
 
 EventId = NewType("EventId", UUID)
-"""The caller's own key, stamped on the event. The log stores it and never looks inside."""
+"""An event ID chosen by the caller. The log stores it without interpreting it."""
 
 UserId = NewType("UserId", UUID)
-"""On whose behalf a writer wrote. Stored and filtered by, never interpreted."""
+"""The user on whose behalf an event was written. Used only for filtering."""
 
 _DASHED: Final = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
 _PART_BYTES: Final = 16
 PACKED_BYTES: Final = 3 * _PART_BYTES
 
-_new = object.__new__  # past the constructor: one key for every request read
+_new = object.__new__  # bypasses the constructor for speed
 _set = object.__setattr__
 _UNKNOWN: Final = SafeUUID.unknown
 
 
 def dashed_uuid(text: str) -> UUID | None:
-    """The UUID that a text is, in any letter case; None for every other text, undashed ones too."""
+    """Parse a UUID in dashed form, in either case. Return ``None`` for any other string."""
     return UUID(text) if _DASHED.fullmatch(text) else None
 
 
 def _uuid(packed: bytes) -> UUID:
-    """``UUID(bytes=packed)`` for 16 bytes, at half the price."""
+    """Return ``UUID(bytes=packed)``, about twice as fast."""
     made = _new(UUID)
     _set(made, "int", int.from_bytes(packed))
     _set(made, "is_safe", _UNKNOWN)
@@ -41,13 +38,10 @@ def _uuid(packed: bytes) -> UUID:
 
 
 class AggregateKey:
-    """Name one aggregate: organisation, aggregate type and aggregate id.
+    """An aggregate's key: the UUIDs of its organization, type and instance.
 
-    All three parts must match for two keys to be the same aggregate, and every 128-bit value is
-    legal in every part, zero included (rule G1).
-
-    The parts are kept as 48 packed bytes, because a key is hashed and compared several times for
-    each write and sent and stored as bytes, while its parts are rarely looked at.
+    Any 128-bit value is valid in each part, including zero (rule G1). The key is stored as 48
+    bytes, because it is hashed, compared and serialized far more often than its parts are read.
     """
 
     __slots__ = ("packed",)
@@ -60,27 +54,32 @@ class AggregateKey:
 
     @classmethod
     def from_packed(cls, packed: bytes) -> AggregateKey:
-        """Take a key back from its 48 packed bytes.
+        """Build a key from its packed form.
 
         Raises:
-            ValueError: the bytes are not exactly 48.
+            ValueError: ``packed`` is not 48 bytes long.
         """
         if len(packed) != PACKED_BYTES:
-            raise ValueError(f"a packed aggregate key has {PACKED_BYTES} bytes, not {len(packed)}")
+            raise ValueError(
+                f"A packed aggregate key must have {PACKED_BYTES} bytes, not {len(packed)}."
+            )
         key = _new(cls)
         key.packed = packed
         return key
 
     @property
     def org(self) -> UUID:
+        """The organization ID."""
         return _uuid(self.packed[:16])
 
     @property
     def type(self) -> UUID:
+        """The aggregate type ID."""
         return _uuid(self.packed[16:32])
 
     @property
     def id(self) -> UUID:
+        """The aggregate ID."""
         return _uuid(self.packed[32:])
 
     def __eq__(self, other: object) -> bool:
@@ -90,7 +89,7 @@ class AggregateKey:
         return self.packed < other.packed
 
     def __hash__(self) -> int:
-        return hash(self.packed)  # which bytes remember
+        return hash(self.packed)  # bytes cache their hash
 
     def __reduce__(self) -> tuple[object, ...]:
         return (AggregateKey.from_packed, (self.packed,))
@@ -103,13 +102,15 @@ class AggregateKey:
 
     @classmethod
     def parse(cls, text: str) -> AggregateKey:
-        """Read a key from its printed form, ``org/type/id``.
+        """Parse a key in ``org/type/id`` form.
 
         Raises:
-            ValueError: the text is not three UUIDs separated by slashes.
+            ValueError: The string is not three UUIDs separated by slashes.
         """
         parts = text.split("/")
         if len(parts) != 3:
-            raise ValueError(f"an aggregate key is written org/type/id, three UUIDs: {text!r}")
+            raise ValueError(
+                f"An aggregate key must be three UUIDs in the form org/type/id, not {text!r}."
+            )
         org, type_, id_ = (UUID(part) for part in parts)
         return cls(org, type_, id_)

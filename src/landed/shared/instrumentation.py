@@ -1,7 +1,6 @@
-"""What production code notes about itself: the only instrument.
+"""The callback for instrumentation events.
 
-Logs, metrics, the simulator's history and coverage marks in tests all read the same facts.
-The rules notes nothing: it returns.
+Logs, metrics, the simulator's history and tests all consume the same events.
 """
 
 from __future__ import annotations
@@ -9,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 EventCallback = Callable[[str, Mapping[str, object]], None]
-"""Take a fact. Handed in like the clock; must not raise and must not block."""
+"""Callback that receives an event's name and fields. It must not raise or block."""
 
 
 def ignore_event(_name: str, _fields: Mapping[str, object]) -> None:
-    """Note nothing. The default where nobody listens."""
+    """Discard the event. This is the default callback."""

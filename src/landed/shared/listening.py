@@ -1,4 +1,4 @@
-"""Sockets that listen: how they are bound, how many connections wait, and how many are accepted at a time."""
+"""Helpers for listening sockets."""
 
 from __future__ import annotations
 
@@ -11,24 +11,28 @@ from pathlib import Path
 from typing import Final, Protocol
 
 ACCEPTED_AT_ONCE: Final = 16
-"""For ``create_server(backlog=)``. asyncio accepts so many in a row, and tries as often when the
-process has no file descriptor left, with a report each: with thousands of them nothing else runs
-for many seconds."""
-MISDIRECTED: Final = "this server asks nobody who he is, so it answers only to its address or to localhost, not to other names"
-"""For who is refused by ``is_direct_host``."""
+"""Value for ``create_server(backlog=)``. asyncio calls accept() this many times in a row and logs
+each failure.
+
+With a large value, running out of file descriptors blocks the loop for seconds.
+"""
+MISDIRECTED: Final = (
+    "This server has no authentication, so it only accepts requests to its IP address or localhost."
+)
+"""Response body for requests that fail ``is_direct_host``."""
 WAITING_MAX: Final = 4096
-"""Connections the kernel completes before we accept them. A short queue drops the dials of a
-connection storm, and each of those waits a second before it tries again."""
+"""The kernel's listen backlog.
+
+A short backlog drops connections during a burst, and each client then waits a second before
+retrying.
+"""
 
 
 def is_direct_host(host: str) -> bool:
-    """Say whether a request was sent to this machine by its address, or as ``localhost``.
+    """Return whether a ``Host`` header is an IP address, ``localhost`` or empty.
 
-    A name of any other kind may have been made to lead here by a web page, whose script would then speak as
-    a program of this machine does. Servers that ask nobody who he is refuse those.
-
-    Args:
-        host: the ``Host`` header; empty where there is none, which no browser sends.
+    Servers without authentication reject other names to prevent DNS rebinding attacks. Browsers
+    never send an empty header.
     """
     name = host.rpartition(":")[0] if host.rpartition(":")[2].isdecimal() else host
     if name.lower() in ("", "localhost"):
@@ -41,16 +45,17 @@ def is_direct_host(host: str) -> bool:
 
 
 class Listening(Protocol):
-    """A socket, or what asyncio shows of one."""
+    """A socket or asyncio's wrapper for one."""
 
-    def fileno(self) -> int: ...
+    def fileno(self) -> int:
+        """Return the file descriptor."""
 
 
 def bind(host: str, port: int) -> socket.socket:
-    """Bind a socket to an address, and listen. Port 0 picks one.
+    """Return a listening TCP socket. Port 0 selects a free port.
 
     Raises:
-        OSError: the address is in use, or not one of this machine.
+        OSError: The address is in use or not local.
     """
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     listening = socket.socket(family, socket.SOCK_STREAM)
@@ -65,12 +70,10 @@ def bind(host: str, port: int) -> socket.socket:
 
 
 def bind_unix(path: str) -> socket.socket:
-    """Bind a Unix socket that only its user and group can connect to (mode 0660).
-
-    One that nobody listens on any more is replaced.
+    """Bind a Unix socket with mode 0660, replacing a stale socket file.
 
     Raises:
-        OSError: another program listens there, or the folder cannot be written.
+        OSError: Another process is listening there, or the directory is not writable.
     """
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
@@ -78,7 +81,7 @@ def bind_unix(path: str) -> socket.socket:
             with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as other:
                 other.setblocking(False)  # its queue may be full
                 is_left_over = other.connect_ex(path) == errno.ECONNREFUSED
-            if is_left_over:  # else binding says that it is used
+            if is_left_over:  # otherwise bind() reports that the address is in use
                 Path(path).unlink()
         before = os.umask(0o117)
         try:
@@ -92,9 +95,9 @@ def bind_unix(path: str) -> socket.socket:
 
 
 def raise_backlog(sockets: Iterable[Listening]) -> None:
-    """Let the kernel queue more connections than are accepted at once. After the server has started."""
+    """Raise the listen backlog to ``WAITING_MAX``. Call this after the server has started."""
     for listening in sockets:
         if listening.fileno() < 0:
-            continue  # of a simulated loop
+            continue  # simulated socket
         with socket.socket(fileno=os.dup(listening.fileno())) as same:
             same.listen(WAITING_MAX)

@@ -1,4 +1,4 @@
-"""Whether a stored content speaks of a thing or a person, by the reference that they are known by."""
+"""Searching stored payloads for references to a subject, such as a customer ID."""
 
 from __future__ import annotations
 
@@ -8,19 +8,19 @@ from typing import Final
 from urllib.parse import quote
 
 CHARS_MIN: Final = 5
-"""A shorter reference, or a bare number, stands in many contents that are about something else."""
+"""Shorter references and bare numbers would match too many unrelated payloads."""
 _BEGINS: Final = (
     rb"(?:(?<![\w.+-])|(?<=\\[bfnrt])"
     rb"|(?:(?<=%[0-7][0-9a-f])|(?<=\\u00[0-7][0-9a-f]))(?<!2[bde]))"
 )
-"""Nothing stands before it that belongs to a longer word; an escaped line break or bracket does not."""
+"""Matches at a word boundary, including after an escaped line break or bracket."""
 
 
 def reference_pattern(reference: str) -> re.Pattern[bytes] | None:
-    """What finds a reference in a content: ``cus_9f2``, an address, or ``order/77``.
+    """Return a pattern that finds a reference, or ``None`` if the reference is too ambiguous.
 
-    Of the last also ``{"order": 77}`` and ``{"order_id": "77"}`` speak. It is found as JSON and forms
-    escape it, too. None: it says too little to be looked for.
+    Examples are ``cus_9f2``, an email address and ``order/77``. The last also matches ``{"order":
+    77}`` and ``{"order_id": "77"}``. JSON and form escapes are matched too.
     """
     spelled = []
     if len(reference) >= CHARS_MIN and not reference.isdigit():
@@ -33,7 +33,7 @@ def reference_pattern(reference: str) -> re.Pattern[bytes] | None:
 
 
 def _escaped(text: str) -> bytes:
-    """Finds a text as it is, and with any of its characters escaped."""
+    """Return a pattern that matches the string with any of its characters escaped."""
     return b"".join(map(_character, text))
 
 

@@ -1,7 +1,7 @@
-"""Payloads encrypted at rest, under keys that the program holds and the database does not.
+"""Encryption of payloads at rest, with keys that are not stored in the database.
 
-A stored payload says which key it needs, so that several keys may be in use while one is replaced, and so
-that it is known which one is missing. A process has one set of keys.
+Each stored payload names its key. This allows key rotation, and lets errors name a missing key. A
+process has one set of keys.
 """
 
 from __future__ import annotations
@@ -23,27 +23,27 @@ if TYPE_CHECKING:
 ENVIRONMENT: Final = "LANDED_ENCRYPTION_KEYS"
 KEY_BYTES: Final = 32
 MARK: Final = b"\x80LP1"
-"""How a protected payload begins. No text does, in any encoding that JSON may have."""
+"""Prefix of an encrypted payload. No JSON document starts with it, in any encoding."""
 TEXT_MARK: Final = "LP1~"
-"""How a protected text begins."""
+"""Prefix of an encrypted string."""
 NAME_BYTES: Final = 4
-"""Behind the mark stands which key it needs."""
+"""Length of the key name that follows the prefix."""
 PLAIN: Final = bytes(NAME_BYTES)
-"""In place of a key's name: the rest is as it came, and only looked like a protected payload."""
+"""Key name that marks an unencrypted payload that happens to start with ``MARK``."""
 
 
 class PayloadUnreadableError(ConfigurationError):
-    """A payload cannot be read: its key is missing, or it was changed. Nothing else of its row is lost."""
+    """A payload cannot be decrypted, because its key is missing or the data was modified."""
 
     def __init__(self, why: str) -> None:
-        super().__init__(f"a payload cannot be read: {why}")
+        super().__init__(f"Cannot decrypt a payload: {why}")
         self.why = why
 
 
 class UnreadablePayload:
-    """What a database gives in place of a payload that cannot be read; ``bytes()`` of it says why.
+    """A placeholder for a payload that cannot be decrypted. ``bytes()`` raises the reason.
 
-    It can be stored again as it is, so that a copy is readable once the key is back.
+    Storing it writes back the original ciphertext, which is readable once the key is restored.
     """
 
     def __init__(self, stored: bytes, why: str) -> None:
@@ -58,58 +58,58 @@ class UnreadablePayload:
 
 
 class UnreadableText(str):
-    """Why a text cannot be read, in its place. It can be stored again like ``UnreadablePayload``."""
+    """A placeholder for a string that cannot be decrypted. See ``UnreadablePayload``."""
 
     __slots__ = ("stored",)
     stored: str
 
 
 StoredPayload = bytes | UnreadablePayload
-"""What a database gives for a payload. ``bytes()`` reads it, or raises ``PayloadUnreadableError``."""
+"""A payload loaded from the database. ``bytes()`` returns it or raises an error."""
 
 
 def readable(payload: StoredPayload | None) -> bytes | None:
-    """A payload that is needed.
+    """Return the payload's bytes.
 
     Raises:
-        PayloadUnreadableError: saying which key is missing.
+        PayloadUnreadableError: The payload cannot be decrypted.
     """
     return None if payload is None else bytes(payload)
 
 
 def if_readable(payload: StoredPayload | None) -> bytes | None:
-    """A payload of which only a part is shown beside other facts: nothing, if it cannot be read."""
+    """Return the payload's bytes, or ``None`` if it cannot be decrypted."""
     return payload if isinstance(payload, bytes) else None
 
 
 class PayloadKeys:
-    """A set of keys: the first protects, and all of them read.
+    """A set of encryption keys. The first one encrypts, and all of them decrypt.
 
     Args:
-        keys: each the base64 of 32 random bytes, as ``openssl rand -base64 32`` prints it; none: payloads
-            are kept as they come.
+        keys: Base64-encoded 32-byte keys, as printed by ``openssl rand -base64 32``. Without
+            keys, payloads are stored unencrypted.
 
     Raises:
-        ConfigurationError: one is no such key.
+        ConfigurationError: A key is malformed.
         ImportError: ``cryptography`` is not installed.
     """
 
     def __init__(self, keys: Sequence[str] = ()) -> None:
         self._ciphers: dict[bytes, Fernet] = dict(map(_cipher, keys))
         self.newest = next(iter(self._ciphers), None)
-        """The name of the key that protects; None: there is none."""
+        """The name of the key used for encryption, if any."""
 
     def __eq__(self, other: object) -> bool:
         return isinstance(other, PayloadKeys) and list(self._ciphers) == list(other._ciphers)
 
-    __hash__ = None  # type: ignore[assignment]  # nothing is looked up by it
+    __hash__ = None  # type: ignore[assignment]  # never used as a key
 
     def has(self, name: str) -> bool:
-        """Whether the key of this name is there; names are hexadecimal."""
+        """Return whether the set contains the key with this hexadecimal name."""
         return bytes.fromhex(name) in self._ciphers
 
     def protect(self, payload: StoredPayload) -> bytes:
-        """What is stored of a payload."""
+        """Return the stored form of a payload, encrypted if there is a key."""
         if isinstance(payload, UnreadablePayload):
             return payload.stored
         if self.newest is None:
@@ -119,7 +119,7 @@ class PayloadKeys:
         return MARK + self.newest + base64.urlsafe_b64decode(token)
 
     def read(self, stored: bytes) -> StoredPayload:
-        """The payload that was stored."""
+        """Decrypt a stored payload. Return an ``UnreadablePayload`` on failure."""
         if not stored.startswith(MARK):
             return stored
         begin = len(MARK) + NAME_BYTES
@@ -129,17 +129,22 @@ class PayloadKeys:
         if name not in self._ciphers:
             return UnreadablePayload(
                 stored,
-                f"its key {name.hex()} is missing; add it to {ENVIRONMENT} and start the program again",
+                (
+                    f"its key {name.hex()} is missing. Add it to {ENVIRONMENT} and restart the "
+                    "application."
+                ),
             )
         from cryptography.fernet import InvalidToken  # noqa: PLC0415  # an extra
 
         try:
             return self._ciphers[name].decrypt(base64.urlsafe_b64encode(kept))
         except InvalidToken:
-            return UnreadablePayload(stored, f"it is not what was stored under key {name.hex()}")
+            return UnreadablePayload(
+                stored, f"it was modified after encryption with key {name.hex()}"
+            )
 
     def protect_text(self, text: str) -> str:
-        """What is stored of a text that may quote a payload."""
+        """Return the stored form of a string, encrypted if there is a key."""
         if isinstance(text, UnreadableText):
             return text.stored
         if self.newest is None or not text:
@@ -147,28 +152,28 @@ class PayloadKeys:
         return TEXT_MARK + base64.b64encode(self.protect(text.encode())).decode()
 
     def read_text(self, stored: str) -> str:
-        """The text that was stored, or why it cannot be read."""
+        """Decrypt a stored string. Return an ``UnreadableText`` on failure."""
         if not stored.startswith(TEXT_MARK):
             return stored
         try:
             found = self.read(base64.b64decode(stored.removeprefix(TEXT_MARK), validate=True))
             if isinstance(found, bytes):
                 return found.decode()
-        except ValueError:  # it only looks like one
+        except ValueError:  # plain text that happens to start with the prefix
             return stored
-        unreadable = UnreadableText(f"(this cannot be read: {found.why})")
+        unreadable = UnreadableText(f"(cannot be decrypted: {found.why})")
         unreadable.stored = stored
         return unreadable
 
 
 def text_beginning(name: bytes) -> str:
-    """How a protected text begins that needs the key of this name."""
-    # Behind the name stands the version of a token, always the same: its first bits are in the last letter.
+    """Return the prefix shared by all strings encrypted with the named key."""
+    # The last base64 character includes bits of the constant Fernet version byte that follows.
     return TEXT_MARK + base64.b64encode(MARK + (name or PLAIN) + b"\x80").decode()[:-1]
 
 
 def key_named(beginning: bytes | str) -> str:
-    """The name of the key that a stored payload needs, or a text, of which this is the beginning."""
+    """Return the hexadecimal key name in the prefix of a stored payload or string."""
     if isinstance(beginning, str):
         beginning = base64.b64decode(beginning.removeprefix(TEXT_MARK) + "A")
     return beginning[len(MARK) :][:NAME_BYTES].hex()
@@ -185,8 +190,9 @@ def _cipher(key: str) -> tuple[bytes, Fernet]:
         secret = b""
     if len(secret) != KEY_BYTES:
         raise ConfigurationError(
-            f"{ENVIRONMENT}: a key for payloads is the base64 of {KEY_BYTES} random bytes; make one with: "
-            "openssl rand -base64 32"
+            f"{ENVIRONMENT}: an encryption key must be {KEY_BYTES} random bytes in base64. "
+            "Generate "
+            "one with: openssl rand -base64 32"
         )
     name = hashlib.sha256(b"landed payload key" + secret).digest()[:NAME_BYTES]
     return name, Fernet(base64.urlsafe_b64encode(secret))
@@ -194,21 +200,21 @@ def _cipher(key: str) -> tuple[bytes, Fernet]:
 
 _ALTCHARS: Final = (b"+/", b"-_")
 _HELD: Final[list[PayloadKeys]] = []
-"""This process's keys, once they are known."""
+"""This process's keys, once configured."""
 
 
 def held() -> PayloadKeys:
-    """The keys of this process: those that its program gave, else those of ``LANDED_ENCRYPTION_KEYS``."""
+    """Return this process's keys, which default to ``LANDED_ENCRYPTION_KEYS``."""
     if not _HELD:
         _HELD.append(PayloadKeys(secret_given(ENVIRONMENT).split()))
     return _HELD[0]
 
 
 def hold(keys: Sequence[str] | None) -> None:
-    """Take the keys that a program gives; None: those of the environment.
+    """Set this process's keys. ``None`` keeps them, or loads them from the environment.
 
     Raises:
-        ConfigurationError: one of them is no key, or this process has others.
+        ConfigurationError: A key is malformed, or different keys are already set.
     """
     if keys is None:
         held()
@@ -216,17 +222,19 @@ def hold(keys: Sequence[str] | None) -> None:
     given = PayloadKeys([keys] if isinstance(keys, str) else keys)
     if _HELD and _HELD[0] != given and _HELD[0].newest is not None:
         raise ConfigurationError(
-            "a process has one set of keys for payloads, and this one has others: give all parts of the "
-            f"program the same encryption_keys=, or only {ENVIRONMENT}"
+            "This process already uses different encryption keys. Pass the same "
+            f"encryption_keys= everywhere, or set only {ENVIRONMENT}."
         )
     _HELD[:] = [given]
 
 
 def secret_given(name: str) -> str:
-    """A secret of the environment: the variable itself, or the file that ``NAME_FILE`` names; or nothing.
+    """Return the environment variable ``name``, or the contents of the file in ``<name>_FILE``.
+
+    Returns an empty string if neither variable is set.
 
     Raises:
-        ConfigurationError: the file cannot be read, or is empty.
+        ConfigurationError: The file is unreadable or empty.
     """
     if text := os.environ.get(name):
         return text
@@ -235,7 +243,7 @@ def secret_given(name: str) -> str:
             found = Path(path).read_text().strip()
         except (OSError, UnicodeError) as e:
             raise ConfigurationError(f"{name}_FILE cannot be read: {e}") from None
-        if not found:  # a secret that was not mounted must not mean that there is none
-            raise ConfigurationError(f"{name}_FILE names a file without a secret: {path}")
+        if not found:  # a failed secret mount must not look like an unset secret
+            raise ConfigurationError(f"{name}_FILE points to an empty file: {path}")
         return found
     return ""

@@ -1,4 +1,4 @@
-"""Addresses as they may be shown, in messages, logs and on a screen."""
+"""Removal of credentials from URLs and connection strings."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ _FIELD: Final = re.compile(r"(?P<name>\w+)\s*=\s*(?:'(?:\\.|[^'\\])*'?|(?:\\.|\S
 
 
 def redacted(address: str) -> str:
-    """A URL or a connection string without its user, its password and other secrets.
+    """Return a URL or connection string with the user, password and other secrets masked.
 
-    Whatever the scheme, and also where it cannot be read: an address that is refused is shown too.
+    Works for any scheme and for malformed input, because error messages show invalid URLs too.
     """
     if "//" not in address:
         text = _FIELD.sub(_field, address)
@@ -23,13 +23,13 @@ def redacted(address: str) -> str:
         return f"{HIDDEN}{at}{host}" if ":" in user else text
     first, *pairs = re.split(r"(?=[?&])", address)
     scheme, slashes, rest = "".join([first, *map(_pair, pairs)]).partition("//")
-    # Up to the last @: a password that was not encoded may hold anything.
+    # Split at the last @, because an unencoded password can contain any character.
     _, at, host = rest.rpartition("@")
     return f"{scheme}{slashes}{HIDDEN if at else ''}{at}{host}"
 
 
 def redacted_in(message: str, words: Iterable[str]) -> str:
-    """A message in which some addresses may stand, as they were given."""
+    """Return the message with credentials masked in every occurrence of one of ``words``."""
     for word in words:
         for address in (word, word.partition("=")[2]):
             if address and (shown := redacted(address)) != address:

@@ -1,4 +1,4 @@
-"""``Rejected``: a definite no, raised by your function or by Landed, and answered as a problem document."""
+"""``Rejected``, a business error that is returned as a problem document (RFC 9457)."""
 
 from __future__ import annotations
 
@@ -9,14 +9,17 @@ import msgspec
 from landed.shared.errors import LandedError, Outcome
 
 RETRY_AFTER_S: Final = 1
-"""What a "try again" asks for, seconds."""
+"""The ``Retry-After`` value of a retryable rejection, in seconds."""
 PROBLEM_TYPE: Final = "application/problem+json"
 _NOT_FINAL: Final = frozenset({401, 403, 408, 425, 429})
-"""What a sender may mend without asking for anything else: log in, be allowed, wait."""
+"""Statuses after which the same request may succeed, for example after logging in or waiting."""
 
 
-class Rejected(LandedError):  # noqa: N818  # a decision, not a fault
-    """Say no, and why. What the function changed is undone; the no itself is kept as the answer.
+class Rejected(LandedError):  # noqa: N818  # a business decision, not a failure
+    """A business error that rejects the request.
+
+    The function's changes are rolled back. The error response is stored and returned for any retry
+    with the same idempotency key.
 
     Args:
         code: for programs, as ``sold_out``.
@@ -46,11 +49,11 @@ class Rejected(LandedError):  # noqa: N818  # a decision, not a fault
 
     @property
     def headers(self) -> dict[str, str]:
-        """Those of the answer beside its content type."""
+        """The response headers, excluding the content type."""
         return {"Retry-After": str(RETRY_AFTER_S)} if self.retryable else {}
 
     def document(self) -> bytes:
-        """The answer's body (RFC 9457)."""
+        """Return the response body as a problem document (RFC 9457)."""
         told = {
             "title": self.code.replace("_", " "),
             "status": self.status,
@@ -61,7 +64,7 @@ class Rejected(LandedError):  # noqa: N818  # a decision, not a fault
 
     @classmethod
     def from_document(cls, body: bytes, *, retryable: bool = False) -> Rejected:
-        """Read it from an answer that was kept."""
+        """Rebuild the rejection from a stored response body."""
         told = msgspec.json.decode(body)
         told.pop("title")
         return cls(
@@ -74,5 +77,5 @@ class Rejected(LandedError):  # noqa: N818  # a decision, not a fault
 
 
 def is_final(status: int) -> bool:
-    """Say whether a refusal with this status is kept as the answer to every copy of the request (rule K7)."""
+    """Return whether an error with this status is stored and replayed for retries (rule K7)."""
     return 400 <= status < 500 and status not in _NOT_FINAL

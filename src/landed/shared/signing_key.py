@@ -1,4 +1,4 @@
-"""A key that signs webhooks, ours or a producer's."""
+"""Keys for signing and verifying webhooks."""
 
 from __future__ import annotations
 
@@ -10,26 +10,25 @@ from typing import Final
 from landed.shared.errors import ConfigurationError
 
 SECRET_BYTES_MIN: Final = 16
-"""A shorter secret can be guessed; an empty one is known to all."""
+"""Shorter secrets can be guessed."""
 PUBLIC_BYTES: Final = 32
 _ISSUED: Final = {"secret": b"whsec_", "public": b"whpk_"}
-"""What Standard Webhooks puts in front of the base64 of a key, by the field that takes it."""
+"""The Standard Webhooks prefix of a base64-encoded key, by field."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SigningKey:
-    """One key of a producer. Times are microseconds since 1970; None: no bound.
+    """A webhook signing key with an optional validity period in Unix microseconds.
 
     Raises:
-        ConfigurationError: it has no secret of at least 16 bytes and no public key, so that anybody
-            could sign.
+        ConfigurationError: The key has neither a secret of at least 16 bytes nor a public key.
     """
 
     id: str
     secret: bytes = b""
-    """For HMAC, as the producer issued it, ``whsec_`` included."""
+    """The HMAC secret as issued by the provider, including any ``whsec_`` prefix."""
     public: bytes = b""
-    """For Ed25519: 32 bytes, or ``whpk_`` and their base64."""
+    """The Ed25519 public key, as 32 raw bytes or in ``whpk_<base64>`` form."""
     not_before_us: int | None = None
     not_after_us: int | None = None
 
@@ -37,27 +36,30 @@ class SigningKey:
         for name, value in (("secret", self.secret), ("public", self.public)):
             if not isinstance(value, bytes):
                 raise ConfigurationError(
-                    f"signing key {self.id}: {name}= takes bytes; write .encode() behind the text"
+                    f"signing key {self.id}: {name}= must be bytes. Call .encode() on the string."
                 )
         if not self.public or self.secret:
             check_secret(self.secret, f"signing key {self.id}: secret=")
         if self.public and len(self.standard_public) != PUBLIC_BYTES:
             raise ConfigurationError(
-                f"signing key {self.id}: public= has {len(self.standard_public)} bytes; an Ed25519 "
-                f"public key has {PUBLIC_BYTES}: give them raw, or as whpk_ and their base64"
+                f"signing key {self.id}: public= has {len(self.standard_public)} bytes, but "
+                "an Ed25519 "
+                f"public key has {PUBLIC_BYTES}. Pass the raw bytes or the whpk_<base64> "
+                "form."
             )
 
     @property
     def standard_secret(self) -> bytes:
-        """The secret as Standard Webhooks uses it: of ``whsec_…`` what its base64 stands for."""
+        """The secret, base64-decoded if it has the ``whsec_`` prefix."""
         return _as_issued("secret", self.secret, self.id)
 
     @property
     def standard_public(self) -> bytes:
-        """The public key; of ``whpk_…`` what its base64 stands for."""
+        """The public key, base64-decoded if it has the ``whpk_`` prefix."""
         return _as_issued("public", self.public, self.id)
 
     def is_valid_at(self, now_us: int) -> bool:
+        """Return whether the key is valid at a time in Unix microseconds."""
         return (self.not_before_us is None or self.not_before_us <= now_us) and (
             self.not_after_us is None or now_us < self.not_after_us
         )
@@ -67,20 +69,18 @@ class SigningKey:
 
 
 def check_secret(secret: bytes, where: str) -> None:
-    """Refuse a secret that anybody could sign with; ``where`` names the setting.
-
-    Raises:
-        ConfigurationError: it has less than 16 bytes.
-    """
+    """Raise ``ConfigurationError`` if a secret has under 16 bytes. ``where`` names the setting."""
     if not secret.strip():
         raise ConfigurationError(
-            f"{where} is empty, so anybody could sign; give the secret that the sender issued (is "
-            "the environment variable or file that it comes from set?)"
+            f"{where} is empty, so anyone could forge a signature. Pass the secret issued by "
+            "the "
+            "provider, and check that its environment variable or file is set."
         )
     if len(secret) < SECRET_BYTES_MIN:
         raise ConfigurationError(
-            f"{where} has {len(secret)} bytes; a secret has at least {SECRET_BYTES_MIN}: issue a "
-            "new one, such as secrets.token_hex(32), at both ends"
+            f"{where} has {len(secret)} bytes, but at least {SECRET_BYTES_MIN} are required. "
+            "Generate "
+            "a new secret, for example with secrets.token_hex(32), and set it on both sides."
         )
 
 
@@ -93,5 +93,6 @@ def _as_issued(name: str, value: bytes, id: str) -> bytes:
         return base64.b64decode(text + b"=" * (-len(text) % 4), validate=True)
     except binascii.Error:
         raise ConfigurationError(
-            f"signing key {id}: behind {prefix.decode()} {name}= is no base64; paste it as issued"
+            f"signing key {id}: {name}= is not valid base64 after {prefix.decode()}. "
+            "Copy the key exactly as it was issued."
         ) from None

@@ -1,7 +1,7 @@
-"""The files of a SQLite database that this process has open: private, kept in place, and looked at again.
+"""Permissions, locks, safety checks and backups for SQLite files.
 
-SQLite keeps what was committed last in a file beside the database. If that file is removed, commits
-go on without an error into a file without a name, and are gone when the process ends.
+SQLite stores recent commits in a write-ahead log next to the database. If that file is removed,
+commits still succeed, but are lost when the process exits.
 """
 
 from __future__ import annotations
@@ -21,33 +21,36 @@ _SUFFIXES: Final = ("", "-wal", "-shm")
 _HELD: Final = (("", 0x4000_0002, 510), ("-shm", 128, 1))
 """The bytes that SQLite itself locks for as long as a database is open (its os_unix.c)."""
 _SET_LOCK: Final[int | None] = getattr(fcntl, "F_OFD_SETLK", None)
-"""Locks that belong to an open file; only Linux has them."""
+"""Open file description locks, available only on Linux."""
 
 
 def create_private(path: str | os.PathLike[str]) -> None:
-    """Make an empty file that only this user may read, where there is none.
+    """Create an empty file with mode 0600 if the path does not exist.
 
-    SQLite would let every user read it. It gives the files beside it the same rights.
+    SQLite's default is world-readable. Its auxiliary files inherit the database's mode.
     """
-    with suppress(OSError):  # the next open says what is wrong
+    with suppress(OSError):  # opening the database reports the error
         os.close(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600))
 
 
 class OpenFiles:
-    """Which files a connection has open.
+    """A guard that detects the removal or replacement of an open database's files.
 
     Args:
-        path: of the database.
-        is_sole: this process owns the file, and all its connections are closed before ``close``.
-            SQLite's locks keep other programs from removing the write-ahead log when they close the
-            database; but the kernel drops them when this process closes any copy of the file, for
-            example after reading it for a backup. A sole owner holds the same locks in another way.
+        path: The database file.
+        is_sole: Whether this process owns the file and closes all other connections before
+            ``close``. SQLite's POSIX locks stop other processes from removing the write-ahead log,
+            but the kernel releases them when this process closes any descriptor of the file. A
+            sole owner therefore also holds open file description locks.
     """
 
     __slots__ = ("__weakref__", "_found", "_held", "_path")
 
     def __init__(self, path: str | os.PathLike[str], *, is_sole: bool) -> None:
-        """Make it when the connection has read or written something: SQLite opens them only then."""
+        """Record the files.
+
+        The connection must have been used, because SQLite opens them lazily.
+        """
         self._path = os.fspath(path)
         self._found = {name: _identity(name) for name in [self._path + end for end in _SUFFIXES]}
         self._held: list[int] = []
@@ -59,13 +62,12 @@ class OpenFiles:
                     fcntl.fcntl(descriptor, _SET_LOCK, _lock(fcntl.F_RDLCK, start, length))
 
     def check(self, connection: sqlite3.Connection) -> None:
-        """Insist that they are still at their places. Between a commit and its answer.
+        """Verify that the files are still in place. Call this before acknowledging a commit.
 
-        What was acknowledged before is copied into the database file first, while it can be read.
+        On failure, earlier commits are checkpointed into the database file if that is safe.
 
         Raises:
-            StorageError: one was removed, renamed or replaced; nobody knows what became of the
-            commit.
+            StorageError: A file was removed, renamed or replaced. The commit's outcome is unknown.
         """
         for name, found in self._found.items():
             if found is not None and _identity(name) != found:
@@ -74,60 +76,62 @@ class OpenFiles:
                         connection.execute("PRAGMA busy_timeout = 5000").fetchall()  # for readers
                         connection.execute("PRAGMA wal_checkpoint(FULL)").fetchall()
                 raise StorageError(
-                    f"{name} was removed, renamed or replaced while it was open: start this program "
-                    "again, and copy a database that is in use with `landed log backup`",
+                    (
+                        f"{name} was removed, renamed or replaced while it was open. Restart the "
+                        "process. To copy a database that is in use, run `landed log backup`."
+                    ),
                     is_outcome_known=False,
                 )
 
     def close(self, connection: sqlite3.Connection) -> None:
-        """Close the last connection, which tidies the write-ahead log away, and let go of the locks."""
+        """Close the last connection, which removes the write-ahead log, and release the locks."""
         for descriptor in self._held:
             with suppress(OSError):
                 fcntl.fcntl(descriptor, _SET_LOCK or 0, _lock(fcntl.F_UNLCK, 0, 0))
         if self.is_replaced():
-            keep_open(connection)  # SQLite would remove the other program's write-ahead log
+            keep_open(connection)  # SQLite would remove the other process's write-ahead log
         else:
             connection.close()
         self.leave()
 
     def leave(self) -> None:
-        """Close the locked descriptors and nothing else: in a child, whose parent has the locks."""
+        """Close the lock descriptors without unlocking. A forked child calls this directly."""
         while self._held:
             os.close(self._held.pop())
 
     def is_replaced(self) -> bool:
-        """Another program began a write-ahead log of its own here: its pages and ours must not mix."""
+        """Return whether another process has created a new write-ahead log at this path."""
         name = self._path + "-wal"
         return _identity(name) not in {None, self._found[name]}
 
 
 def _identity(name: str) -> tuple[int, int] | None:
     try:
-        found = os.stat(name)  # noqa: PTH116  # for every commit, and a Path costs as much again
+        found = os.stat(name)  # noqa: PTH116  # runs for every commit, and Path doubles the cost
     except OSError:
         return None
     return found.st_dev, found.st_ino
 
 
 def _lock(kind: int, start: int, length: int) -> bytes:
-    """A ``struct flock``: kind, whence, start, length, pid."""
+    """Pack a ``struct flock``: type, whence, start, length and pid."""
     return struct.pack("hhqqi4x", kind, os.SEEK_SET, start, length, 0)
 
 
 def back_up(source: Path, target: Path) -> int:
-    """Copy a database as it is at one moment, while others go on writing to it. Returns its bytes.
+    """Copy a consistent snapshot of a live database. Return the size of the copy in bytes.
 
     Raises:
-        ConfigurationError: there is nothing to copy, or something at the target already.
-        StorageError: it cannot be read or written; nothing is at the target.
+        ConfigurationError: The source does not exist, or the target already exists.
+        StorageError: The copy failed. The target was not created.
     """
     if not source.is_file():
-        raise ConfigurationError(f"there is no database at {source}")
+        raise ConfigurationError(f"There is no database at {source}.")
     if target.exists():
-        raise ConfigurationError(f"{target} is there already: name another file")
+        raise ConfigurationError(f"{target} already exists. Choose another file.")
     draft = target.with_name(target.name + ".new")
-    # Only a writing connection can open a database that nobody has open; but it would also tidy
-    # away what a killed process left, and that is for the next owner to judge.
+    # Opening a closed WAL database needs write access. But after a crash, a writable connection
+    # would checkpoint the write-ahead log before the next owner can inspect it.
     mode = "ro" if Path(f"{source}-wal").exists() else "rw"
     try:
         draft.unlink(missing_ok=True)

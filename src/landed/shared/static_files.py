@@ -1,4 +1,4 @@
-"""Static files of our pages, with the headers that they are served with. Needs no web framework."""
+"""Static files and security headers for Landed's web pages."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ PAGE_HEADERS: Final = {
     "Referrer-Policy": "no-referrer",
     "Cache-Control": "no-store",
 }
-"""Of every answer to a browser. Nothing may come from elsewhere, and no other site may frame a page."""
+"""Headers for every browser response. They block external resources and framing."""
 _KINDS: Final = {
     "css": "text/css",
     "html": "text/html",
@@ -23,19 +23,19 @@ _KINDS: Final = {
 
 
 class StaticFile(NamedTuple):
-    """A file as it is sent."""
+    """A file's content type and bytes."""
 
     kind: str
     data: bytes
 
 
 def shared_files() -> Traversable:
-    """The folder of what all pages share: the style, the elements, the card of what needs a person."""
+    """Return the directory of the styles and components shared by all pages."""
     return resources.files("landed") / "console" / "static"
 
 
 def static_file(name: str, *folders: Traversable) -> StaticFile | None:
-    """Read a file from the first folder that has it; None: there is none, or it is not for browsers."""
+    """Read a file from the first folder that has it. Return ``None`` if missing or not servable."""
     kind = _KINDS.get(name.rpartition(".")[2])
     if kind is None or "/" in name or "\\" in name:
         return None

@@ -1,4 +1,4 @@
-"""Code that may block, each on a thread of its own that nobody has to wait for."""
+"""Running blocking code on daemon threads."""
 
 from __future__ import annotations
 
@@ -13,10 +13,9 @@ R = TypeVar("R")
 
 
 async def on_thread(work: Callable[[], R], *, name: str) -> R:
-    """Run a function on a new daemon thread, in the context of the task that waits for it.
+    """Run a function on a new daemon thread with the caller's context, and return its result.
 
-    Not on a pool: a user's function may hang for good, and must then hold up neither the work of
-    others nor the end of the process.
+    No thread pool is used. A user function that hangs must not block other work or process exit.
     """
     loop = asyncio.get_running_loop()
     future: asyncio.Future[R] = loop.create_future()
@@ -35,9 +34,9 @@ async def on_thread(work: Callable[[], R], *, name: str) -> R:
         error: BaseException | None = None
         try:
             result = context.run(work)
-        except BaseException as e:  # noqa: BLE001  # handed to the task that waits
+        except BaseException as e:  # noqa: BLE001  # re-raised in the awaiting task
             error = e
-        with suppress(RuntimeError):  # the loop is closed: nobody waits any more
+        with suppress(RuntimeError):  # the loop is closed, so no task is waiting
             loop.call_soon_threadsafe(_settle, result, error)
 
     threading.Thread(target=_run, name=name, daemon=True).start()

@@ -1,4 +1,4 @@
-"""TLS 1.3 by the standard library: the server's side, and a client's."""
+"""TLS 1.3 contexts for servers and clients."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from landed.shared.errors import ConfigurationError
 def server_context(
     certificate: Path, key: Path, *, client_ca: Path | None = None
 ) -> ssl.SSLContext:
-    """How a server proves itself; with ``client_ca`` its clients must show a certificate of that authority.
+    """Return a server context. With ``client_ca``, clients need a certificate from that CA.
 
-    Loading a renewed certificate into the same context is enough: new connections get it.
+    To renew the certificate, call ``load_certificate`` on the same context.
 
     Raises:
-        ConfigurationError: a file cannot be read, or key and certificate do not belong together.
+        ConfigurationError: A file cannot be read, or the key does not match the certificate.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
@@ -30,10 +30,10 @@ def server_context(
 def client_context(
     *, ca: Path | None = None, certificate: Path | None = None, key: Path | None = None
 ) -> ssl.SSLContext:
-    """How a client checks its server, by name and by the system's authorities unless ``ca`` is given.
+    """Return a client context that verifies the server against ``ca`` or the system's CAs.
 
     Raises:
-        ConfigurationError: as for a server.
+        ConfigurationError: A file cannot be read, or the key does not match the certificate.
     """
     context = (
         ssl.create_default_context() if ca is None else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -47,19 +47,19 @@ def client_context(
 
 
 def load_certificate(context: ssl.SSLContext, certificate: Path, key: Path) -> None:
-    """Load a certificate and its key, for connections that come after this.
+    """Load a certificate and its key for new connections.
 
     Raises:
-        ConfigurationError: one of them cannot be read, or they do not belong together. The context
-            keeps what it had.
+        ConfigurationError: A file cannot be read, or the key does not match the certificate. The
+            context is unchanged.
     """
     try:
-        # Tried first: a context that refuses a pair has lost its old one.
+        # Try a temporary context first, because a failed load discards the old certificate.
         for one in (ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), context):
             one.load_cert_chain(certificate, key, password=_no_password)
     except (OSError, ValueError) as error:
         raise ConfigurationError(
-            f"{certificate} and {key} are no certificate and its key, in PEM: {error}"
+            f"Cannot load {certificate} and {key} as a PEM certificate and its key: {error}"
         ) from None
 
 
@@ -67,9 +67,11 @@ def _trust(context: ssl.SSLContext, ca: Path) -> None:
     try:
         context.load_verify_locations(ca)
     except OSError as error:
-        raise ConfigurationError(f"{ca} holds no certificates in PEM: {error}") from None
+        raise ConfigurationError(f"Cannot load PEM certificates from {ca}: {error}") from None
 
 
 def _no_password() -> str:
-    """Keeps OpenSSL from asking on the terminal."""
-    raise ValueError("the key is encrypted; store it without a password, readable to its user only")
+    """Fail instead of letting OpenSSL prompt for a password."""
+    raise ValueError(
+        "the key is encrypted. Store it without a password, readable only by its owner."
+    )

@@ -1,7 +1,8 @@
-"""Spans for OpenTelemetry, where the program has set up a tracer provider; without one, nothing is done.
+"""OpenTelemetry spans, recorded only if the application has configured a tracer provider.
 
-No table has a column for a trace's context, so spans are joined by their attributes: ``landed.receipt``
-from an event to its functions, ``landed.effect`` from what asked for an effect to its attempts.
+Trace context is not stored in the database, so spans are correlated by attribute.
+``landed.receipt`` links an event to its handlers, and ``landed.effect`` links an enqueued effect to
+its attempts.
 """
 
 from __future__ import annotations
@@ -18,33 +19,33 @@ _IS_NAMED: Final = "OTEL_PYTHON_TRACER_PROVIDER" in os.environ
 
 
 class SpanUpdater(Protocol):
-    """Add attributes to a span, as they become known. ``error``: what went wrong without an exception."""
+    """Callback that adds attributes to a span. ``error`` marks the span as failed."""
 
-    def __call__(self, *, error: str | None = None, **attributes: object) -> None: ...
+    def __call__(self, *, error: str | None = None, **attributes: object) -> None:
+        """Update the span."""
 
 
 def span(name: str, **attributes: object) -> AbstractContextManager[SpanUpdater]:
-    """Time what is done within the block; an exception that leaves it is recorded."""
+    """Return a context manager that records a span, including any exception raised in it."""
     return _recorded(_TRACE, name, attributes) if _is_traced() else _UNTRACED
 
 
 def record_effect_enqueued(effect_id: object, key: str) -> None:
-    """Note on the span around it, also one of the program's own, that an effect was asked for."""
+    """Add an event for an enqueued effect to the current span."""
     if _is_traced():
         attributes = _named({"effect": effect_id, "key": key})
         _TRACE.get_current_span().add_event("landed.effect.requested", attributes)
 
 
 def _is_traced() -> bool:
-    """Many programs have the API through another package, and record nothing: they pay nothing."""
-    # Asking for a provider that is not set searches the environment each time.
+    """Return whether a tracer provider is configured, not merely installed."""
+    # get_tracer_provider() reads the environment on every call while no provider is set.
     if _TRACE is None or not (_IS_NAMED or getattr(_TRACE, "_TRACER_PROVIDER", True)):
         return False
     return not isinstance(_TRACE.get_tracer_provider(), _TRACE.ProxyTracerProvider)
 
 
-def _ignore(*, error: str | None = None, **attributes: object) -> None:
-    """Nobody listens."""
+def _ignore(*, error: str | None = None, **attributes: object) -> None: ...
 
 
 _UNTRACED: Final = nullcontext(_ignore)
@@ -65,7 +66,7 @@ def _recorded(trace: Any, name: str, attributes: dict[str, object]) -> Iterator[
 
 
 def _named(attributes: dict[str, object]) -> dict[str, str | int | list[str]]:
-    """Attributes as OpenTelemetry takes them; a list only where there are several."""
+    """Convert attributes to OpenTelemetry types. A one-item sequence becomes a scalar."""
     named: dict[str, str | int | list[str]] = {}
     for name, value in attributes.items():
         if isinstance(value, Sequence) and not isinstance(value, str):

@@ -1,4 +1,1 @@
-"""A log as callers see it: in this process (embedded.py) or on servers (pool/).
-
-Start with log.py.
-"""
+"""Clients for an in-process log and for log servers. Both implement ``Log``."""

@@ -1,4 +1,4 @@
-"""A log in this very process: the same methods as a pool, without a wire between."""
+"""The client for a storage engine in the same process."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ from landed.shared.errors import ConfigurationError, OutcomeUnknownError
 
 
 class EmbeddedLog(Log):
-    """A ``Log`` over an engine in this process. Owns the engine: closing one closes the other.
+    """A ``Log`` backed by an in-process engine. Closing the log closes the engine.
 
-    What was submitted is carried to its end even if nobody waits for it any more (rule W20):
-    a change that was cancelled or ran out of time is unknown, as it is over a wire.
+    A submitted request always runs to completion (rule W20), so a write that is cancelled or times
+    out has an unknown outcome.
     """
 
     def __init__(self, engine: Engine) -> None:
@@ -31,13 +31,13 @@ class EmbeddedLog(Log):
         self._process = os.getpid()
 
     async def info(self, *, timeout_s: float | None = None) -> LogInfo:  # noqa: ARG002
-        """Which log this is. Answered at once, so ``timeout_s`` bounds nothing."""
+        """Return the log's identity and position. Never blocks, so ``timeout_s`` has no effect."""
         self._refuse_if_closed()
         identity = self._engine.identity
         return LogInfo(identity.log_id, identity.restore_epoch, self._engine.position)
 
     async def close(self) -> None:
-        """Finish what was submitted and close the engine. Idempotent; a forked child closes nothing."""
+        """Finish submitted requests and close the engine. Does nothing in a forked child."""
         self._is_closed = True
         if self._process == os.getpid():
             await self._engine.close()
@@ -47,10 +47,10 @@ class EmbeddedLog(Log):
         return f"<EmbeddedLog {self._engine.identity.log_id} {state}>"
 
     async def ask(self, request: LogRequest, expected: type[T], timeout_s: float | None, /) -> T:
-        """Submit, and wait that long.
+        """Submit a request to the engine and return its response.
 
         Raises:
-            OutcomeUnknownError, ReadTimeoutError: the time was up first.
+            OutcomeUnknownError, ReadTimeoutError: The request timed out.
         """
         self._refuse_if_closed()
         self._check_home()
@@ -80,22 +80,22 @@ class EmbeddedLog(Log):
             timer.cancel()
 
     def _check_home(self) -> None:
-        """Refuse a second event loop, which would wait for ever, and a child that has no threads.
-
-        Raises:
-            ConfigurationError: it is called from another loop or process than before.
-        """
+        """Raise ``ConfigurationError`` in another event loop or process, where a call would hang."""
         loop = asyncio.get_running_loop()
         if self._loop is None:
             self._loop = loop
         elif self._loop is not loop:
-            raise ConfigurationError("this log belongs to another event loop; open one a loop")
+            raise ConfigurationError(
+                "This log belongs to another event loop. Open one log per loop."
+            )
         if self._process != os.getpid():
-            raise ConfigurationError("this log belongs to the parent process; use landed serve")
+            raise ConfigurationError(
+                "This log belongs to the parent process. Use `landed log serve` to share a log."
+            )
 
     def _refuse_if_closed(self) -> None:
         if self._is_closed:
-            raise PoolClosedError("the log is closed")
+            raise PoolClosedError("The log is closed.")
 
 
 def _give_up(future: asyncio.Future[LogResponse], request: Request, timeout_s: float) -> None:
@@ -106,4 +106,4 @@ def _give_up(future: asyncio.Future[LogResponse], request: Request, timeout_s: f
             OutcomeUnknownError("timeout", detail=f"not durable within {timeout_s} s")
         )
     else:
-        future.set_exception(ReadTimeoutError(f"not answered within {timeout_s} s"))
+        future.set_exception(ReadTimeoutError(f"The read timed out after {timeout_s} s."))

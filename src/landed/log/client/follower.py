@@ -1,4 +1,4 @@
-"""The log's feed, read once for all who follow aggregates in this process."""
+"""A single feed reader shared by all watchers of a log."""
 
 from __future__ import annotations
 
@@ -15,22 +15,22 @@ from landed.shared.ids import AggregateKey
 
 WAIT_MS: Final = 2_000
 PAUSE_S: Final = 0.5
-"""Before a log that could not be read is tried again; and how often one without a feed is looked at."""
+"""Delay before retrying a failed read, and the polling interval if there is no feed."""
 GATHER_S: Final = 0.05
-"""Between two pages: each costs the log as much as several writes, so that what is written meanwhile shares one."""
+"""Delay between feed pages, which batches entries. A page costs as much as several writes."""
 ENTRIES_MAX: Final = 1_000
-"""That one reader may be behind; then it reads the log itself."""
+"""Maximum buffered entries per reader. A reader that falls further behind reads the log."""
 
 
 class Reader:
-    """What the feed brought for one reader."""
+    """A buffer of feed entries for one watcher."""
 
     def __init__(self) -> None:
         self.arrived = asyncio.Event()
         self._entries: list[FeedEntry] | None = None
 
     def add(self, entry: FeedEntry) -> None:
-        """Bring news."""
+        """Buffer an entry and wake the watcher."""
         if self._entries is not None:
             self._entries.append(entry)
             if len(self._entries) > ENTRIES_MAX:
@@ -38,23 +38,23 @@ class Reader:
         self.arrived.set()
 
     def miss(self) -> None:
-        """Say that something may have been left out."""
+        """Mark the buffer as incomplete and wake the watcher."""
         self._entries = None
         self.arrived.set()
 
     def take(self) -> list[FeedEntry] | None:
-        """What came since the last time; None: read the log."""
+        """Return and clear the buffered entries, or ``None`` if some may have been missed."""
         taken, self._entries = self._entries, []
         self.arrived.clear()
         return taken
 
 
 class FeedFollower:
-    """Follows the feed as long as there are readers.
+    """A background task that reads the feed while there are readers.
 
     Args:
-        position: tells how far the log is.
-        feed: reads it on.
+        position: Returns the log's current feed position.
+        feed: Reads one page of the feed.
     """
 
     def __init__(
@@ -70,7 +70,7 @@ class FeedFollower:
 
     @contextmanager
     def reading(self, keys: set[AggregateKey]) -> Iterator[Reader]:
-        """Bring what happens to these aggregates from now on."""
+        """Subscribe to new entries for these aggregates for the duration of the block."""
         reader = Reader()
         self._count += 1
         for key in keys:
@@ -90,7 +90,7 @@ class FeedFollower:
                 self._task = None
 
     def miss(self) -> None:
-        """Have every reader look for itself."""
+        """Make every reader read the log directly."""
         for readers in self._readers.values():
             for reader in readers:
                 reader.miss()
@@ -103,14 +103,14 @@ class FeedFollower:
                     after = await self._position()
                     self.miss()
                 page = await self._feed(FeedRead(after, wait_ms=WAIT_MS))
-            except NotAllowedError:  # the feed tells of all organisations, and we belong to one
+            except NotAllowedError:  # a client restricted to one organization cannot read the feed
                 break
             except NoFeedError:
                 self.miss()
                 await asyncio.sleep(PAUSE_S)
                 continue
             except LandedError:
-                after = None  # each reader reads for itself once there is a log again
+                after = None  # readers catch up directly once the log is available
                 await asyncio.sleep(PAUSE_S)
                 continue
             after = page.next_after

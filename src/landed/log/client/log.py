@@ -1,4 +1,4 @@
-"""``Log``: what a caller holds, whatever is behind it. Answers yes, raises everything else."""
+"""The ``Log`` interface shared by all clients."""
 
 from __future__ import annotations
 
@@ -37,63 +37,64 @@ LogRequest = Request | ListAggregates
 
 
 class LogInfo(NamedTuple):
-    """Which log answered, and how far it is."""
+    """A log's identity and current feed position."""
 
     log_id: UUID
     restore_epoch: int
     position: int
-    """Of the newest feed entry; 0 of an empty log."""
+    """Position of the newest feed entry, or 0 if the log is empty."""
 
 
 class Log(ABC):
-    """An event log. Every method raises a ``LandedError`` that says what to do next.
+    """An event log client. Failures raise a subclass of ``LandedError``.
 
-    ``timeout_s`` bounds the whole call, waiting and dialling included; None takes the default.
-    A cancelled ``write``, ``trim`` or ``delete`` may have landed: treat it as unknown.
+    ``timeout_s`` limits the whole call, including queueing and connecting. ``None`` uses the
+    default. A cancelled ``write``, ``trim`` or ``delete`` has an unknown outcome.
     """
 
     _follower: FeedFollower | None = None
 
     async def write(self, write: Write, *, timeout_s: float | None = None) -> Appended:
-        """Append, all or nothing; returns when it is durable and readable.
+        """Append events atomically, and return once they are durable and readable.
 
         Raises:
-            VersionConflictError: catch up, decide again, take a fresh sequence.
-            SequenceTakenError: read the sequence back and see whose it is.
-            SequenceInFlightError, OutcomeUnknownError: hold the sequence, catch up, send again.
-            NotSentError, BusyError: send again as it is.
-            AggregateMissingError, AggregateClosedError, InvalidWriteError, NotAllowedError: give up.
+            VersionConflictError: Catch up, run the command again and use a new client sequence.
+            SequenceTakenError: Read the event with that sequence to see which request wrote it.
+            SequenceInFlightError, OutcomeUnknownError: Catch up and retry with the same sequence.
+            NotSentError, BusyError: Retry the request unchanged.
+            AggregateMissingError, AggregateClosedError, InvalidWriteError, NotAllowedError: Do not
+                retry.
         """
         check_shape(write)
         return await self.ask(write, Appended, timeout_s)
 
     async def read(self, read: Read, *, timeout_s: float | None = None) -> Page:
-        """One page.
+        """Return one page of an aggregate's batches.
 
         Raises:
-            TrimmedError: read again from ``first_version``.
-            AggregateMissingError: never written, or deleted.
-            ReadFailedError, NotSentError: read again.
+            TrimmedError: The version was trimmed. Read again from ``first_version``.
+            AggregateMissingError: The aggregate was never written or was deleted.
+            ReadFailedError, NotSentError: Retry the read.
         """
         return await self.ask(from_the_start(read), Page, timeout_s)
 
     def read_all(self, read: Read) -> AsyncIterator[Batch]:
-        """Every batch, page after page, each once and in version order."""
+        """Iterate over all matching batches in version order, fetching pages as needed."""
         return batches_of(read, self.read)
 
     def watch(self, key: AggregateKey, *, after: int = 0) -> AsyncIterator[Batch]:
-        """Every batch behind a version, and then each as it comes: once, in order, without an end.
+        """Yield each batch after version ``after`` once and in order, then wait for new batches.
 
-        It goes on by itself when connections are lost, and begins with what is there if the
-        aggregate does not exist yet. All watchers of one log share one reader of its feed.
+        The iterator reconnects automatically, and waits if the aggregate does not exist yet. All
+        watchers of a log share one feed reader.
 
         Raises:
-            TrimmedError, AggregateMissingError: it cannot go on from there: versions that it did
-                not tell were trimmed, or the aggregate was deleted. Build your state anew.
-            NotSentError, ReadFailedError, BusyError, NotLeaderError, NodeFailedError: the log could not
-                be read for 15 seconds. Watch again behind the last version that you have.
+            TrimmedError, AggregateMissingError: Unread versions were trimmed, or the aggregate was
+                deleted. Rebuild your state.
+            NotSentError, ReadFailedError, BusyError, NotLeaderError, NodeFailedError: The log was
+                unreadable for 15 seconds. Watch again from the last version you received.
         """
-        # Only now: they bring asyncio, and `import landed` is to be quick.
+        # Imported lazily, because asyncio is slow to import.
         from landed.log.client.follower import FeedFollower  # noqa: PLC0415
         from landed.log.client.watching import Watch  # noqa: PLC0415
 
@@ -107,10 +108,10 @@ class Log(ABC):
     def aggregates(
         self, *, org: UUID | None = None, type: UUID | None = None
     ) -> AsyncIterator[tuple[AggregateKey, int]]:
-        """Every living aggregate and its newest version, in no order; of one organisation or type if given.
+        """Yield ``(key, version)`` for each existing aggregate, optionally filtered, in any order.
 
-        What is created meanwhile may be missing, and what is written may have a newer version. It takes as long as reading
-        the feed, and remembers every key.
+        The result is not a snapshot, so concurrent changes may or may not appear. Listing takes as
+        long as reading the feed, and holds all keys in memory.
         """
         return aggregates_of(ListAggregates(0, org, type), self._listed)
 
@@ -118,37 +119,40 @@ class Log(ABC):
         return await self.ask(wanted, ListedAggregates, None)
 
     async def details(self, key: AggregateKey, *, timeout_s: float | None = None) -> Details:
-        """State without events. Raises AggregateMissingError only for a key never written."""
+        """Return an aggregate's metadata.
+
+        Raises ``AggregateMissingError`` if it was never written.
+        """
         return await self.ask(GetDetails(key), Details, timeout_s)
 
     async def trim(self, trim: Trim, *, timeout_s: float | None = None) -> None:
-        """Raise the first version. Safe to repeat."""
+        """Make an aggregate's versions below ``keep_from`` unreadable. Safe to retry."""
         await self.ask(trim, Trimmed, timeout_s)
 
     async def delete(self, delete: Delete, *, timeout_s: float | None = None) -> None:
-        """End the aggregates' lives, all or none. Not protected against replay (rule D13)."""
+        """Delete aggregates atomically. Retries are not deduplicated (rule D13)."""
         check_shape(delete)
         await self.ask(delete, Deleted, timeout_s)
 
     async def feed(self, read: FeedRead, *, timeout_s: float | None = None) -> FeedPage:
-        """Changes of the whole log after a position, in an order that never changes.
+        """Return one page of changes to all aggregates after a position, in a stable order.
 
         Raises:
-            NoFeedError: the node is not one of this product's.
+            NoFeedError: The server does not support the feed extension.
         """
         return await self.ask(read, FeedPage, timeout_s)
 
     @abstractmethod
     async def ask(self, request: LogRequest, expected: type[T], timeout_s: float | None, /) -> T:
-        """Carry out any request: its one success, or the error that the answer means."""
+        """Execute a request. Return the response of type ``expected``, or raise an error."""
 
     @abstractmethod
     async def info(self, *, timeout_s: float | None = None) -> LogInfo:
-        """Which log this is."""
+        """Return the log's identity and current feed position."""
 
     @abstractmethod
     async def close(self) -> None:
-        """Finish what is under way and let go of everything. Idempotent."""
+        """Finish requests in progress and release all resources. Idempotent."""
 
     async def __aenter__(self) -> Self:
         return self
@@ -163,11 +167,10 @@ class Log(ABC):
 
 
 def for_decisions(log: Log) -> Log:
-    """The same log as a decision must see it, sharing its connections.
+    """Return a view of the log for running commands, sharing the same connections.
 
-    Reads come from the leader or fail: a decision must not rest on a stale view. Nothing is sent
-    again behind the caller's back, not even to a busy node: the command loop counts attempts
-    itself. A log in this process is like that already.
+    Reads go only to the leader, so commands never see stale state. Busy errors are not retried,
+    because the command loop counts its own attempts. An in-process log is returned unchanged.
     """
     narrow = getattr(log, "for_decisions", None)
     return log if narrow is None else cast("Log", narrow())

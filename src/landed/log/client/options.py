@@ -1,4 +1,4 @@
-"""What a pool may be told, checked when it is said."""
+"""Connection pool options and their validation."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from landed.shared.errors import ConfigurationError
 PORT: Final = 10_000
 """Where a node listens by default."""
 SERVER_IDLE_S: Final = 30.0
-"""A node closes an idle connection after this long; ours must be gone before."""
+"""Seconds after which a server closes an idle connection. The client must close it first."""
 _HOST: Final = re.compile(r"[A-Za-z0-9_]([A-Za-z0-9_.-]{0,252}[A-Za-z0-9_.])?")
 _SENDABLE_KEY: Final = re.compile(r"[ -~]{1,256}")
 _DURATIONS: Final = (
@@ -39,106 +39,114 @@ _CAPS: Final = (
 
 
 class Consistency(Enum):
-    """From where a read may be answered."""
+    """The nodes that may serve a read."""
 
     LEADER = "leader"
-    """The leader; another node if the leader cannot be reached."""
+    """The leader, or another node if the leader is unreachable."""
     LEADER_STRICT = "leader_strict"
-    """The leader or nobody: a decision must not rest on another node's view."""
+    """Only the leader."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PoolOptions:
-    """Everything about a pool. Times are seconds, sizes bytes.
+    """Connection pool options. Times are in seconds and sizes in bytes.
 
     Raises:
-        ConfigurationError: a value cannot work; nothing was opened.
+        ConfigurationError: A value is invalid.
     """
 
     addresses: Sequence[str]
-    """``host:port`` or ``[v6]:port``, in order; the first is the first guess at the leader."""
+    """Nodes as ``host:port`` or ``[v6]:port``. The first is assumed to be the leader."""
     max_connections: int = 10
-    """Sockets a node, idle, busy and being dialled."""
+    """Maximum connections per node, including those being opened."""
     max_concurrent_dials: int = 32
-    """Dials under way a node."""
+    """Maximum concurrent connection attempts per node."""
     pipeline_depth: int = 16
-    """Requests sent over one connection before the first of them is answered; 1 for one at a time.
+    """Maximum pending requests per connection. 1 disables pipelining.
 
-    16 because one connection then carries five times as many requests a second as at 1 and twice
-    that at 64 is not worth what a broken connection makes unknown: everything unanswered on it."""
+    16 gives five times the throughput of 1. 64 doubles that again, but a broken connection leaves
+    every pending request with an unknown outcome.
+    """
     pipeline_bytes: int = 256 * 1024
-    """A connection with so many unanswered bytes is given nothing more; what is large goes alone."""
+    """A connection with this many bytes of pending requests is given no further requests."""
     acquire_timeout_s: float = 5.0
-    """Longest wait for a free place on a node."""
+    """Maximum wait for a free connection."""
     connect_timeout_s: float = 5.0
-    """Resolving, connecting and handshake together."""
+    """Timeout for name resolution, connecting and the handshake combined."""
     request_timeout_s: float = 30.0
-    """From the first byte handed over to the last byte of the answer. Not a timer a read: a node
-    that drips one byte a second does not extend it."""
+    """Timeout from sending a request to receiving the last byte of its response."""
     total_timeout_s: float | None = None
-    """The whole call: waiting, dialling, redirects, backing off, the answer. A call may say its
-    own as ``timeout_s``."""
+    """Timeout for a whole call, including queueing, redirects and retries.
+
+    A call's ``timeout_s`` overrides it.
+    """
     idle_timeout_s: float = 25.0
-    """An idle connection is closed after this long, before the node does so."""
+    """Idle time after which a connection is closed. Must be below the server's idle timeout."""
     allow_long_idle: bool = False
-    """Say so if the nodes keep idle connections for longer than 30 s."""
+    """Allow an ``idle_timeout_s`` of 30 or more, for servers with a longer idle timeout."""
     max_connection_age_s: float | None = None
-    """An older connection is closed as soon as it is idle; 10 % more or less, so that not all of
-    them are closed at once."""
+    """Age after which a connection is closed once idle, with 10% jitter."""
     breaker_cooldown_s: float = 2.0
-    """A node that could not be dialled is left alone for this long."""
+    """Delay before reconnecting to a node after a failed connection attempt."""
     busy_retries: int = 2
-    """Sent again so often to a busy node, which did not accept it; 0 tells the caller at once."""
+    """Number of retries after a busy response. 0 raises ``BusyError`` immediately."""
     leader_search_timeout_s: float = 0.0
-    """Go on looking for a leader for so long; 0 asks each node once. A failover takes 1 to 2 s."""
+    """Time to keep searching for a leader. 0 tries each node once. A failover takes 1 to 2 s."""
     consistency: Consistency = Consistency.LEADER
-    """From where reads may be answered."""
+    """The nodes that may serve reads."""
     max_request_bytes: int = 10_000_000
     """Checked before anything is sent."""
     max_response_bytes: int = 64 * MIB
     """Checked against the header, before the body is read."""
     close_grace_s: float = 5.0
-    """Closing waits so long for requests under way, then cuts them off."""
+    """Time that ``close`` waits for pending requests before aborting them."""
     tls: bool = False
-    """``landed+tls://`` says so."""
+    """Whether to use TLS. Set by the ``landed+tls://`` scheme."""
     tls_ca: str | None = None
-    """A file with the authorities that may vouch for the server; None: the system's."""
+    """File of CA certificates for verifying the server. Defaults to the system's CAs."""
     tls_cert: str | None = None
     """This client's certificate, in PEM."""
     tls_key: str | None = None
-    """Its key, if it is not in the same file."""
+    """The certificate's private key, if it is in a separate file."""
     api_key: str | None = field(default=None, repr=False)
-    """What ``landed key`` printed. Never sent in the clear. Better said in ``LANDED_API_KEY`` than in a URL."""
+    """API key from ``landed log keygen``.
+
+    Requires TLS or a Unix socket. Prefer setting ``LANDED_API_KEY`` to putting it in a URL.
+    """
     identity_key: str | None = None
-    """A file with this client's own RSA key in PEM. It proves the client id that belongs to the key."""
+    """File with the client's RSA key in PEM, which authenticates the client ID derived from it."""
     address_translator: Callable[[str], str] | None = None
-    """From an address that a node advertises to one that can be reached (NAT, containers)."""
+    """Maps an address advertised by a node to a reachable one, for NAT and containers."""
 
     def __post_init__(self) -> None:
         if isinstance(self.addresses, str):
-            raise ConfigurationError("addresses is a sequence of host:port, not a string")
+            raise ConfigurationError(
+                "addresses must be a sequence of host:port strings, not a string."
+            )
         addresses = tuple(str(parse_address(text)) for text in self.addresses)
         if not addresses:
-            raise ConfigurationError("addresses is empty: name at least one node")
+            raise ConfigurationError("addresses is empty. Specify at least one node.")
         if len(set(addresses)) < len(addresses):
-            raise ConfigurationError(f"an address is named twice: {', '.join(addresses)}")
+            raise ConfigurationError(f"addresses contains a duplicate: {', '.join(addresses)}")
         object.__setattr__(self, "addresses", addresses)
         if not self.tls and any((self.tls_ca, self.tls_cert, self.tls_key)):
-            raise ConfigurationError("tls_ca, tls_cert and tls_key go with landed+tls://host:port")
+            raise ConfigurationError(
+                "tls_ca, tls_cert and tls_key require a landed+tls://host:port URL."
+            )
         if (
             (self.api_key or self.identity_key)
             and not self.tls
             and not all(a.startswith("/") for a in addresses)
         ):
             raise ConfigurationError(
-                "a key is not sent in the clear: connect to landed+tls://host:port"
+                "api_key and identity_key require TLS. Connect to landed+tls://host:port"
             )
         if self.identity_key is not None and not Path(self.identity_key).is_file():
-            raise ConfigurationError(f"identity_key: there is no file {self.identity_key}")
+            raise ConfigurationError(f"The identity_key file {self.identity_key} does not exist.")
         if self.api_key is not None and not _SENDABLE_KEY.fullmatch(self.api_key):
             raise ConfigurationError(
-                "the API key (LANDED_API_KEY) is one line, as landed key printed it: this one is empty, "
-                "too long, or has a line break in it"
+                "The API key (LANDED_API_KEY) must be one line of 1 to 256 printable ASCII "
+                "characters. Use the key printed by `landed log keygen`."
             )
         for name in _DURATIONS:
             _check_duration(name, getattr(self, name))
@@ -150,16 +158,19 @@ class PoolOptions:
         _check_count("busy_retries", self.busy_retries, 0)
         search_s = self.leader_search_timeout_s
         if not (search_s >= 0 and math.isfinite(search_s)):
-            raise ConfigurationError(f"leader_search_timeout_s is seconds, 0 or more: {search_s!r}")
+            raise ConfigurationError(
+                f"leader_search_timeout_s must be 0 or more seconds, not {search_s!r}."
+            )
         if self.idle_timeout_s >= SERVER_IDLE_S and not self.allow_long_idle:
             raise ConfigurationError(
-                f"idle_timeout_s must stay below the {SERVER_IDLE_S:g} s after which nodes close "
-                "idle connections, or requests are lost with them; or say allow_long_idle=True"
+                "idle_timeout_s must be below the server's idle timeout of "
+                f"{SERVER_IDLE_S:g} s. "
+                "If your servers use a longer timeout, set allow_long_idle=True."
             )
 
 
 class Address(NamedTuple):
-    """Where a node listens, in one spelling."""
+    """The normalized address of a node."""
 
     host: str
     """A name in lower case, an IP address without brackets, or the path of a Unix socket."""
@@ -167,7 +178,7 @@ class Address(NamedTuple):
 
     @property
     def is_socket_file(self) -> bool:
-        """It is a Unix socket, without a port."""
+        """Whether the address is a Unix socket path."""
         return self.host.startswith("/")
 
     def __str__(self) -> str:
@@ -177,10 +188,10 @@ class Address(NamedTuple):
 
 
 def parse_address(text: str, *, default_port: int | None = None) -> Address:
-    """Read ``host:port`` or ``[v6]:port``; the port may be left out if there is a default.
+    """Parse ``host:port``, ``[v6]:port`` or a socket path. The port is optional with a default.
 
     Raises:
-        ConfigurationError: it is neither.
+        ConfigurationError: The address is invalid.
     """
     if text.startswith("/"):
         return Address(text, 0)
@@ -188,26 +199,26 @@ def parse_address(text: str, *, default_port: int | None = None) -> Address:
     plain = re.fullmatch(r"([^:\[\]]+)(?::(\d{1,5}))?", text)
     match = bracketed or plain
     if match is None:
-        raise ConfigurationError(f"an address is host:port, or [v6]:port: {text!r}")
+        raise ConfigurationError(f"Invalid address {text!r}. Use host:port or [v6]:port.")
     host, port_text = match.groups()
     port = default_port if port_text is None else int(port_text)
     if port is None or not 1 <= port <= 65_535:
-        raise ConfigurationError(f"an address needs a port from 1 to 65535: {text!r}")
+        raise ConfigurationError(f"Address {text!r} needs a port from 1 to 65535.")
     if bracketed:
         try:
             return Address(str(ipaddress.IPv6Address(host)), port)
         except ValueError:
-            raise ConfigurationError(f"not an IPv6 address: {text!r}") from None
+            raise ConfigurationError(f"Invalid IPv6 address: {text!r}") from None
     if not _HOST.fullmatch(host):
-        raise ConfigurationError(f"not a host name: {text!r}")
+        raise ConfigurationError(f"Invalid host name: {text!r}")
     return Address(host.lower(), port)
 
 
 def pool_options(addresses: Sequence[str], given: Mapping[str, object]) -> PoolOptions:
-    """Make options from names and values, as a URL's query spells them or as keywords.
+    """Build ``PoolOptions`` from keyword arguments or URL query strings.
 
     Raises:
-        ConfigurationError: no such option, or not a value of its kind.
+        ConfigurationError: An option is unknown or its value is invalid.
     """
     kinds = {field.name: str(field.type) for field in fields(PoolOptions)}
     del kinds["addresses"]
@@ -216,7 +227,7 @@ def pool_options(addresses: Sequence[str], given: Mapping[str, object]) -> PoolO
         kind = kinds.get(name)
         if kind is None:
             known = ", ".join(sorted(kinds))
-            raise ConfigurationError(f"a pool has no option {name!r}; it has: {known}")
+            raise ConfigurationError(f"Unknown pool option {name!r}. Valid options: {known}")
         values[name] = _parse(name, kind, value) if isinstance(value, str) else value
     return PoolOptions(addresses=addresses, **values)
 
@@ -224,11 +235,11 @@ def pool_options(addresses: Sequence[str], given: Mapping[str, object]) -> PoolO
 def _parse(name: str, kind: str, text: str) -> object:
     parse = _PARSERS.get(kind.removesuffix(" | None"))
     if parse is None:
-        raise ConfigurationError(f"{name} cannot be said in a URL")
+        raise ConfigurationError(f"{name} cannot be set in a URL. Pass it as a keyword argument.")
     try:
         return parse(text)
     except (ValueError, KeyError):
-        raise ConfigurationError(f"{name} takes a value of kind {kind}: {text!r}") from None
+        raise ConfigurationError(f"{name} must be of type {kind}, not {text!r}.") from None
 
 
 _PARSERS: Final[Mapping[str, Callable[[str], object]]] = {
@@ -242,9 +253,9 @@ _PARSERS: Final[Mapping[str, Callable[[str], object]]] = {
 
 def _check_duration(name: str, value: float) -> None:
     if isinstance(value, bool) or not (value > 0 and math.isfinite(value)):
-        raise ConfigurationError(f"{name} is seconds, more than 0: {value!r}")
+        raise ConfigurationError(f"{name} must be a positive number of seconds, not {value!r}.")
 
 
 def _check_count(name: str, value: int, least: int) -> None:
     if type(value) is not int or value < least:
-        raise ConfigurationError(f"{name} is a whole number, {least} or more: {value!r}")
+        raise ConfigurationError(f"{name} must be an integer of at least {least}, not {value!r}.")

@@ -1,4 +1,4 @@
-"""Page after page of one aggregate: each batch once, in version order, whatever breaks between."""
+"""Iteration over paginated reads and listings."""
 
 from __future__ import annotations
 
@@ -13,16 +13,15 @@ from landed.shared.ids import AggregateKey
 
 NO_SUCH_SHARD: Final = 9002
 RESUMES_MAX: Final = 3
-"""Connections lost in a row, without a page between, before the reader is told. A node that is
-restarted costs one; more than a few are no accident."""
+"""Maximum consecutive reconnects without receiving a page. A server restart causes one."""
 
 
 async def aggregates_of(
     wanted: ListAggregates, fetch: Callable[[ListAggregates], Awaitable[ListedAggregates]]
 ) -> AsyncIterator[tuple[AggregateKey, int]]:
-    """Yield every living aggregate with its version, shard after shard, each once.
+    """Yield each existing aggregate and its version once, shard by shard.
 
-    The first that a page tells of an aggregate is the newest.
+    An aggregate's first row in the listing is its newest.
     """
     seen: set[AggregateKey] = set()
     while True:
@@ -44,20 +43,19 @@ async def aggregates_of(
 
 
 async def batches_of(read: Read, fetch: Callable[[Read], Awaitable[Page]]) -> AsyncIterator[Batch]:
-    """Yield every batch that a read selects, each once (rule P24).
+    """Yield each batch that matches a read once (rule P24).
 
-    Nothing is held between pages: no connection, so that a slow consumer pins none and may write
-    while it iterates, even through a pool of one (rule P25).
+    No connection is held between pages, so the consumer can write while iterating, even with a pool
+    of one connection (rule P25).
 
     Args:
-        read: where to start and what to select; version 0 counts as 1.
-        fetch: reads one page.
+        read: The aggregate and filters. Version 0 is treated as 1.
+        fetch: Reads one page.
 
     Raises:
-        TrimmedError: history was trimmed ahead of the cursor. The gap is never skipped silently;
-            what was yielded stays valid.
-        RemoteProtocolError: the cursor does not advance (rule P26).
-        LandedError: what ``fetch`` raises, a lost connection only after ``RESUMES_MAX`` resumes.
+        TrimmedError: Unread versions were trimmed. Batches already yielded remain valid.
+        RemoteProtocolError: The cursor does not advance (rule P26).
+        LandedError: ``fetch`` failed. A lost connection is first retried ``RESUMES_MAX`` times.
     """
     read = from_the_start(read)
     yielded = 0
@@ -79,6 +77,8 @@ async def batches_of(read: Read, fetch: Callable[[Read], Awaitable[Page]]) -> As
             return
         if page.next_version <= read.filters.from_version:
             raise RemoteProtocolError(
-                f"a page from version {read.filters.from_version} goes on at {page.next_version}"
+                "The cursor did not advance: the page from version "
+                f"{read.filters.from_version} "
+                f"continues at version {page.next_version}."
             )
         read = read._replace(filters=read.filters._replace(from_version=page.next_version))

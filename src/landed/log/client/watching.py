@@ -1,4 +1,4 @@
-"""One aggregate followed: what is there, then what comes, each batch once and in order."""
+"""The implementation of ``Log.watch``."""
 
 from __future__ import annotations
 
@@ -22,25 +22,25 @@ from landed.shared.errors import NotSentError
 from landed.shared.ids import AggregateKey
 
 LOOK_S: Final = 5.0
-"""Without news for so long the log is read: what brings the news may be what is broken."""
+"""Seconds without feed entries before the log is read directly, in case the feed is broken."""
 SILENT_S: Final = 15.0
-"""A log that could not be read for so long is told of."""
+"""Seconds of failed reads before the error is raised to the caller."""
 PAUSE_S: Final = 0.5
 
 
 class _AbsentError(AggregateMissingError):
-    """What was told is not there: it was deleted, or a node answered that has not heard of it yet."""
+    """A version that was already yielded is missing. It was deleted, or the node is lagging."""
 
 
 _PASSING: Final = (
     *(NotSentError, ReadFailedError, BusyError, NotLeaderError, NodeFailedError),
     _AbsentError,
 )
-"""How it shows that a log cannot be read at the moment."""
+"""Errors that indicate a temporarily unreadable log."""
 
 
 class Watch:
-    """How far one watcher is. See ``Log.watch``."""
+    """The position of one watcher. See ``Log.watch``."""
 
     def __init__(
         self, read_all: Callable[[Read], AsyncIterator[Batch]], key: AggregateKey, after: int
@@ -53,7 +53,7 @@ class Watch:
         self._heard_at = self._now()
 
     async def batches(self, follower: FeedFollower) -> AsyncIterator[Batch]:
-        """Every batch behind ``after``, without an end."""
+        """Yield every batch after version ``after``, indefinitely."""
         with follower.reading({self._key}) as reader:
             while True:
                 entries = reader.take()
@@ -61,7 +61,7 @@ class Watch:
                     async for batch in self._news(entries):
                         self._after, self._last = batch.version, batch
                         yield batch
-                        self._heard_at = self._now()  # the reader may have taken its time
+                        self._heard_at = self._now()  # do not count the consumer's time
                 except _PASSING as error:
                     is_over = isinstance(error, PoolClosedError)
                     if is_over or self._now() - self._heard_at > SILENT_S:
@@ -76,10 +76,10 @@ class Watch:
                 reader.miss()
 
     async def _news(self, entries: list[FeedEntry] | None) -> AsyncIterator[Batch]:
-        """What the feed brought, as far as it follows on; else what the log has."""
+        """Yield batches from the feed entries, and read the log if they have a gap."""
         for entry in entries or ():
             if entry.kind is FeedKind.DELETED and self._after and not await self._goes_on():
-                raise AggregateMissingError(f"{self._key} was deleted")
+                raise AggregateMissingError(f"Aggregate {self._key} was deleted.")
             if entry.batch is not None and entry.version == self._after + 1:
                 yield entry.batch
             elif entry.batch is not None and entry.version > self._after:
@@ -91,7 +91,7 @@ class Watch:
         self._heard_at = self._now()
 
     async def _goes_on(self) -> bool:
-        """Whether what was told is still there: the feed may tell late of a delete before it."""
+        """Return whether the last yielded batch still exists, which means a delete entry is old."""
         if self._last is None:
             return False
         only = ReadFilters(self._after, self._after)
@@ -101,11 +101,11 @@ class Watch:
             return False
 
     async def _missed(self) -> AsyncIterator[Batch]:
-        """Read on, from the last batch that was told: another in its place is another history.
+        """Read from the last yielded batch, verifying that it is unchanged, and yield later ones.
 
         Raises:
-            TrimmedError: some that were not told are gone.
-            AggregateMissingError: it was deleted, or never had the version to go on from.
+            TrimmedError: Unread versions were trimmed.
+            AggregateMissingError: The aggregate was deleted or never had that version.
         """
         told = self._after
         is_there, is_another = not told, False
@@ -126,6 +126,10 @@ class Watch:
                 yield batch
             return
         if is_another:
-            raise AggregateMissingError(f"{self._key} has another history than the one watched")
+            raise AggregateMissingError(
+                f"The history of aggregate {self._key} was replaced while it was being watched."
+            )
         if not is_there:
-            raise _AbsentError(f"{self._key} has no version {told}: it was deleted")
+            raise _AbsentError(
+                f"Aggregate {self._key} has no version {told}. It may have been deleted."
+            )

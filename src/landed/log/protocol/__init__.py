@@ -1,4 +1,1 @@
-"""Bytes to messages and back, without a socket.
-
-Start with connection.py, which says what may come when.
-"""
+"""The wire protocol: encoding and decoding of messages, without I/O."""

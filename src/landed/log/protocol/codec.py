@@ -1,9 +1,8 @@
-"""Bodies: MessagePack to values and back.
+"""MessagePack encoding and decoding of message bodies.
 
-Every body is read fast first: one typed pass by msgspec. That reader takes a little more than the
-protocol does (another length format of a 128-bit number, a key that occurs twice, a UUID as text),
-so its result counts only if it encodes back to the very same bytes. Everything else, legal or not,
-is read by hand. Hence what the fast way takes is canonical by construction.
+A body is first decoded with msgspec, which accepts slightly more than the protocol allows, such as
+duplicate keys and UUIDs as strings. Its result is therefore used only if it encodes back to the
+same bytes. All other bodies go through the strict fallback decoder.
 """
 
 from __future__ import annotations
@@ -38,7 +37,7 @@ _encode: Final = msgspec.msgpack.Encoder(uuid_format="bytes").encode
 
 
 class _Reader:
-    """Read bodies of one shape into plain tuples."""
+    """A decoder for one message type, which returns plain tuples."""
 
     __slots__ = ("_fast", "_read")
 
@@ -47,12 +46,10 @@ class _Reader:
         self._read = shape.read
 
     def read(self, body: bytes) -> Any:
-        """Read a body in any form that must or should be accepted.
-
-        Bytes after the value are ignored.
+        """Decode a body in any valid encoding, ignoring trailing bytes.
 
         Raises:
-            MalformedBodyError: it has no such form.
+            MalformedBodyError: The body is invalid.
         """
         try:
             raw = self._fast(body)
@@ -61,7 +58,7 @@ class _Reader:
         return raw if _encode(raw) == body else self.read_by_hand(body)
 
     def read_canonical(self, body: bytes) -> Any:
-        """Read a body in the form that we would write ourselves; None for any other."""
+        """Decode a canonically encoded body. Return ``None`` for any other."""
         try:
             raw = self._fast(body)
         except msgspec.DecodeError:
@@ -69,7 +66,7 @@ class _Reader:
         return raw if _encode(raw) == body else None
 
     def read_by_hand(self, body: bytes) -> Any:
-        """Read a body without the fast reader."""
+        """Decode a body with the fallback decoder."""
         return self._read(Cursor(body))
 
 
@@ -79,28 +76,28 @@ _EVENTS: Final = _Reader(fields.EVENTS)
 
 
 encode_events: Final[Callable[[Sequence[PlainEvent]], bytes]] = _encode
-"""Write events as one MessagePack array, the form in which they travel."""
+"""Encode events as one MessagePack array, as on the wire."""
 
 
 def decode_events(data: bytes | bytearray | memoryview) -> tuple[Event, ...]:
-    """Take events back from ``encode_events``.
+    """Decode the output of ``encode_events``.
 
     Raises:
-        ValueError: these bytes were never written by it.
+        ValueError: The data is not a canonical encoding of events.
     """
     raw = _EVENTS.read_canonical(bytes(data))
     if raw is None:
-        raise MalformedBodyError("these are no encoded events")
+        raise MalformedBodyError("the data is not an encoded list of events")
     return tuple(raw)
 
 
-# --- Whole bodies ---------------------------------------------------------------------------------
+# --- Message bodies ---
 
 
 class _RequestForm(NamedTuple):
     reader: _Reader
     read: Callable[[bytes], Decoded]
-    """The body whole, up to the value: one step for each request."""
+    """Decodes a body into a request and its correlation ID."""
 
 
 def _request_form(shape: fields.FieldType, build: Callable[[Any], Decoded]) -> _RequestForm:
@@ -117,25 +114,25 @@ _PARTS: Final = msgspec.msgpack.Decoder(
     tuple[msgspec.Raw, msgspec.Raw, msgspec.Raw, dict[fields.KEY.fast, msgspec.Raw]]  # type: ignore[name-defined]  # built at run time
 ).decode
 MANY_BYTES: Final = 10 * EVENTS_MAX
-"""A write of more than ``EVENTS_MAX`` events has more; an event has ten at least."""
+"""A body up to this size cannot exceed ``EVENTS_MAX``, because an event takes 10 bytes or more."""
 
 
 def _check_events(body: bytes) -> None:
-    """Refuse a write of too many events before they are made: that alone would take seconds.
+    """Reject a write with too many events before decoding them, which would take seconds.
 
     Raises:
-        MalformedBodyError: there are more than ``EVENTS_MAX``.
+        MalformedBodyError: The write has more than ``EVENTS_MAX`` events.
     """
     try:
         parts = _PARTS(body)[3].values()
     except msgspec.DecodeError:
-        return  # it is read by hand, which has a bound of its own
+        return  # the fallback decoder has its own limit
     if (count := sum(map(_events_in, parts))) > EVENTS_MAX:
         raise MalformedBodyError(f"{count} events in one request")
 
 
 def _events_in(part: msgspec.Raw) -> int:
-    """How many elements the array has that comes first in a part."""
+    """Return the length of a part's event array from its header."""
     start = bytes(memoryview(part)[1:6])
     size = {0xDC: 2, 0xDD: 4}.get(start[0], 0)
     return int.from_bytes(start[1 : 1 + size]) if size else start[0] & 0x0F
@@ -153,7 +150,7 @@ _PLAIN_WRITE: Final[Callable[[bytearray], Any]] = msgspec.msgpack.Decoder(
 
 
 def read_plain_write(body: bytearray) -> tuple[PlainWrite, Correlation] | None:
-    """Read the commonest write, in the form that we would write ourselves; None for any other body."""
+    """Decode a canonically encoded single-event write. Return ``None`` for any other body."""
     try:
         raw = _PLAIN_WRITE(body)
     except msgspec.DecodeError:
@@ -169,7 +166,7 @@ def read_plain_write(body: bytearray) -> tuple[PlainWrite, Correlation] | None:
 
 
 encode_appended: Final[Callable[[tuple[Correlation, int]], bytes]] = _encode
-"""Write the body that answers such a write, from correlation id and version."""
+"""Encode the response to a single-event write from its correlation ID and version."""
 
 
 class _AnswerForm(NamedTuple):
@@ -196,7 +193,7 @@ _REQUESTS: Final = {
 }
 
 REQUEST_READERS: Final = {operation: form.read for operation, form in _REQUESTS.items()}
-"""``decode_request`` by operation, for who reads one after the other."""
+"""The request decoder for each operation."""
 
 _ANSWERS: Final = {
     Operation.DETAILS: _AnswerForm(_Reader(fields.DETAILS_ANSWER), lambda _, *f: Details(*f)),
@@ -226,24 +223,24 @@ PROTOCOL_ERROR_BODY: Final = _encode(())
 
 
 def decode_request(operation: Operation, body: bytes) -> Decoded:
-    """Read the body of a request.
+    """Decode a request body.
 
     Raises:
-        MalformedBodyError: it is not one.
+        MalformedBodyError: The body is invalid.
     """
     return REQUEST_READERS[operation](body)
 
 
 def encode_request(request: WireRequest, correlation: Correlation) -> bytes:
-    """Write the body of a request, in a form that every server takes.
+    """Encode a request body canonically.
 
     Raises:
-        MalformedBodyError: the protocol cannot say it: a key twice, a number out of range, an iv
-            or a correlation id of another length, a value of another kind.
+        MalformedBodyError: The request has a duplicate key, or a value of the wrong type, range
+            or length.
     """
     check_types(request)
     if correlation is not None and not (type(correlation) is bytes and len(correlation) == 16):
-        raise MalformedBodyError("a correlation id has 16 bytes")
+        raise MalformedBodyError("a correlation ID must have 16 bytes")
     try:
         return _encode(packing.request_tuple(request, correlation))
     except (OverflowError, TypeError, UnicodeEncodeError) as error:
@@ -251,7 +248,7 @@ def encode_request(request: WireRequest, correlation: Correlation) -> bytes:
 
 
 def _twin(declared: Any) -> Any:
-    """Make a class with the same fields. msgspec looks into no value that has the class already."""
+    """Return a struct with the same fields, because msgspec does not validate exact instances."""
     if hasattr(declared, "_fields"):
         hints = get_type_hints(declared, include_extras=True).items()
         twins = [(name, _twin(hint)) for name, hint in hints]
@@ -259,7 +256,7 @@ def _twin(declared: Any) -> Any:
             declared.__name__, twins, array_like=True, forbid_unknown_fields=True
         )
     if get_origin(declared) is tuple:
-        return list[_twin(get_args(declared)[0])]  # type: ignore[misc]  # made at run time
+        return list[_twin(get_args(declared)[0])]  # type: ignore[misc]  # built at run time
     return declared
 
 
@@ -267,12 +264,12 @@ _CHECKED: Final = {kind: _twin(kind) for kind in get_args(WireRequest)}
 
 
 def check_types(request: WireRequest) -> None:
-    """Compare each value of a request with its declared type, in one pass.
+    """Check every value of a request against its declared type.
 
-    It does not find numbers of more than 64 bits: encoding does.
+    Integers above 64 bits are detected only by encoding.
 
     Raises:
-        MalformedBodyError: which value it is, and what belongs there.
+        MalformedBodyError: A value has the wrong type. The message names the field.
     """
     try:
         msgspec.convert(request, _CHECKED[type(request)], builtin_types=(bytes, bytearray, UUID))
@@ -282,7 +279,7 @@ def check_types(request: WireRequest) -> None:
 
 
 def _name_at(value: Any, path: str) -> str:
-    """Say by names where a value is: ``parts[0].events[2].value``, not ``[1][0][1][2][6]``."""
+    """Convert an index path to field names, such as ``parts[0].events[2].value``."""
     name = type(value).__name__
     for index in map(int, re.findall(r"\[(\d+)\]", path)):
         fields_ = getattr(value, "_fields", None)
@@ -292,10 +289,10 @@ def _name_at(value: Any, path: str) -> str:
 
 
 def decode_answer(operation: Operation, body: bytes) -> tuple[WireAnswer, Correlation]:
-    """Read the body of a success.
+    """Decode the body of a success response.
 
     Raises:
-        MalformedBodyError: it is not one.
+        MalformedBodyError: The body is invalid.
     """
     form = _ANSWERS[operation]
     raw = form.reader.read(body)
@@ -303,44 +300,44 @@ def decode_answer(operation: Operation, body: bytes) -> tuple[WireAnswer, Correl
 
 
 def encode_answer(answer: WireAnswer | Failure, correlation: Correlation) -> bytes | None:
-    """Write the body of a success; None for anything else, which is an error frame's matter."""
+    """Encode the body of a success response. Return ``None`` for any other response."""
     layout = packing.ELEMENTS.get(type(answer))
     return None if layout is None else _encode(layout(answer, correlation))
 
 
 def decode_error(body: bytes) -> tuple[int, str, Correlation]:
-    """Read an ErrorResponse: code, text, correlation id.
+    """Decode an ErrorResponse into its code, message and correlation ID.
 
     Raises:
-        MalformedBodyError: it is not one.
+        MalformedBodyError: The body is invalid.
     """
     correlation, code, text = _ERROR.read(body)
     return code, text, correlation
 
 
 def encode_error(code: int, text: str, correlation: Correlation) -> bytes:
-    """Write an ErrorResponse. The caller has made the text fit."""
+    """Encode an ErrorResponse. ``text`` must already fit into the frame."""
     return _encode((correlation, code, text))
 
 
 def encode_conflict(conflict: VersionConflict, correlation: Correlation) -> bytes:
-    """Write the answer to a change whose expected version was another one (versions 4 and 5)."""
+    """Encode a ConflictResponse (protocol versions 4 and 5)."""
     return _encode(packing.conflict_elements(conflict, correlation))
 
 
 def decode_conflict(body: bytes) -> tuple[VersionConflict, Correlation]:
-    """Read what ``encode_conflict`` writes.
+    """Decode a ConflictResponse.
 
     Raises:
-        MalformedBodyError: it is none, or names no conflict.
+        MalformedBodyError: The body is invalid or lists no conflicts.
     """
     return packing.version_conflict(*_CONFLICT.read(body))
 
 
 def check_protocol_error(body: bytes) -> None:
-    """Read a ProtocolErrorResponse, which holds nothing.
+    """Validate the empty body of a ProtocolErrorResponse.
 
     Raises:
-        MalformedBodyError: it is not one.
+        MalformedBodyError: The body is invalid.
     """
     _PROTOCOL_ERROR.read(body)

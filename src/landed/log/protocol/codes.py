@@ -1,7 +1,4 @@
-"""The protocol's numbers: what each code means, and which error it raises for the caller.
-
-One table. ``refusals.py`` says which of our own values a number stands for.
-"""
+"""The protocol's error codes, and the exception that each one raises."""
 
 from __future__ import annotations
 
@@ -40,21 +37,21 @@ from landed.shared.ids import AggregateKey
 
 
 class CodeClass(Enum):
-    """What a code says about the request that it answers."""
+    """The outcome of a request, as implied by its error code."""
 
     NOT_APPLIED = "not applied; the same request would fail again"
-    RETRY = "not applied, transient; send again, elsewhere or later"
-    APPLIED_EARLIER = "consumed before, durably, by any writer; this attempt did nothing"
-    IN_FLIGHT = "this attempt did nothing; an earlier one is undecided, so hold the sequence"
+    RETRY = "not applied, transient; retry later or on another node"
+    APPLIED_EARLIER = "not applied; the sequence was durably used by an earlier write"
+    IN_FLIGHT = "not applied; an earlier write is pending, so keep the sequence"
     UNKNOWN = "may be applied, may still become applied, may be rolled back"
-    READ_SIDE = "no change was asked for"
+    READ_SIDE = "the request was a read"
 
 
 _MakeError = Callable[["Code", Failure, AggregateKey | None], LandedError]
 
 
 class Code(NamedTuple):
-    """One row of the table."""
+    """The definition of one error code."""
 
     code: int
     symbol: str
@@ -66,14 +63,14 @@ class Code(NamedTuple):
 
 
 def error_of(operation: Operation, answer: WireAnswer | Failure | NotUnderstood) -> LandedError:
-    """Make the error that an answer other than success raises for the caller.
+    """Return the exception for an error response.
 
-    A change whose answer nobody can read as a no is unknown: a code of the unknown class, a code
-    that is in no table, and one that speaks of reading only (rule A1). Of what the node
-    said, the error's text repeats nothing but ``detail``: the rest may quote payloads (rule A6).
+    A write has an unknown outcome unless the code proves a rejection. That includes unlisted codes
+    and codes meant for reads (rule A1). The message includes only the ``detail`` field, because
+    other fields may quote payloads (rule A6).
 
     Raises:
-        TypeError: the answer is a success; there is nothing to raise.
+        TypeError: The response is a success.
     """
     if isinstance(answer, NotUnderstood):
         return _not_understood(operation)
@@ -84,10 +81,10 @@ def error_of(operation: Operation, answer: WireAnswer | Failure | NotUnderstood)
     if row is None:
         return _unlisted(failure, is_change=is_change)
     if row.cls is CodeClass.UNKNOWN or (is_change and row.cls is CodeClass.READ_SIDE):
-        # A request that asks for no change changed nothing, whatever the code says (rule A2).
+        # A read changes nothing, whatever the code is (rule A2).
         return (_unknown if is_change else _node_failed)(row, failure, key)
     if row.error is _too_large and not is_change:
-        # The node speaks of a write where there was none: a no all the same.
+        # A write error in response to a read is still a rejection.
         return LogRejectedError(_described(row, failure), code=row.code)
     error = row.error(row, failure, key)
     if isinstance(answer, VersionConflict) and isinstance(error, VersionConflictError):
@@ -99,13 +96,13 @@ def _not_understood(operation: Operation) -> LandedError:
     if operation in EXTENSIONS:
         return NoFeedError()
     return LogRejectedError(
-        "the node did nothing: the request is too large for it (max_request_size), or not readable, "
-        "or the node demands to know who is calling (LANDED_API_KEY)"
+        "The node could not decode the request and did nothing. The request may exceed "
+        "max_request_size or be malformed, or the node may require a key (LANDED_API_KEY)."
     )
 
 
 def _unlisted(failure: Failure, *, is_change: bool) -> LandedError:
-    message = f"the node answered with a code that is in no table ({failure.code})"
+    message = f"The node responded with unknown error code {failure.code}."
     if is_change:
         return OutcomeUnknownError("server", detail=message, code=failure.code)
     return LogRejectedError(message, code=failure.code)
@@ -120,7 +117,7 @@ def _described(row: Code, failure: Failure) -> str:
 
 
 def _plain(kind: type[LogRejectedError]) -> _MakeError:
-    """Errors that hold nothing but a text and the code."""
+    """Return a factory for an error that has only a message and a code."""
     return lambda row, failure, _key: kind(_described(row, failure), code=row.code)
 
 
@@ -137,7 +134,7 @@ def _invalid(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedEr
 def _misrouted(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedError:
     return InvalidWriteError(
         f"{_described(row, failure)}. One write cannot span shards. Keep each organization on one "
-        "shard: start Celeriant with `--routing-rule org_id`, or `landed serve` with "
+        "shard: start Celeriant with `--routing-rule org_id`, or `landed log serve` with "
         "`--set routing_rule=org_id`.",
         code=row.code,
         fields=dict(failure.fields),
@@ -148,7 +145,7 @@ def _too_large(row: Code, failure: Failure, _key: AggregateKey | None) -> Landed
     size, allowed = (number_of(failure.fields, name) for name in ("size", "allowed"))
     unit = text_of(failure.fields, "detail") or "bytes"
     return RequestTooLargeError(
-        f"the write has {size} {unit}; {allowed} are allowed: split it", code=row.code
+        f"The write has {size} {unit}, but the limit is {allowed}. Split it.", code=row.code
     )
 
 
@@ -159,11 +156,12 @@ def _unknown(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedEr
 def _busy(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedError:
     seconds = failure.fields.get("retry_after")
     known = isinstance(seconds, (int, float)) and not isinstance(seconds, bool) and seconds >= 0
-    return BusyError(retry_after_s=float(seconds) if known else None, code=row.code)  # type: ignore[arg-type]  # known says so
+    # type: ignore[arg-type]  # checked above
+    return BusyError(retry_after_s=float(seconds) if known else None, code=row.code)
 
 
 def _not_leader(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedError:
-    # The reference says an empty address where it knows none.
+    # The reference server sends an empty address if the leader is unknown.
     address = text_of(failure.fields, "leader_address") or None
     return NotLeaderError(leader_address=address, code=row.code)
 
@@ -213,31 +211,31 @@ _LEADER = ("leader_address",)
 # fmt: off
 _ROWS: Iterable[Code] = (
     # reads
-    Code(1000, "READ_UNAVAILABLE_VERSION", _READ, "the version is gone", ("requested", "minimum_available"), _trimmed),
-    Code(1001, "READ_AGGREGATE_NOT_EXISTS", _READ, "never written, or deleted", (), _missing),
-    Code(1002, "READ_CACHE_LOAD_LOCK_TIMEOUT", _READ, "the aggregate is being loaded for too long", (), _node_failed),
+    Code(1000, "READ_UNAVAILABLE_VERSION", _READ, "the version was trimmed", ("requested", "minimum_available"), _trimmed),
+    Code(1001, "READ_AGGREGATE_NOT_EXISTS", _READ, "the aggregate does not exist or was deleted", (), _missing),
+    Code(1002, "READ_CACHE_LOAD_LOCK_TIMEOUT", _READ, "loading the aggregate timed out", (), _node_failed),
     Code(1003, "READ_CACHE_LOAD_FILE_SCAN", _READ, "scanning the log failed", _D, _node_failed),
     Code(1004, "READ_FETCH_DATABLOCKS", _READ, "the events could not be read", (*_D, "log_id"), _node_failed),
     Code(1005, "READ_FETCH_METABLOCKS", _READ, "the batches could not be read", _D, _node_failed),
     # writes
-    Code(2000, "WRITE_EMPTY_EVENTS_LIST", _N, "an aggregate without events", (), _invalid),
+    Code(2000, "WRITE_EMPTY_EVENTS_LIST", _N, "a part of the write has no events", (), _invalid),
     Code(2001, "WRITE_ZERO_EVENT_TYPE", _N, "event type 0 is reserved", ("client_seq",), _invalid),
-    Code(2002, "WRITE_CLIENT_IDEMPOTENCY_VIOLATION", _A, "the sequence is taken", _SEQS, _taken),
-    Code(2003, "WRITE_OPTIMISTIC_CONCURRENCY_VIOLATION", _N, "the expected version failed", _VERSIONS, _conflict),
+    Code(2002, "WRITE_CLIENT_IDEMPOTENCY_VIOLATION", _A, "the client sequence was already used", _SEQS, _taken),
+    Code(2003, "WRITE_OPTIMISTIC_CONCURRENCY_VIOLATION", _N, "the expected version does not match", _VERSIONS, _conflict),
     Code(2004, "WRITE_FAILED_TO_SERIALISE_DATABLOCKS", _N, "the batch could not be encoded", _D, _invalid),
-    Code(2005, "WRITE_AGGREGATE_NOT_EXISTS", _N, "no such aggregate, and creation is not allowed", (), _missing),
-    Code(2006, "WRITE_AGGREGATE_RECREATE_NOT_ALLOWED", _N, "deleted for good", (), _closed),
+    Code(2005, "WRITE_AGGREGATE_NOT_EXISTS", _N, "the aggregate does not exist, and allow_create is false", (), _missing),
+    Code(2006, "WRITE_AGGREGATE_RECREATE_NOT_ALLOWED", _N, "the aggregate was permanently deleted", (), _closed),
     Code(2007, "WRITE_REPLICATION_ERROR", _U, "replication failed", _D, _unknown),
     Code(2008, "WRITE_FSYNC_ERROR", _U, "the flush failed", _D, _unknown),
     Code(2009, "WRITE_CACHE_AGGREGATE_CLIENT_ERROR", _R, "the highest sequence could not be loaded", _D, _node_failed),
     Code(2010, "WRITE_AGGREGATE_EXISTS_CACHE_ERROR", _R, "the aggregate could not be loaded", _D, _node_failed),
     Code(2011, "WRITE_NOT_LEADER", _R, "not the leader", _LEADER, _not_leader),
-    Code(2012, "WRITE_REPLICATION_BACKPRESSURE", _R, "shedding load", (), _busy),
+    Code(2012, "WRITE_REPLICATION_BACKPRESSURE", _R, "the node is overloaded", (), _busy),
     Code(2013, "WRITE_INFLIGHT_DUPLICATE", CodeClass.IN_FLIGHT, "the sequence is in flight", _SEQS, _in_flight),
     # schemas
-    Code(2020, "REGISTER_SCHEMA_ALREADY_EXISTS", _A, "the schema key is taken", _TYPE, _invalid),
+    Code(2020, "REGISTER_SCHEMA_ALREADY_EXISTS", _A, "the schema already exists", _TYPE, _invalid),
     Code(2021, "REGISTER_SCHEMA_INVALID", _N, "the schema is unusable", ("schema_type", "parse_error"), _invalid),
-    Code(2022, "WRITE_SCHEMA_VALIDATION_FAILED", _N, "an event breaks its schema", (*_TYPE, "client_seq", "validation_error"), _invalid),
+    Code(2022, "WRITE_SCHEMA_VALIDATION_FAILED", _N, "an event does not match its schema", (*_TYPE, "client_seq", "validation_error"), _invalid),
     Code(2023, "WRITE_SCHEMA_COMPILATION_FAILED", _N, "the stored schema is unusable", (*_TYPE, "client_seq", "compilation_error"), _invalid),
     Code(2024, "REGISTER_SCHEMA_UNSUPPORTED_TYPE", _N, "unknown kind of schema", ("schema_type",), _invalid),
     Code(2025, "REGISTER_SCHEMA_CACHE_LOAD_ERROR", _R, "the schemas could not be loaded", _D, _node_failed),
@@ -245,56 +243,56 @@ _ROWS: Iterable[Code] = (
     Code(2027, "REGISTER_SCHEMA_CANNOT_ACCEPT_WRITES", _R, "not the leader", _LEADER, _not_leader),
     Code(2028, "REGISTER_SCHEMA_REPLICATION_ERROR", _U, "replication failed", _D, _unknown),
     Code(2029, "REGISTER_SCHEMA_COORDINATION_FAILED", _U, "some shards did not confirm", ("failed_shard_count", "total_shards"), _unknown),
-    # an extension of this product
-    Code(2900, "WRITE_SEQUENCE_JUMP", _N, "the sequence lies too far above the highest sequence", (*_SEQS, "detail"), _invalid),
-    Code(2901, "WRITE_TOO_LARGE", _N, "more than any request may have", ("size", "allowed", "detail"), _too_large),
+    # Landed extensions
+    Code(2900, "WRITE_SEQUENCE_JUMP", _N, "the client sequence is too far above the highest one", (*_SEQS, "detail"), _invalid),
+    Code(2901, "WRITE_TOO_LARGE", _N, "the write is too large", ("size", "allowed", "detail"), _too_large),
     # trims
-    Code(3000, "TRIM_AGGREGATE_NOT_EXISTS", _N, "never written, or deleted", (), _missing),
+    Code(3000, "TRIM_AGGREGATE_NOT_EXISTS", _N, "the aggregate does not exist or was deleted", (), _missing),
     Code(3001, "TRIM_CACHE_ERROR", _R, "the aggregate could not be loaded", _D, _node_failed),
     Code(3002, "TRIM_REPLICATION_ERROR", _U, "replication failed", _D, _unknown),
     Code(3003, "TRIM_FSYNC_ERROR", _U, "the flush failed", _D, _unknown),
-    Code(3004, "TRIM_INDEX_OUT_OF_RANGE", _N, "above the newest version", ("requested", "max_aggregate_version"), _invalid),
+    Code(3004, "TRIM_INDEX_OUT_OF_RANGE", _N, "keep_from is above the current version", ("requested", "max_aggregate_version"), _invalid),
     Code(3005, "TRIM_NOT_LEADER", _R, "not the leader", _LEADER, _not_leader),
-    Code(3006, "TRIM_REPLICATION_BACKPRESSURE", _R, "shedding load", (), _busy),
+    Code(3006, "TRIM_REPLICATION_BACKPRESSURE", _R, "the node is overloaded", (), _busy),
     # deletes
-    Code(4000, "DELETE_AGGREGATE_NOT_EXISTS", _N, "never written, or deleted", (), _missing),
-    Code(4001, "DELETE_EMPTY_DELETE_LIST", _N, "no aggregate is named", (), _invalid),
-    Code(4002, "DELETE_OPTIMISTIC_CONCURRENCY_VIOLATION", _N, "the expected version failed", _VERSIONS, _conflict),
+    Code(4000, "DELETE_AGGREGATE_NOT_EXISTS", _N, "the aggregate does not exist or was deleted", (), _missing),
+    Code(4001, "DELETE_EMPTY_DELETE_LIST", _N, "the request contains no aggregates", (), _invalid),
+    Code(4002, "DELETE_OPTIMISTIC_CONCURRENCY_VIOLATION", _N, "the expected version does not match", _VERSIONS, _conflict),
     Code(4003, "DELETE_CACHE_ERROR", _R, "the aggregate could not be loaded", _D, _node_failed),
     Code(4004, "DELETE_REPLICATION_ERROR", _U, "replication failed", _D, _unknown),
     Code(4005, "DELETE_FSYNC_ERROR", _U, "the flush failed", _D, _unknown),
     Code(4006, "DELETE_NOT_LEADER", _R, "not the leader", _LEADER, _not_leader),
-    Code(4007, "DELETE_REPLICATION_BACKPRESSURE", _R, "shedding load", (), _busy),
+    Code(4007, "DELETE_REPLICATION_BACKPRESSURE", _R, "the node is overloaded", (), _busy),
     # lists, replication, details, watch
     Code(5000, "LIST_ORGS_DISK_READ", _READ, "the list failed", _D, _node_failed),
     Code(5001, "LIST_AGGREGATE_TYPES_DISK_READ", _READ, "the list failed", _D, _node_failed),
     Code(5002, "LIST_AGGREGATES_DISK_READ", _READ, "the list failed", _D, _node_failed),
-    Code(6000, "REPLICATION_BATCH_FSYNC", _READ, "between nodes only", (), _node_failed),
-    Code(6001, "REPLICATION_BATCH_SERIALISE_DATABLOCKS", _READ, "between nodes only", (), _node_failed),
-    Code(6002, "REPLICATION_BATCH_WAL_SEQ_GAP", _READ, "between nodes only", (), _node_failed),
+    Code(6000, "REPLICATION_BATCH_FSYNC", _READ, "replication between nodes failed", (), _node_failed),
+    Code(6001, "REPLICATION_BATCH_SERIALISE_DATABLOCKS", _READ, "replication between nodes failed", (), _node_failed),
+    Code(6002, "REPLICATION_BATCH_WAL_SEQ_GAP", _READ, "replication between nodes failed", (), _node_failed),
     Code(7000, "EXISTS_CACHE_ERROR", _READ, "the aggregate could not be loaded", _D, _node_failed),
-    Code(7001, "EXISTS_AGGREGATE_NOT_EXISTS", _READ, "never written", (), _missing),
+    Code(7001, "EXISTS_AGGREGATE_NOT_EXISTS", _READ, "the aggregate was never written", (), _missing),
     Code(7002, "EXISTS_METABLOCK_READ_ERROR", _READ, "the aggregate could not be read", _D, _node_failed),
     Code(8000, "WATCH_REQUEST_INVALID", _READ, "the watch is malformed", (), _invalid),
     Code(8001, "WATCH_LATENCY_TOO_HIGH", _READ, "the requested latency is too high", ("requested_ms", "max_ms"), _invalid),
-    Code(8002, "WATCH_READ_IO", _READ, "the watch broke", _D, _node_failed),
-    Code(8003, "WATCH_READ_SERIALIZATION", _READ, "the watch broke", _D, _node_failed),
-    Code(8004, "WATCH_READ_OTHER", _READ, "the watch broke", _D, _node_failed),
+    Code(8002, "WATCH_READ_IO", _READ, "the watch failed", _D, _node_failed),
+    Code(8003, "WATCH_READ_SERIALIZATION", _READ, "the watch failed", _D, _node_failed),
+    Code(8004, "WATCH_READ_OTHER", _READ, "the watch failed", _D, _node_failed),
     Code(8005, "WATCH_TOO_MANY_SUBSCRIBERS", _READ, "too many subscribers", ("active_subscribers", "max_subscribers"), _node_failed),
     # routing, identity, load
-    Code(9000, "SHARD_ROUTING_NO_KEY", _N, "nothing to route by", (), _invalid),
-    Code(9001, "SHARD_ROUTING_MULTIPLE_SHARDS", _N, "the keys lie on several shards", ("num_shards",), _misrouted),
-    Code(9002, "SHARD_ROUTING_INCOMPATIBLE_FILTERS", _N, "nothing to route by, or no such shard", (*_D, "num_shards"), _invalid),
+    Code(9000, "SHARD_ROUTING_NO_KEY", _N, "the request has no routing key", (), _invalid),
+    Code(9001, "SHARD_ROUTING_MULTIPLE_SHARDS", _N, "the aggregates are on different shards", ("num_shards",), _misrouted),
+    Code(9002, "SHARD_ROUTING_INCOMPATIBLE_FILTERS", _N, "the request has no routing key, or the shard does not exist", (*_D, "num_shards"), _invalid),
     Code(10001, "IDENTIFY_INVALID_NONCE", _N, "the nonce is malformed or outside the window", (), _not_allowed),
     Code(10002, "IDENTIFY_INVALID_SIGNATURE", _N, "the key or the signature is invalid", (), _not_allowed),
     Code(10003, "IDENTIFY_MISMATCH", _N, "the client id is not the verified one", (), _not_allowed),
-    Code(10004, "IDENTIFY_REQUIRED", _N, "the node demands to know who is calling", (), _not_allowed),
-    Code(10005, "AUTH_REQUIRED", _N, "the node demands an API key", (), _not_allowed),
+    Code(10004, "IDENTIFY_REQUIRED", _N, "the node requires authentication", (), _not_allowed),
+    Code(10005, "AUTH_REQUIRED", _N, "the node requires an API key", (), _not_allowed),
     Code(10006, "AUTH_INVALID_KEY", _N, "the API key is malformed or unknown", (), _not_allowed),
-    Code(10007, "AUTH_INSUFFICIENT_PERMISSIONS", _N, "the caller may not do this", (), _not_allowed),
-    Code(11000, "SERVER_BUSY", _R, "shedding load", (), _busy),
+    Code(10007, "AUTH_INSUFFICIENT_PERMISSIONS", _N, "permission denied", (), _not_allowed),
+    Code(11000, "SERVER_BUSY", _R, "the node is overloaded", (), _busy),
 )
 # fmt: on
 
 TABLE: Final[Mapping[int, Code]] = {row.code: row for row in _ROWS}
-"""Every code that the protocol lists, by number."""
+"""All error codes of the protocol, by number."""

@@ -1,4 +1,4 @@
-"""Answers that a node compresses with the dictionary that it showed. Landed's own nodes never do."""
+"""Decompression of responses. Landed's own servers never compress."""
 
 from __future__ import annotations
 
@@ -9,26 +9,29 @@ from landed.shared.extras import import_optional, install_hint
 
 
 def decompressor(dictionary: bytes) -> Callable[[bytes, int], bytes]:
-    """Make what turns a body, and the length that its header promises, into the plain body.
+    """Return a function that decompresses a body, given its declared uncompressed size.
 
     Raises:
-        MalformedBodyError: the package for it is missing; and, of a body, that it is damaged.
+        MalformedBodyError: ``zstandard`` is not installed. The returned function raises it for a
+            corrupt body.
     """
     zstandard = import_optional("zstandard")
     if zstandard is None:
-        raise MalformedBodyError(f"it compresses its answers; {install_hint('zstandard')}")
+        raise MalformedBodyError(
+            f"the server compresses its responses: {install_hint('zstandard')}"
+        )
     reader = zstandard.ZstdDecompressor(dict_data=zstandard.ZstdCompressionDict(dictionary))
 
     def plain(body: bytes, size: int) -> bytes:
         try:
-            # A body that says its size is believed by the package, whatever it is told to allow.
+            # zstandard ignores max_output_size if the frame declares its own size.
             if zstandard.frame_content_size(body) not in (-1, size):
-                raise MalformedBodyError("a compressed body of another size than announced")
+                raise MalformedBodyError("the decompressed size differs from the declared size")
             found: bytes = reader.decompress(body, max_output_size=size)
         except zstandard.ZstdError as error:
-            raise MalformedBodyError(f"a compressed body: {error}") from None
+            raise MalformedBodyError(f"cannot decompress the body: {error}") from None
         if len(found) != size:
-            raise MalformedBodyError("a compressed body of another size than announced")
+            raise MalformedBodyError("the decompressed size differs from the declared size")
         return found
 
     return plain

@@ -1,8 +1,8 @@
-"""One connection's protocol, without the connection: bytes in, messages out, and the reverse.
+"""Sans-I/O state machines for the server and client sides of a connection.
 
-What may come when is a table; a frame that breaks it ends the connection. Both sides hold at most
-one incomplete frame besides what a single ``receive`` brought, provided that the caller takes
-messages until ``NEED_DATA`` before it receives more.
+A frame that is not allowed in the current state ends the connection. Each side buffers at most one
+incomplete frame plus the data of one ``receive``, provided that the caller takes messages until
+``NEED_DATA`` before receiving more.
 """
 
 from __future__ import annotations
@@ -50,58 +50,58 @@ from landed.log.rules.writes import PlainWrite
 
 
 class NeedData(Enum):
-    """Nothing whole has arrived; receive more."""
+    """Sentinel returned when no complete frame is buffered."""
 
     NEED_DATA = "need data"
 
 
 NEED_DATA: Final = NeedData.NEED_DATA
 
-_new = tuple.__new__  # past the constructor, as in packing.py
+_new = tuple.__new__  # bypasses the constructor for speed
 
 
 class ConnectionState(Enum):
-    """The life of a connection, the same on both sides."""
+    """The protocol state of a connection, on either side."""
 
     FRESH = "fresh"
     """No request yet."""
     OPEN = "open"
     BROKEN = "broken"
-    """The protocol was violated; nothing can be trusted any more."""
+    """The protocol was violated, so the connection is unusable."""
 
 
-_IDENTIFY: Final = Operation.IDENTIFY  # an enumeration's members are looked up slowly
+_IDENTIFY: Final = Operation.IDENTIFY  # enum member lookup is slow
 _WRITE: Final = Operation.WRITE
 _WRITE_TYPE: Final = int(_WRITE)
 _header_at: Final = HEADER.unpack_from
 _OPEN: Final = ConnectionState.OPEN
 _BROKEN: Final = ConnectionState.BROKEN
-_ALWAYS: Final = frozenset(Operation) - {Operation.IDENTIFY}  # who is calling is said first
+_ALWAYS: Final = frozenset(Operation) - {Operation.IDENTIFY}  # Identify is only allowed first
 NEXT_STATE: Final[Mapping[ConnectionState, Mapping[Operation, ConnectionState]]] = {
     ConnectionState.FRESH: dict.fromkeys(Operation, ConnectionState.OPEN),
     ConnectionState.OPEN: dict.fromkeys(_ALWAYS, ConnectionState.OPEN),
     ConnectionState.BROKEN: {},
 }
-"""What a request makes of a connection. One that is not here is a violation."""
+"""State transitions by operation. A missing entry is a protocol violation."""
 _IDENTIFY_FIRST: Final = {Operation.IDENTIFY: ConnectionState.OPEN}
-"""In place of the first row, from version 4 on."""
+"""Replaces the ``FRESH`` transitions from version 4 on."""
 
 
 class Received(NamedTuple):
-    """A whole request."""
+    """A decoded request."""
 
     request: WireRequest
     correlation: bytes | None
-    """16 bytes to be echoed, or nothing."""
+    """The 16-byte correlation ID to echo, if any."""
     operation: Operation
     size: int
     """Bytes of the frame, header included."""
     version: ProtocolVersion = OURS
-    """In which it is answered too."""
+    """The protocol version of the request and its response."""
 
 
 class ReceivedPlain(Struct, frozen=True, gc=False):
-    """A whole request that is the commonest write; the fields mean what those of ``Received`` do."""
+    """A decoded single-event write. See ``Received`` for the fields."""
 
     request: PlainWrite
     correlation: bytes | None
@@ -111,15 +111,23 @@ class ReceivedPlain(Struct, frozen=True, gc=False):
 
 
 class ProtocolViolation(NamedTuple):
-    """The client broke the protocol. Answer what came before, send the farewell, drain, close."""
+    """A client's protocol violation.
+
+    The server responds to earlier requests, sends ``farewell``, drains the input and closes.
+    """
 
     reason: str
     farewell: bytes | None
-    """A whole ProtocolError frame: it tells the client that its request was not applied. None
-    where the header itself is broken, so that nobody knows what would understand it."""
+    """A ProtocolError frame, which informs the client that its request was not applied.
+
+    ``None`` if the header is invalid, because the client's protocol is then unknown.
+    """
     still_to_come: int
-    """Bytes of the offending frame that have yet to come; closing with unread input can destroy
-    the farewell, so read and discard them, bounded in time."""
+    """Bytes of the invalid frame that have not arrived yet.
+
+    Read and discard them for a limited time, because closing with unread input can discard
+    ``farewell``.
+    """
 
 
 class ServerConnection:
@@ -128,7 +136,7 @@ class ServerConnection:
     __slots__ = ("_buffer", "_limits", "_next", "_state", "_version", "_violation", "request_max")
 
     request_max: int
-    """The largest body of a request; the server lowers it for as long as it does not know the caller."""
+    """Maximum request body size. The server lowers it until the client has authenticated."""
 
     def __init__(self, limits: Limits) -> None:
         self._limits = limits
@@ -141,30 +149,27 @@ class ServerConnection:
 
     @property
     def unread(self) -> int:
-        """Bytes received and not yet taken as requests."""
+        """The number of buffered bytes not yet decoded."""
         return len(self._buffer)
 
     def receive(self, data: bytes | bytearray | memoryview) -> None:
-        """Take bytes from the socket; they are copied, so the caller may reuse the buffer.
-
-        Nothing is kept after a violation.
-        """
+        """Buffer a copy of received bytes. Does nothing after a protocol violation."""
         if self._violation is None:
             self._buffer.receive(data)
 
     def discard(self) -> None:
-        """Forget what was received and not taken."""
+        """Discard the buffered bytes."""
         self._buffer.clear()
 
     def plain_writes(self, count_max: int, size_max: int) -> list[ReceivedPlain]:
-        """Take the commonest writes that come next, in one pass; frames of up to ``size_max`` bytes.
+        """Decode consecutive single-event writes of up to ``size_max`` bytes each.
 
-        It stops before any other frame, right or wrong: that one is for ``next_request``.
+        Stops at any other frame, valid or not, and leaves it for ``next_request``.
         """
         found: list[ReceivedPlain] = []
         version = self._version
         number = version.number
-        if self._state is not _OPEN or number not in CLIENT_VERSIONS:  # those in MessagePack
+        if self._state is not _OPEN or number not in CLIENT_VERSIONS:  # the MessagePack versions
             return found
         data, start = self._buffer.rest(), 0
         received = len(data)
@@ -189,7 +194,7 @@ class ServerConnection:
         return found
 
     def next_request(self) -> Received | Literal[NeedData.NEED_DATA] | ProtocolViolation:
-        """Take the next request in arrival order. After a Violation it stays a Violation."""
+        """Return the next request. After a protocol violation, always return that violation."""
         if self._violation is not None:
             return self._violation
         header = self._buffer.header()
@@ -205,7 +210,7 @@ class ServerConnection:
         if known is None:
             return self._refuse(header)
         operation, read, is_fixed = known
-        # This says, faster, that ``Header.flaw`` would find nothing.
+        # Inlined equivalent of ``Header.flaw``, for speed.
         if (
             compression
             or length != plain_length
@@ -219,7 +224,8 @@ class ServerConnection:
         if state is not self._state:
             if state is None:
                 return self._violated(
-                    f"{operation.name} is not allowed now", version.not_understood
+                    f"{operation.name} is not allowed in this connection state",
+                    version.not_understood,
                 )
             self._state, self._next = state, NEXT_STATE[state]
         try:
@@ -229,7 +235,7 @@ class ServerConnection:
         return _new(Received, (request, correlation, operation, HEADER_SIZE + length, version))
 
     def answer(self, received: Received | ReceivedPlain, answer: WireAnswer | Failure) -> bytes:
-        """Make the whole frame that answers a request. Answers go out in request order."""
+        """Return the response frame for a request. Responses must be sent in request order."""
         correlation, operation, version = received.correlation, received.operation, received.version
         if type(received) is ReceivedPlain and type(answer) is Appended:
             told = codec.encode_appended((correlation, answer.versions[0]))
@@ -242,14 +248,14 @@ class ServerConnection:
             refused = answer if isinstance(answer, Failure) else failure_of(operation, answer)
             return _error_frame(refused, correlation, version)
         if len(body) > self._limits.max_frame_size:
-            # Only a single batch can be so large, and only if a limit was lowered after it landed.
-            detail = f"the answer has {len(body)} bytes; no client takes so many"
+            # This needs a single oversized batch, which exists only if a limit was lowered later.
+            detail = f"the response has {len(body)} bytes, which exceeds max_frame_size"
             unreadable = failure_of(operation, Unknown(detail))
             return _error_frame(unreadable, correlation, version)
         return frame(ANSWER_TYPES[operation], body, version=version.number)
 
     def _may_speak(self, number: int) -> bool:
-        """Change over to another version, if there is one and the connection may."""
+        """Switch to another protocol version. Return ``False`` if that is not allowed."""
         version = VERSIONS.get(number)
         if version is None:
             return False
@@ -265,13 +271,13 @@ class ServerConnection:
         return FIXED_BODY_MAX if type in REQUESTS_FIXED else self.request_max
 
     def _refuse(self, header: Header) -> ProtocolViolation:
-        """Say why a header ends the connection, and whether the client is told."""
+        """Return the violation for an invalid header or unknown message type."""
         flaw = header.flaw(body_max=self._body_max(header.type))
         arrived = len(self._buffer) - HEADER_SIZE
         still_to_come = max(0, header.length - arrived)
         if flaw is not None:
-            # One that is only too large was understood: its sender must hear that it was not
-            # applied, or it would take the outcome for unknown and send it for ever.
+            # The sender of an oversized request must learn that it was not applied. Otherwise, it
+            # would treat the outcome as unknown and retry indefinitely.
             is_understood = not header.flaw(body_max=2**32)
             farewell = self._version.not_understood if is_understood else None
             return self._violated(flaw, farewell, still_to_come=still_to_come)
@@ -295,11 +301,14 @@ def _error_frame(failure: Failure, correlation: bytes | None, version: ProtocolV
 
 
 class AnswerReceived(NamedTuple):
-    """A whole answer."""
+    """A decoded response."""
 
     answer: WireAnswer | Failure | NotUnderstood
     correlation: bytes | None
-    """As echoed; None from a NotUnderstood, which echoes nothing. Compare it (rule P8)."""
+    """The echoed correlation ID, which the caller must check (rule P8).
+
+    ``None`` for ``NotUnderstood``.
+    """
 
 
 class ClientConnection:
@@ -308,7 +317,7 @@ class ClientConnection:
     __slots__ = ("_buffer", "_decompress", "_flaw", "_limits", "_next", "_state", "_version")
 
     def __init__(self, limits: Limits, version: int = VERSION) -> None:
-        """``version`` is one of ``CLIENT_VERSIONS``."""
+        """Create the state for a connection. ``version`` must be in ``CLIENT_VERSIONS``."""
         self._version = version
         self._decompress: Callable[[bytes, int], bytes] | None = None
         self._limits = limits
@@ -319,22 +328,21 @@ class ClientConnection:
 
     @property
     def has_unread(self) -> bool:
-        """True if bytes are left over: of the next answer, or unsolicited (rule P9)."""
+        """Whether bytes remain in the buffer, from the next response or unsolicited (rule P9)."""
         return len(self._buffer) > 0
 
     def request(self, request: WireRequest, correlation: bytes | None) -> bytes:
-        """Make the whole frame of a request.
+        """Return the frame for a request.
 
         Raises:
-            RequestTooLargeError: larger than the protocol or ``max_request_size`` allows; split it.
-            LocalProtocolError: the protocol cannot say it (a key twice, a number out of range,
-                an iv that has not 12 bytes, Identify not first). Nothing was sent.
+            RequestTooLargeError: The request exceeds a protocol limit or ``max_request_size``.
+            LocalProtocolError: The request cannot be encoded or is not allowed in this state.
         """
         operation = operation_of(request)
         state = self._next.get(operation)
         if state is None:
             raise LocalProtocolError(
-                f"{operation.name} cannot be sent on a {self._state.value} one"
+                f"{operation.name} cannot be sent on a connection in state {self._state.value!r}."
             )
         try:
             body = codec.encode_request(request, correlation)
@@ -344,30 +352,32 @@ class ClientConnection:
             events = sum(len(part.events) for part in request.parts)
             if events > EVENTS_MAX or len(request.parts) > AGGREGATES_MAX:
                 raise RequestTooLargeError(
-                    f"{events} events for {len(request.parts)} aggregates; {EVENTS_MAX} and "
-                    f"{AGGREGATES_MAX} are allowed: split it"
+                    f"The write has {events} events for {len(request.parts)} aggregates, but "
+                    "the "
+                    f"limits are {EVENTS_MAX} events and {AGGREGATES_MAX} aggregates. Split "
+                    "it."
                 )
         is_fixed = operation in REQUESTS_FIXED
         body_max = FIXED_BODY_MAX if is_fixed else self._limits.max_request_size
         if len(body) > body_max:
             raise RequestTooLargeError(
-                f"{operation.name} has {len(body)} bytes; {body_max} are allowed"
+                f"The {operation.name} request has {len(body)} bytes, but the limit is {body_max}."
             )
         if state is not self._state:
             self._state, self._next = state, NEXT_STATE[state]
         return frame(operation, body, version=self._version)
 
     def receive(self, data: bytes | bytearray | memoryview) -> None:
-        """Take bytes from the socket; they are copied, so the caller may reuse the buffer."""
+        """Buffer a copy of received bytes."""
         if self._state is not _BROKEN:
             self._buffer.receive(data)
 
     def next_answer(self, operation: Operation) -> AnswerReceived | Literal[NeedData.NEED_DATA]:
-        """Take the next answer, which must be one to ``operation``.
+        """Return the next response, which must be for ``operation``.
 
         Raises:
-            RemoteProtocolError: the answer cannot be trusted; close the connection. The outcome of
-                a change is unknown. It stays so.
+            RemoteProtocolError: The response is invalid, so a write's outcome is unknown. Close the
+                connection. Later calls raise the same error.
         """
         if self._state is _BROKEN:
             raise RemoteProtocolError(self._flaw)
@@ -376,7 +386,7 @@ class ClientConnection:
             return NEED_DATA
         version, type, length, plain_length, compression = header
         is_success = type == ANSWER_TYPES[operation]
-        # Says, faster, that ``_flaw_of`` would find nothing.
+        # Skip ``_flaw_of`` for the common case, for speed.
         if (
             not is_success
             or version != self._version
@@ -398,32 +408,32 @@ class ClientConnection:
                 return answered
             return self._answered(type, body, operation)
         except MalformedBodyError as error:
-            raise self._broken(f"answer to {operation.name}: {error}") from None
+            raise self._broken(f"invalid response to {operation.name}: {error}") from None
 
     def _identified(self, answer: WireAnswer | Failure | NotUnderstood) -> None:
-        """A node that showed its dictionary may compress from now on."""
+        """Enable decompression if the node sent a dictionary."""
         if isinstance(answer, Identified) and answer.dictionary is not None:
             self._decompress = decompressor(answer.dictionary)
 
     def _answered(self, type: int, body: bytes, operation: Operation) -> AnswerReceived:
-        """What is no success."""
+        """Decode a conflict, error or ProtocolError response."""
         if type == CONFLICT_TYPES.get(operation):
             return AnswerReceived(*codec.decode_conflict(body))
         if type == ERROR_TYPE:
             code, text, correlation = codec.decode_error(body)
             return AnswerReceived(answer_of(operation, failure_from(code, text)), correlation)
         codec.check_protocol_error(body)
-        self._broken("the node could not read a request and closes the connection")
+        self._broken("the node could not decode a request and is closing the connection")
         return AnswerReceived(NotUnderstood(), None)
 
     def _flaw_of(self, header: Header, operation: Operation) -> str | None:
         if header.version != self._version:
-            return f"an answer in protocol version {header.version}"
+            return f"the response uses unexpected protocol version {header.version}"
         known = {ANSWER_TYPES[operation], ERROR_TYPE, PROTOCOL_ERROR_TYPE}
         if self._version > VERSION:
             known.add(CONFLICT_TYPES.get(operation, ERROR_TYPE))
         if header.type not in known:
-            return f"message type {header.type} in answer to {operation.name}"
+            return f"unexpected message type {header.type} in response to {operation.name}"
         is_variable = header.type in ANSWERS_VARIABLE
         body_max = self._limits.max_frame_size if is_variable else FIXED_BODY_MAX
         may_compress = is_variable and self._decompress is not None

@@ -1,7 +1,7 @@
-"""The field lists of every message, as data.
+"""The MessagePack schema of every message.
 
-Each shape knows two ways to read itself: the type that the fast reader is built from, and the slow
-reading by hand. Both yield the same plain tuples, lists and dicts, in the order of the wire.
+Each field type has a type for msgspec and a fallback decoder. Both produce the same tuples, lists
+and dicts, in wire order.
 """
 
 from __future__ import annotations
@@ -18,14 +18,16 @@ from landed.log.rules import events
 
 
 class FieldType(NamedTuple):
-    """How one value looks in a body."""
+    """The schema of one value in a body."""
 
     name: str
     fast: Any
-    """The type from which the fast reader is built. It takes a little more than it should; the
-    codec therefore believes it only where the value encodes back to the very same bytes."""
+    """The type for msgspec.
+
+    It is too lenient, so the codec verifies the result by re-encoding it.
+    """
     read: Callable[[Cursor], Any]
-    """Read it by hand, in any form that must or should be accepted."""
+    """The fallback decoder, which accepts every valid encoding."""
 
 
 _FastIdBytes = Annotated[bytes, Meta(min_length=16, max_length=16)]
@@ -44,7 +46,7 @@ def _number(name: str, fast: Any, bits: int) -> FieldType:
 def _iv(cursor: Cursor) -> bytes:
     data = cursor.payload()
     if len(data) != 12:
-        raise MalformedBodyError("an iv has 12 bytes")
+        raise MalformedBodyError("an iv must have 12 bytes")
     return data
 
 
@@ -61,6 +63,7 @@ BYTE_LIST: Final = FieldType("list of u8", list[U8.fast], Cursor.byte_list)  # t
 
 
 def maybe(shape: FieldType) -> FieldType:
+    """Return the schema of a nullable value."""
     return FieldType(
         shape.name + "?",
         shape.fast | None,
@@ -69,10 +72,9 @@ def maybe(shape: FieldType) -> FieldType:
 
 
 def list_of(shape: FieldType) -> FieldType:
-    """An array of any length, all elements alike.
+    """Return the schema of a homogeneous array.
 
-    A list, not a tuple, in the fast reader: that one grows it as elements arrive, where a tuple
-    would be made as long as the header says.
+    msgspec decodes it as a list, because it would preallocate a tuple of the untrusted length.
     """
     item_type, read_item = shape.fast, shape.read
     return FieldType(
@@ -83,7 +85,7 @@ def list_of(shape: FieldType) -> FieldType:
 
 
 def map_of(key: FieldType, value: FieldType) -> FieldType:
-    """A map in which every key occurs once (rule M9), and not more of them than one request may name."""
+    """Return the schema of a map with at most ``AGGREGATES_MAX`` unique keys (rule M9)."""
     key_type, value_type = key.fast, value.fast
 
     def read(cursor: Cursor) -> dict[Any, Any]:
@@ -105,7 +107,7 @@ def map_of(key: FieldType, value: FieldType) -> FieldType:
 
 
 def struct(name: str, *fields: tuple[str, FieldType], optional_last: int = 0) -> FieldType:
-    """An array with one element a field; the last ``optional_tail`` fields may be missing."""
+    """Return the schema of an array of fields. The last ``optional_last`` may be missing."""
     shapes = [shape for _, shape in fields]
     at_least, at_most = len(shapes) - optional_last, len(shapes)
 
@@ -145,7 +147,7 @@ _EVENT: Final = struct(
     optional_last=1,
 )
 
-# The fast reader makes the log's own events, without a step between.
+# msgspec builds ``Event`` objects directly.
 EVENT: Final = FieldType(
     "WireEvent", events.Event, lambda cursor: events.Event._make(_EVENT.read(cursor))
 )
@@ -206,7 +208,7 @@ READ_REQUEST: Final = struct(
 WRITE_REQUEST: Final = struct(
     "WriteRequest",
     CORRELATION,
-    # As bytes: few writers send nearly all writes, and what is made of these is looked up there.
+    # Decoded as bytes, which are the key of the client ID cache.
     ("client_id", _ID_BYTES),
     ("user_id", maybe(ID)),
     ("writes", map_of(KEY, WRITE_PART)),
@@ -219,7 +221,7 @@ _PlainPart = tuple[tuple[_PlainEvent], bool, events.U64 | None, bool]
 _PlainKey = tuple[_FastIdBytes, _FastIdBytes, _FastIdBytes]
 _OnePart = Annotated[dict[_PlainKey, _PlainPart], Meta(min_length=1, max_length=1)]
 PlainWriteRequest = tuple[_FastIdBytes | None, _FastIdBytes, UUID | None, _OnePart]
-"""A ``WRITE_REQUEST`` of one event, for the fast reader alone."""
+"""The msgspec type of a ``WRITE_REQUEST`` with a single event."""
 
 TRIM_REQUEST: Final = struct(
     "TrimStartRequest",
@@ -274,7 +276,7 @@ FEED_REQUEST: Final = struct(
 
 PROBE_REQUEST: Final = struct("ProbeRequest", CORRELATION)
 
-# --- Answers --------------------------------------------------------------------------------------
+# --- Responses ---
 
 DETAILS_ANSWER: Final = struct(
     "AggregateDetailsResponse",

@@ -1,4 +1,4 @@
-"""Bodies of versions 2 and 4: the same field lists in fixed width, little-endian, without marks."""
+"""The untagged, little-endian, fixed-width encoding of protocol versions 2 and 4."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from landed.log.rules import Appended, Deleted, Details, Event, Page, Trimmed, V
 
 
 class Body:
-    """Bytes, read from the front. Nothing is made before its bytes are known to be there."""
+    """A cursor over a body. It checks every length before allocating memory."""
 
     __slots__ = ("_at", "_data", "_elements")
 
@@ -33,6 +33,7 @@ class Body:
         self._data, self._at, self._elements = data, 0, 0
 
     def take(self, size: int) -> bytes:
+        """Consume and return ``size`` bytes."""
         end = self._at + size
         if end > len(self._data):
             raise MalformedBodyError("the body ends too early")
@@ -40,14 +41,14 @@ class Body:
         return data
 
     def count(self) -> int:
-        """How many elements follow: at least a byte each."""
+        """Read a length prefix, which must not exceed the remaining bytes."""
         count = int.from_bytes(self.take(8), "little")
         if count > len(self._data) - self._at:
             raise MalformedBodyError(f"{count} elements are announced, more than the body holds")
         return count
 
     def elements(self) -> int:
-        """The same of lists, whose elements take far longer to read than bytes: bounded in all."""
+        """Read a list's length. The total is limited, because elements are slow to decode."""
         count = self.count()
         self._elements += count
         if self._elements > EVENTS_MAX:
@@ -56,7 +57,7 @@ class Body:
 
 
 class Form(NamedTuple):
-    """How one value is read and written."""
+    """The decoder and encoder of one value."""
 
     read: Callable[[Body], Any]
     write: Callable[[bytearray, Any], None]
@@ -73,7 +74,7 @@ def _number(layout: str) -> Form:
 def _read_flag(body: Body) -> bool:
     byte = body.take(1)[0]
     if byte > 1:
-        raise MalformedBodyError("a flag is 0 or 1")
+        raise MalformedBodyError("a flag must be 0 or 1")
     return byte == 1
 
 
@@ -97,11 +98,13 @@ ID_BYTES = Form(lambda body: body.take(16)[::-1], lambda out, value: out.extend(
 DATA = Form(lambda body: body.take(body.count()), _write_bytes)
 TEXT = Form(_read_text, lambda out, value: _write_bytes(out, value.encode()))
 IV = Form(lambda body: body.take(12), lambda out, value: out.extend(value))
-# Its numbers begin with 0 here, and with 1 in versions 3 and 5.
+# Access levels start at 0 here, and at 1 in versions 3 and 5.
 ACCESS_LEVEL = Form(lambda body: U32.read(body) + 1, lambda out, value: U32.write(out, value - 1))
 
 
 def maybe(form: Form) -> Form:
+    """Return the codec of a nullable value."""
+
     def write(out: bytearray, value: Any) -> None:
         out.append(value is not None)
         if value is not None:
@@ -111,6 +114,8 @@ def maybe(form: Form) -> Form:
 
 
 def list_of(form: Form) -> Form:
+    """Return the codec of a length-prefixed list."""
+
     def write(out: bytearray, values: Any) -> None:
         out += len(values).to_bytes(8, "little")
         for value in values:
@@ -120,6 +125,8 @@ def list_of(form: Form) -> Form:
 
 
 def struct(*forms: Form, make: Callable[[Any], Any] = tuple) -> Form:
+    """Return the codec of a fixed sequence of fields."""
+
     def write(out: bytearray, values: Any) -> None:
         for form, value in zip(forms, values, strict=True):
             form.write(out, value)
@@ -128,7 +135,7 @@ def struct(*forms: Form, make: Callable[[Any], Any] = tuple) -> Form:
 
 
 def map_of(key: Form, value: Form) -> Form:
-    """Read only: no answer has one."""
+    """Return the codec of a map. It cannot encode, because no response contains a map."""
 
     def read(body: Body) -> dict[Any, Any]:
         if (count := body.count()) > AGGREGATES_MAX:
@@ -206,11 +213,11 @@ def _reader(
 
 
 REQUEST_READERS: Final = {operation: _reader(*found) for operation, found in _REQUESTS.items()}
-"""By operation: the body of a request, whole, up to the value."""
+"""The request decoder for each operation."""
 
 
 def encode_answer(answer: Any, correlation: bytes | None) -> bytes | None:
-    """Write the body of a success; None for anything else, which is an error frame's matter."""
+    """Encode the body of a success response. Return ``None`` for any other response."""
     form = _ANSWERS.get(type(answer))
     if form is None:
         return None
@@ -218,12 +225,12 @@ def encode_answer(answer: Any, correlation: bytes | None) -> bytes | None:
 
 
 def encode_error(code: int, text: str, correlation: bytes | None) -> bytes:
-    """Write an ErrorResponse. The caller has made the text fit."""
+    """Encode an ErrorResponse. ``text`` must already fit into the frame."""
     return _written(_ERROR, (correlation, code, text))
 
 
 def encode_conflict(conflict: VersionConflict, correlation: bytes | None) -> bytes:
-    """Write the answer to a change whose expected version was another one."""
+    """Encode a ConflictResponse."""
     return _written(_CONFLICTS, packing.conflict_elements(conflict, correlation))
 
 

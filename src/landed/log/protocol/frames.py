@@ -1,4 +1,4 @@
-"""The 17-byte header, and the buffer that finds frames in a stream of bytes."""
+"""The 17-byte frame header, and the buffer that splits a byte stream into frames."""
 
 from __future__ import annotations
 
@@ -11,22 +11,22 @@ HEADER: Final = Struct("<IIIIB")
 """Version, message type, compressed length, uncompressed length, compression; little-endian."""
 HEADER_SIZE: Final = HEADER.size
 FIXED_BODY_MAX: Final = 1007
-"""Body of a fixed frame, both directions: 1024 less the header."""
+"""Maximum body size of a fixed-size frame: 1024 bytes minus the header."""
 
 VERSION: Final = 3
-"""What is spoken where nobody says otherwise; versions.py has every one that the server answers in."""
+"""The default protocol version."""
 CLIENT_VERSIONS: Final = (5, 3)
-"""What this product's own client speaks, the newest first. Their requests differ in the header only."""
+"""The versions that the client supports, newest first. Their requests differ only in the header."""
 _PLAIN: Final = 0
 _COMPRESSED: Final = 1
 
-_new = tuple.__new__  # past the constructor, as in packing.py
+_new = tuple.__new__  # bypasses the constructor for speed
 
 PROTOCOL_ERROR_TYPE: Final = 6
 ERROR_TYPE: Final = 7
 
 REQUESTS_FIXED: Final = frozenset({1, 2, 4, 5, 6, 7, 8, 9, 14, 1000, 1001})
-"""Request types whose body is at most ``FIXED_BODY_MAX``, known and served or not."""
+"""Request types whose body is limited to ``FIXED_BODY_MAX``."""
 
 ANSWER_TYPES: Final = {
     Operation.DETAILS: 1,
@@ -42,52 +42,53 @@ ANSWER_TYPES: Final = {
     Operation.FEED: 1000,
     Operation.PROBE: 1001,
 }
-"""The message type of each operation's success."""
+"""The message type of each operation's success response."""
 
 CONFLICT_TYPES: Final = {Operation.WRITE: 13, Operation.DELETE: 14}
 """The message type of a version conflict, from version 4 on."""
 
 ANSWERS_VARIABLE: Final = frozenset({2, 8, 9, 10, 11, 13, 14, 16, 1000})
-"""Answer types that may be larger than ``FIXED_BODY_MAX``."""
+"""Response types that may be larger than ``FIXED_BODY_MAX``."""
 
 
 class Header(NamedTuple):
-    """What a frame says about itself."""
+    """A frame header."""
 
     version: int
     type: int
     length: int
-    """Of the body that follows."""
+    """Body size on the wire."""
     plain_length: int
-    """Of the body once it is decompressed."""
+    """Body size after decompression."""
     compression: int
 
     def flaw(self, *, body_max: int, may_compress: bool = False) -> str | None:
-        """Say what is wrong besides version and type; None if nothing is.
+        """Return a description of an invalid length or compression field, or ``None``.
 
-        A compressed body is legal only after the node has shown its dictionary. This product's own
-        nodes have none.
+        Compression is allowed only after the node has sent its dictionary.
         """
         if self.compression not in {_PLAIN, _COMPRESSED}:
             return f"unknown compression {self.compression}"
         longest = max(self.length, self.plain_length)
         if longest > body_max:
-            return f"a body of {longest} bytes, and {body_max} are allowed"
+            return f"the body has {longest} bytes, but the limit is {body_max}"
         if self.compression == _COMPRESSED:
-            return None if may_compress else "a compressed body without an agreed dictionary"
+            return (
+                None if may_compress else "the body is compressed, but no dictionary was negotiated"
+            )
         if self.length != self.plain_length:
-            return "an uncompressed body with two lengths"
+            return "the two lengths of an uncompressed body differ"
         return None
 
 
 def frame(type: int, body: bytes, *, version: int = VERSION) -> bytes:
-    """Put a header before a body."""
+    """Return the body with a frame header prepended."""
     size = len(body)
     return HEADER.pack(version, type, size, size, _PLAIN) + body
 
 
 def in_version(frame: bytes, version: int) -> bytes:
-    """The same request in another of ``CLIENT_VERSIONS``."""
+    """Return a request frame with its version changed to another of ``CLIENT_VERSIONS``."""
     return version.to_bytes(4, "little") + frame[4:]
 
 
@@ -95,7 +96,7 @@ _LARGE_BYTES: Final = 64 * 1024
 
 
 class FrameBuffer:
-    """Bytes received, cut into frames. A frame's body is copied once, when it is whole."""
+    """A buffer that splits received bytes into frames. Each body is copied once."""
 
     __slots__ = ("_data", "_start")
 
@@ -109,15 +110,15 @@ class FrameBuffer:
     def receive(self, data: bytes | bytearray | memoryview) -> None:
         """Append a copy of the bytes.
 
-        What was taken is dropped here too: a sender that is always one whole frame ahead of the
-        taker never lets it see that nothing is left, and the buffer would grow for ever.
+        Consumed bytes are dropped first. Otherwise, a sender that always stays one frame ahead
+        would make the buffer grow without limit.
         """
         if self._start:
             self._compact()
         self._data += data
 
     def header(self) -> Header | None:
-        """Look at the next frame's header; None if it is not all here."""
+        """Return the next header without consuming it, or ``None`` if it is incomplete."""
         data, start = self._data, self._start
         if len(data) - start < HEADER_SIZE:
             if start:
@@ -126,7 +127,7 @@ class FrameBuffer:
         return _new(Header, HEADER.unpack_from(data, start))
 
     def take(self, length: int) -> bytes | None:
-        """Take the body that follows the header just seen; None if it is not all here."""
+        """Consume the next frame and return its body, or ``None`` if it is incomplete."""
         data, start = self._data, self._start + HEADER_SIZE
         end = start + length
         if len(data) < end:
@@ -134,21 +135,21 @@ class FrameBuffer:
         body = memoryview(data)[start:end].tobytes()
         self._start = end
         if length > _LARGE_BYTES or end == len(data):
-            self._compact()  # the next look may be long in coming
+            self._compact()  # free the memory now, because the next call may be much later
         return body
 
     def rest(self) -> bytearray:
-        """What was not taken yet. Who takes many frames at once deletes them from its front."""
+        """Return the unconsumed bytes. The caller consumes frames by deleting from the front."""
         if self._start:
             self._compact()
         return self._data
 
     def clear(self) -> None:
-        """Drop everything; the stream's position is lost."""
+        """Discard all bytes. The frame boundaries are lost."""
         self._data.clear()
         self._start = 0
 
     def _compact(self) -> None:
-        """Drop what was taken. Cheap: a bytearray gives up its front without moving the rest."""
+        """Drop consumed bytes. Deleting from the front of a bytearray does not move the rest."""
         del self._data[: self._start]
         self._start = 0

@@ -1,4 +1,4 @@
-"""Who calls, proven by an RSA key pair: the caller signs the time. Needs ``cryptography``."""
+"""Client authentication by an RSA signature of the current time. Requires ``cryptography``."""
 
 from __future__ import annotations
 
@@ -14,25 +14,25 @@ from landed.shared.extras import import_optional, install_hint, missing_extra_er
 from landed.shared.ids import ClientId
 
 BITS_MAX: Final = 2048
-"""What fits into the message."""
+"""The largest key that fits into an ``Identify`` message."""
 EXPONENT_BITS_MAX: Final = 32
-"""Everybody's has 17. A signature under a long one takes 10 ms to check."""
+"""The usual exponent has 17 bits. Verifying a signature with a long one takes 10 ms."""
 AHEAD_MAX_MS: Final = 60_000
 AGE_MAX_MS: Final = 120_000
-"""A proof can be used again for so long: it travels encrypted."""
+"""A proof can be replayed for this long, so it must be sent over TLS."""
 WRONG_TIME: Final = 10001
 WRONG_SIGNATURE: Final = 10002
 
 
 class KeyPair:
-    """The key pair of one client.
+    """A client's RSA key pair.
 
     Args:
-        pem: the private key, or only the public one.
+        pem: The private key, or only the public key.
 
     Raises:
-        ConfigurationError: it is no RSA key of at most 2048 bits.
-        ImportError: ``cryptography`` is missing.
+        ConfigurationError: The key is not an RSA key of at most 2048 bits.
+        ImportError: ``cryptography`` is not installed.
     """
 
     def __init__(self, pem: bytes) -> None:
@@ -49,20 +49,20 @@ class KeyPair:
             else:
                 public = serialization.load_pem_public_key(pem)
         except (ValueError, TypeError) as error:
-            raise ConfigurationError(f"this is no key in PEM without a password: {error}") from None
+            raise ConfigurationError(f"The key is not an unencrypted PEM key: {error}") from None
         if not isinstance(public, rsa.RSAPublicKey) or public.key_size > BITS_MAX:
-            raise ConfigurationError(f"an RSA key of {BITS_MAX} bits is needed")
+            raise ConfigurationError(f"The key must be an RSA key of at most {BITS_MAX} bits.")
         self.public = public.public_bytes(
             serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
         )
 
     @property
     def client_id(self) -> ClientId:
-        """The client that it belongs to."""
+        """The client ID derived from the public key."""
         return client_id_of(self.public)
 
     def proof(self, now_ms: int) -> Identify:
-        """Say who we are, now."""
+        """Return an ``Identify`` request with a signature of the given time."""
         from cryptography.hazmat.primitives import hashes  # noqa: PLC0415
         from cryptography.hazmat.primitives.asymmetric import padding  # noqa: PLC0415
 
@@ -74,12 +74,12 @@ class KeyPair:
 
 
 def client_id_of(public: bytes) -> ClientId:
-    """The client that a public key belongs to, on every server and for ever. ``public`` is in DER."""
+    """Derive the client ID from a DER-encoded public key. This mapping must not change."""
     return ClientId(UUID(bytes=sha256(public).digest()[15::-1]))
 
 
 def proven(asked: Identify, now_ms: int) -> bytes | Failure:
-    """Check a proof. Returns the public key that it is of, in DER."""
+    """Verify an RSA proof. Return the DER-encoded public key, or a ``Failure``."""
     if import_optional("cryptography") is None:
         return Failure(WRONG_SIGNATURE, {"detail": install_hint("cryptography")})
     from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm  # noqa: PLC0415

@@ -1,7 +1,6 @@
-"""What goes over a connection besides the log's own requests and answers.
+"""Operation codes, and the messages that exist only in the wire protocol.
 
-The log's values travel as they are: there is no request twin. This module adds the few messages
-that only a connection knows, and names every operation by its number in the protocol.
+The log's own requests and responses are sent as they are, without separate wire types.
 """
 
 from __future__ import annotations
@@ -17,10 +16,7 @@ from landed.shared.ids import AggregateKey, ClientId
 
 
 class Operation(IntEnum):
-    """What a request asks for. The value is the request's message type.
-
-    Ids from 1000 are extensions of this product; a node without them does not know the type.
-    """
+    """A request's message type. Values from 1000 are Landed extensions."""
 
     DETAILS = 1
     READ = 2
@@ -37,16 +33,16 @@ class Operation(IntEnum):
 
 
 MUTATIONS = frozenset({Operation.WRITE, Operation.TRIM, Operation.DELETE})
-"""Operations that change the log, so that a missing answer leaves the outcome unknown."""
+"""Operations that change the log. Without a response, their outcome is unknown."""
 
 EXTENSIONS = frozenset({Operation.FEED, Operation.PROBE})
-"""Operations that only this product's nodes know."""
+"""Operations that only Landed servers support."""
 
 
 class Identify(NamedTuple):
-    """Who is calling. If sent at all, the first message of a connection.
+    """The authentication request. If sent, it must be a connection's first message.
 
-    A node without API keys ignores the key; a proof is complete or counts as none.
+    A node without API keys ignores ``api_key``. An incomplete RSA proof is ignored.
     """
 
     public_key: str | None = None
@@ -58,57 +54,57 @@ class Identify(NamedTuple):
     api_key: str | None = None
     """Padded base64 of 32 bytes."""
     known_dict_sha256: str | None = None
-    """Of the compression dictionary the caller holds; this product holds none."""
+    """Hash of the client's cached compression dictionary. Landed's client has none."""
 
     def __repr__(self) -> str:
-        """Name what is there, never what it says: these are secrets (rule A6)."""
+        """List the fields that are set, without their secret values (rule A6)."""
         given = ", ".join(name for name, value in self._asdict().items() if value is not None)
         return f"Identify({given})"
 
 
 class AccessLevel(IntEnum):
-    """What an API key allows."""
+    """The permissions of an API key."""
 
     READ_WRITE = 1
     READ_ONLY = 2
 
 
 class Identified(NamedTuple):
-    """The node knows the caller as far as it could be told."""
+    """Response to a successful ``Identify``."""
 
     client_id: ClientId | None = None
-    """The verified one; None unless an RSA proof was given."""
+    """The verified client ID. ``None`` without an RSA proof."""
     access_level: AccessLevel | None = None
-    """None where the node has no API keys."""
+    """``None`` if the node has no API keys."""
     dictionary_sha256: str | None = None
-    """A dictionary's name: the node may compress from now on. This product offers none."""
+    """Hash of the dictionary that the node compresses responses with. Landed servers set none."""
     dictionary: bytes | None = None
 
 
 class Probe(NamedTuple):
-    """Ask which log this is, and whether the node has a feed (extension)."""
+    """Request for the log's identity and position (a Landed extension)."""
 
 
 class ProbedLog(NamedTuple):
-    """Which log answered a probe, and how far it is."""
+    """Response to ``Probe``: the log's identity and feed position."""
 
     log_id: UUID
     restore_epoch: int
-    """Raised whenever the log is restored from a backup."""
+    """Incremented each time the log is restored from a backup."""
     position: int
-    """Of the newest feed entry; 0 of an empty log."""
+    """Position of the newest feed entry, or 0 if the log is empty."""
 
 
 class ListOrgs(NamedTuple):
-    """Ask for a page of the organisations that have aggregates."""
+    """Request for a page of the organizations that have aggregates."""
 
     shard: U64 = 0
     cursor: U64 | None = None
-    """``next_cursor`` of the page before."""
+    """The previous page's ``next_cursor``."""
 
 
 class ListTypes(NamedTuple):
-    """Ask for a page of aggregate types, of one organisation or of all."""
+    """Request for a page of aggregate types, optionally filtered by organization."""
 
     shard: U64 = 0
     org: UUID | None = None
@@ -116,7 +112,7 @@ class ListTypes(NamedTuple):
 
 
 class ListAggregates(NamedTuple):
-    """Ask for a page of aggregates, of one organisation, one type, both or all."""
+    """Request for a page of aggregates, optionally filtered by organization and type."""
 
     shard: U64 = 0
     org: UUID | None = None
@@ -125,21 +121,21 @@ class ListAggregates(NamedTuple):
 
 
 class ListedOrgs(NamedTuple):
-    """A page. An organisation may be on several; only a cursor that is None ends the list."""
+    """A page of organizations, which can repeat across pages. The last page has no cursor."""
 
     rows: tuple[tuple[UUID], ...]
     next_cursor: int | None
 
 
 class ListedTypes(NamedTuple):
-    """The same of organisations and types."""
+    """A page of ``(organization, aggregate type)`` pairs."""
 
     rows: tuple[tuple[UUID, UUID], ...]
     next_cursor: int | None
 
 
 class ListedAggregate(NamedTuple):
-    """An aggregate as lists tell of it."""
+    """One row of an aggregate listing."""
 
     key: AggregateKey
     is_deleted: bool
@@ -149,66 +145,72 @@ class ListedAggregate(NamedTuple):
 
 
 class ListedAggregates(NamedTuple):
-    """The same of aggregates."""
+    """A page of aggregates."""
 
     rows: tuple[ListedAggregate, ...]
     next_cursor: int | None
 
 
 class ChangeKind(IntEnum):
-    """What happened to an aggregate, by the protocol's number."""
+    """The type of change in a watch notification."""
 
     DELETED = 0
     WRITTEN = 1
     TRIMMED = 3
     CREATED = 5
-    """Told besides the write, of each first version."""
+    """Sent in addition to ``WRITTEN`` for version 1."""
 
 
 class WatchChanges(NamedTuple):
-    """Be told of changes until the connection ends. Sets are ANDed; None does not restrict."""
+    """Request to stream changes until the connection closes.
+
+    All filters must match. ``None`` matches everything.
+    """
 
     latency_ms: U64 | None = None
-    """Changes of so long come together."""
+    """Interval over which changes are batched."""
     shard: U64 | None = None
     orgs: frozenset[UUID] | None = None
     types: frozenset[UUID] | None = None
     ids: frozenset[UUID] | None = None
-    """Of aggregates."""
+    """Aggregate IDs."""
     kinds: frozenset[int] | None = None
 
 
 class Change(NamedTuple):
-    """What happened to an aggregate since the last time; its events are not told."""
+    """A notification that an aggregate changed. It does not include the events."""
 
     key: AggregateKey
     kind: ChangeKind
     first: int | None = None
     last: int | None = None
-    """Versions that were written."""
+    """``first`` and ``last`` are the range of versions written."""
     keep_from: int | None = None
 
 
 class Changes(NamedTuple):
-    """What a watcher is told. Without any: it is heard, and nothing has happened."""
+    """A batch of watch notifications. An empty batch is a keep-alive."""
 
     changes: tuple[Change, ...]
 
 
 class Failure(NamedTuple):
-    """An error answer for which the log has no value of its own; ``codes.error_of`` reads it."""
+    """An error response without a dedicated type.
+
+    ``codes.error_of`` converts it to an exception.
+    """
 
     code: int
     fields: Mapping[str, object] = {}
-    """The detail fields; empty where the text was no JSON object."""
+    """The detail fields. Empty if the message was not a JSON object."""
     text: str = ""
-    """The text as it came, where it was no JSON object. For people only."""
+    """The raw message, if it was not a JSON object. For display only."""
 
 
 class NotUnderstood(NamedTuple):
-    """The node could not read the request (a ProtocolError frame).
+    """A ProtocolError response: the node could not decode the request.
 
-    It did nothing, and it closes the connection now. In answer to ``FeedRead`` or ``Probe`` it
+    The node did nothing and closes the connection. In response to ``FeedRead`` or ``Probe``, it
     means that the node lacks the extension.
     """
 
@@ -237,5 +239,5 @@ _OPERATIONS: Mapping[type, Operation] = {
 
 
 def operation_of(request: WireRequest) -> Operation:
-    """Name the operation that a request asks for."""
+    """Return a request's operation."""
     return _OPERATIONS[type(request)]

@@ -1,7 +1,7 @@
-"""MessagePack read by hand, in every form a sender may choose.
+"""The fallback MessagePack decoder, which accepts every valid encoding.
 
-The slow way in: it runs only where the fast reader refused a body or was not sure of it. Unlike a
-general reader it never builds what nobody asked for, so a length prefix costs nothing by itself.
+It is used only for bodies that are not canonical. It decodes only the expected types, so a large
+length prefix cannot cause a large allocation.
 """
 
 from __future__ import annotations
@@ -10,8 +10,10 @@ from typing import Final
 from uuid import UUID
 
 VALUES_MAX: Final = 262_144
-"""Array and map elements read by hand in one body: about half a second of work at most. Every
-published sender writes the form that the fast reader takes, at any size."""
+"""Maximum array and map elements per body, about half a second of work.
+
+Published clients send canonical bodies, which this limit does not affect.
+"""
 
 _UNSIGNED: Final = {0xCC: 1, 0xCD: 2, 0xCE: 4, 0xCF: 8}
 _SIGNED: Final = {0xD0: 1, 0xD1: 2, 0xD2: 4, 0xD3: 8}
@@ -25,11 +27,11 @@ _TRUE: Final = 0xC3
 
 
 class MalformedBodyError(ValueError):
-    """A body is not what its message type promises. Internal: a connection turns it into more."""
+    """A body does not match its message type. Connections convert this to a protocol error."""
 
 
 class Cursor:
-    """Read values one after another. Every method raises MalformedBodyError on anything else."""
+    """A sequential MessagePack reader. Methods raise ``MalformedBodyError`` on invalid input."""
 
     __slots__ = ("_data", "_pos", "_values")
 
@@ -39,14 +41,14 @@ class Cursor:
         self._values = 0
 
     def is_nil(self) -> bool:
-        """Say whether a nil comes next, and step over it if so."""
+        """Consume a nil if one is next, and return whether it was."""
         if self._peek() != _NIL:
             return False
         self._pos += 1
         return True
 
     def flag(self) -> bool:
-        """Read a boolean; an integer is none."""
+        """Read a boolean. Integers are not accepted."""
         byte = self._peek()
         if byte not in {_FALSE, _TRUE}:
             raise self._unexpected("a boolean")
@@ -54,7 +56,7 @@ class Cursor:
         return byte == _TRUE
 
     def integer(self) -> int:
-        """Read an integer of 0 and up, of any width, signed formats included."""
+        """Read a non-negative integer in any signed or unsigned format."""
         byte = self._peek()
         if byte < 0x80:
             self._pos += 1
@@ -67,7 +69,7 @@ class Cursor:
             if value >> (8 * size - 1) == 0:
                 return value
             self._pos = start
-        raise self._unexpected("an integer of 0 and up")
+        raise self._unexpected("a non-negative integer")
 
     def id_bytes(self) -> bytes:
         """Read a 128-bit number: 16 bytes as bin8, or an integer."""
@@ -92,7 +94,7 @@ class Cursor:
         return bytes(self.byte_list())
 
     def byte_list(self) -> list[int]:
-        """Read bytes whose own form is an array of integers; bin will do."""
+        """Read a list of bytes, encoded as an array of integers or as bin."""
         byte = self._peek()
         if byte in _BIN:
             return list(self._sized(_BIN[byte]))
@@ -132,12 +134,12 @@ class Cursor:
         raise self._unexpected("a map")
 
     def _counted(self, count: int, *, bytes_each: int) -> int:
-        """Refuse a count that the remaining bytes cannot hold, before anyone believes it."""
+        """Reject an element count that exceeds the remaining bytes or ``VALUES_MAX``."""
         if count * bytes_each > len(self._data) - self._pos:
             raise MalformedBodyError(f"{count} elements are announced, more than the body holds")
         self._values += count
         if self._values > VALUES_MAX:
-            raise MalformedBodyError(f"more than {VALUES_MAX} values in an unusual form")
+            raise MalformedBodyError(f"more than {VALUES_MAX} values in a non-canonical encoding")
         return count
 
     def _peek(self) -> int:

@@ -1,7 +1,4 @@
-"""Values to plain tuples in the order of the wire, and back.
-
-What is legal in a body beyond its shape is refused here, both ways.
-"""
+"""Conversion between messages and plain tuples in wire order, with semantic validation."""
 
 from __future__ import annotations
 
@@ -54,14 +51,13 @@ from landed.shared.ids import AggregateKey, ClientId
 Correlation = bytes | None
 Decoded = tuple[WireRequest, Correlation]
 
-# What is made most often is made past the named tuple's own constructor, a Python function that
-# would take as long as reading the bytes.
+# Hot paths bypass the named tuple constructor, which takes as long as decoding the bytes.
 _new = tuple.__new__
 _new_object = object.__new__
 _KINDS: Final = {kind.value: kind for kind in FeedKind}
 _LEVELS: Final = {level.value: level for level in AccessLevel}
 _WRITERS_MAX: Final = 1024
-"""Writers whose id is made once, and not again for each of their writes."""
+"""Size of the cache of parsed client IDs."""
 
 # --- Plain tuples to values -----------------------------------------------------------------------
 
@@ -93,7 +89,7 @@ def write_request(raw: Any) -> Decoded:
 
 @lru_cache(_WRITERS_MAX)
 def client_id_from_bytes(data: bytes) -> ClientId:
-    """The id that these 16 bytes are."""
+    """Return the client ID for 16 bytes, with caching."""
     return ClientId(UUID(bytes=data))
 
 
@@ -123,7 +119,7 @@ def identify_request(raw: Any) -> Decoded:
 
 
 def list_request(kind: Callable[..., WireRequest]) -> Callable[[Any], Decoded]:
-    """Build one of the requests for lists from its elements."""
+    """Return a function that builds a list request of this type from its elements."""
 
     def build(raw: Any) -> Decoded:
         correlation, *fields = raw
@@ -140,7 +136,7 @@ def watch_request(raw: Any) -> Decoded:
 
 
 def listed_aggregates(_correlation: Correlation, rows: Any, cursor: int | None) -> ListedAggregates:
-    """Build ListedAggregates. Of the statistics we know versions and the last time."""
+    """Build ListedAggregates. Only the versions and the last timestamp are kept."""
     found = [
         ListedAggregate(_key((org, kind, id_)), is_deleted, numbers[3], numbers[4], numbers[8])
         for is_deleted, org, kind, id_, *numbers in rows
@@ -161,7 +157,8 @@ def probe_request(raw: Any) -> Decoded:
 
 
 def _key(ids: tuple[bytes, bytes, bytes]) -> AggregateKey:
-    key = _new_object(AggregateKey)  # past ``from_packed``: each id has been read as 16 bytes
+    # skips ``from_packed``, because the lengths are already checked
+    key = _new_object(AggregateKey)
     key.packed = b"".join(ids)
     return key
 
@@ -172,7 +169,7 @@ def _batch(raw: Any) -> Batch:
 
 
 def appended(_correlation: Correlation, version: int | None) -> Appended:
-    """Build Appended; a write of several parts is not told its versions (rule W12)."""
+    """Build Appended. A multi-part write has no versions on the wire (rule W12)."""
     return Appended(() if version is None else (version,))
 
 
@@ -185,11 +182,11 @@ def identified(_correlation: Correlation, *fields: Any) -> Identified:
     """Build Identified.
 
     Raises:
-        MalformedBodyError: an access level that does not exist.
+        MalformedBodyError: The access level is unknown.
     """
     client_id, level, sha256, dictionary = fields
     if level is not None and level not in _LEVELS:
-        raise MalformedBodyError(f"there is no access level {level}")
+        raise MalformedBodyError(f"unknown access level {level}")
     return Identified(
         client_id,
         None if level is None else _LEVELS[level],
@@ -204,7 +201,7 @@ def feed_page(
     """Build a FeedPage.
 
     Raises:
-        MalformedBodyError: an entry of no known kind, or with a batch where none belongs.
+        MalformedBodyError: An entry has an unknown kind, or a missing or unexpected batch.
     """
     return FeedPage(tuple([_feed_entry(entry) for entry in entries]), next_after, is_at_end)
 
@@ -212,9 +209,9 @@ def feed_page(
 def _feed_entry(raw: Any) -> FeedEntry:
     position, key, kind, version, batch = raw
     if kind not in _KINDS:
-        raise MalformedBodyError(f"there is no kind {kind} of feed entry")
+        raise MalformedBodyError(f"unknown feed entry kind {kind}")
     if (kind == FeedKind.WRITTEN) != (batch is not None):
-        raise MalformedBodyError("a feed entry carries a batch exactly if one was written")
+        raise MalformedBodyError("a feed entry must have a batch if and only if it is a write")
     return FeedEntry(
         position, _key(key), _KINDS[kind], None if batch is None else _batch(batch), version
     )
@@ -235,10 +232,10 @@ def _once(count: int, parts: dict[Any, Any]) -> dict[Any, Any]:
 
 
 def request_tuple(request: WireRequest, correlation: Correlation) -> tuple[Any, ...]:
-    """Lay out a request as its message's elements.
+    """Return a request's elements in wire order.
 
     Raises:
-        MalformedBodyError: an aggregate key occurs twice (rule M9).
+        MalformedBodyError: An aggregate key occurs twice (rule M9).
     """
     match request:
         case Write(client_id, parts, user_id):
@@ -276,9 +273,9 @@ def request_tuple(request: WireRequest, correlation: Correlation) -> tuple[Any, 
 
 
 def conflict_elements(conflict: VersionConflict, correlation: Correlation) -> tuple[Any, ...]:
-    """Lay out a conflict as the list of all aggregates that it is about, in the order of their keys."""
+    """Return the elements of a ConflictResponse, with the conflicts sorted by key."""
     key, expected, actual, others = conflict
-    assert key is not None  # only what came over a wire does not name it
+    assert key is not None  # the key is None only on a client
     found = [(_ids(key), expected, actual), *[(_ids(key), *rest) for key, *rest in others]]
     return correlation, sorted(found)
 
@@ -286,13 +283,13 @@ def conflict_elements(conflict: VersionConflict, correlation: Correlation) -> tu
 def version_conflict(
     correlation: Correlation, conflicts: Any
 ) -> tuple[VersionConflict, Correlation]:
-    """Build VersionConflict from such a list.
+    """Build VersionConflict from a ConflictResponse's elements.
 
     Raises:
-        MalformedBodyError: it names nothing.
+        MalformedBodyError: The list of conflicts is empty.
     """
     if not conflicts:
-        raise MalformedBodyError("a conflict about nothing")
+        raise MalformedBodyError("the list of conflicts is empty")
     (key, expected, actual), *others = [
         (AggregateKey.from_packed(b"".join(ids)), *rest) for ids, *rest in conflicts
     ]
@@ -345,4 +342,4 @@ ELEMENTS: Final[Mapping[type, Callable[[Any, Correlation], tuple[Any, ...]]]] = 
     ListedTypes: _same_elements,
     ListedAggregates: _listed_elements,
 }
-"""How each success is laid out as its message's elements. What is not here is no success."""
+"""For each success response type, the function that returns its elements in wire order."""

@@ -1,7 +1,6 @@
-"""Which number stands for which of the log's refusals, and the other way round.
+"""Conversion between the log's rejections and the protocol's error responses.
 
-Only the numbers that this product sends itself have a value; every other one stays a Failure, so
-that its number is not lost. The text of an error frame is made and read here as well.
+Codes that Landed servers never send remain a ``Failure``, which preserves the code.
 """
 
 from __future__ import annotations
@@ -92,7 +91,7 @@ VALUES: Final[Mapping[Operation, Mapping[int, Any]]] = {
     operation: {code: kind for kind, code in codes.items()} | {_NOTHING_TO_ROUTE_BY: Misrouted}
     for operation, codes in _CODES.items()
 }
-"""What each number stands for in answer to an operation: this product's own refusals."""
+"""The rejection type for each error code, by operation."""
 
 _SEQUENCES: Final = ("last_client_seq", "attempted_client_seq")
 _FIELDS: Final[Mapping[type, tuple[str, ...]]] = {
@@ -113,22 +112,23 @@ _FIELDS: Final[Mapping[type, tuple[str, ...]]] = {
     NotLoaded: ("detail",),
     Unknown: ("detail",),
 }
-"""What travels of each refusal: the protocol's names of its last fields. A field before them, such as
-the key at fault, stays here."""
+"""The protocol names of each rejection's trailing fields.
+
+Leading fields, such as the key, are not transmitted.
+"""
 
 
 JUMP_ALLOWED_BY: Final = (
-    "client_seq_jump_max=0 lifts this bound, for writers that number by the clock: an option of the log's "
-    "URL, or landed serve --set"
+    "If your writers use timestamps as sequences, set client_seq_jump_max=0 in the log's "
+    "URL "
+    "or with `landed log serve --set`."
 )
 
 
 def number_of(fields: Fields, name: str) -> int | None:
-    """Take an unsigned 64-bit number out of detail fields.
+    """Return an unsigned 64-bit detail field, or ``None`` if it is missing or invalid.
 
-    Returns:
-        None if it is missing or anything else, never 0: "the highest sequence is 0" and "the node
-        did not say" lead to different moves (rule A3).
+    A missing field must not become 0, because the two lead to different retry actions (rule A3).
     """
     value = fields.get(name)
     if isinstance(value, int) and not isinstance(value, bool) and 0 <= value <= U64_MAX:
@@ -137,27 +137,27 @@ def number_of(fields: Fields, name: str) -> int | None:
 
 
 def text_of(fields: Fields, name: str) -> str | None:
-    """Take a string out of detail fields; None if it is missing or anything else."""
+    """Return a string detail field, or ``None`` if it is missing or not a string."""
     value = fields.get(name)
     return value if isinstance(value, str) else None
 
 
 def failure_of(operation: Operation, answer: WireAnswer) -> Failure:
-    """Give a refusal its number and its detail fields. What is not known is left out.
+    """Convert a rejection to an error code and detail fields, omitting unknown values.
 
     Raises:
-        TypeError: it is a success, or no answer to such an operation; that is a bug.
+        TypeError: The response is not a valid rejection of this operation.
     """
     code = _CODES[operation].get(type(answer))
     if code is None:
-        raise TypeError(f"{type(answer).__name__} is no refusal of {operation.name}")
+        raise TypeError(f"{type(answer).__name__} is not a rejection of {operation.name}")
     if isinstance(answer, Misrouted) and answer.is_nothing:
         code = _NOTHING_TO_ROUTE_BY
     names = _FIELDS[type(answer)]
-    # An error tells of one conflict; versions 4 and 5 have a message for all of them.
+    # An error response holds one conflict. Versions 4 and 5 have a message that lists all.
     told = answer[:3] if isinstance(answer, VersionConflict) else answer
     values = told[len(told) - len(names) :]
-    # An empty text says no more than a missing one.
+    # An empty string is equivalent to a missing field.
     fields = {n: v for n, v in zip(names, values, strict=True) if v is not None and v != ""}
     if isinstance(answer, SequenceJump):
         fields["detail"] = JUMP_ALLOWED_BY
@@ -165,11 +165,7 @@ def failure_of(operation: Operation, answer: WireAnswer) -> Failure:
 
 
 def answer_of(operation: Operation, failure: Failure) -> Rejection | Unknown | Failure:
-    """Turn a number into the refusal it stands for in answer to this operation.
-
-    Returns:
-        The failure itself where there is no such refusal; ``codes.error_of`` knows what to do.
-    """
+    """Convert an error response to its rejection type, or return it unchanged if it has none."""
     kind = VALUES[operation].get(failure.code)
     if kind is None:
         return failure
@@ -184,28 +180,28 @@ def _field(fields: Fields, name: str) -> Any:
     if name == "detail":
         return text_of(fields, name) or ""
     if name == "leader_address":
-        # An unknown leader is an empty object; an empty address says no more.
+        # An empty address also means that the leader is unknown.
         return text_of(fields, name) or None
     return number_of(fields, name)
 
 
-# --- The text of an error frame -------------------------------------------------------------------
+# --- Error messages ---
 
 _FREE_TEXT: Final = frozenset({"detail", "parse_error", "validation_error", "compilation_error"})
-"""Fields that only people read, and which may therefore be cut. A cut address would mislead."""
+"""Human-readable fields, which may be truncated. A truncated address would be misleading."""
 
 
 def _room(failure: Failure, body_max: int, *, has_correlation: bool) -> int:
-    """What the envelope leaves: array header, correlation id or nil, code, header of the text."""
+    """Return the bytes left after the array header, correlation ID, code and string header."""
     return body_max - 1 - (18 if has_correlation else 1) - (3 if failure.code < 2**16 else 5) - 3
 
 
 def text_for(failure: Failure, *, body_max: int, has_correlation: bool) -> str:
-    """Write the text of an error frame: compact JSON, cut to fit.
+    """Return an error frame's message as compact JSON, truncated to fit.
 
-    The published Rust client looks for ``"leader_address":"`` byte for byte, so no blanks. Free
-    text is cut where it is too long; should that not do, fields that only people need go first
-    and the rest after them. The result is valid JSON unless the failure came with other text.
+    There is no whitespace, because the published Rust client searches for the exact bytes
+    ``"leader_address":"``. Free text is truncated first, and then whole fields are dropped. The
+    result is valid JSON unless the failure has a non-JSON message.
     """
     room = _room(failure, body_max, has_correlation=has_correlation)
     fields = {name: _printable(value) for name, value in failure.fields.items()}
@@ -219,12 +215,12 @@ def text_for(failure: Failure, *, body_max: int, has_correlation: bool) -> str:
 
 
 def _printable(value: object) -> object:
-    """Replace what UTF-8 cannot say, such as undecodable bytes in a file's name."""
+    """Replace characters that UTF-8 cannot encode, such as surrogates in file names."""
     return value.encode(errors="replace").decode() if isinstance(value, str) else value
 
 
 def _shorten(fields: dict[str, object], excess: int) -> None:
-    """Cut the longest free text, or drop the longest field if none is left."""
+    """Truncate the longest free-text field, or drop the longest field if there is none."""
     texts = {
         name: value
         for name, value in fields.items()
@@ -232,14 +228,14 @@ def _shorten(fields: dict[str, object], excess: int) -> None:
     }
     if texts:
         name = max(texts, key=lambda name: len(texts[name]))
-        # A character takes six bytes of JSON at most: this cuts too little, never too much.
+        # A character takes at most six bytes of JSON, so this never removes too much.
         fields[name] = texts[name][: -(excess // 6 + 1)]
         return
     del fields[max(fields, key=lambda name: len(msgspec.json.encode(fields[name])) + len(name))]
 
 
 def failure_from(code: int, text: str) -> Failure:
-    """Read an error frame. Text that is no JSON object never hides the code (rule A4)."""
+    """Parse an error frame's message. The code is kept even if it is not JSON (rule A4)."""
     try:
         fields = msgspec.json.decode(text)
     except (msgspec.DecodeError, RecursionError):

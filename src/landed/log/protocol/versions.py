@@ -1,8 +1,8 @@
-"""The protocol's versions, as a table: how bodies are written, and what a connection must keep to.
+"""The supported protocol versions.
 
-Versions 2 and 4 write bodies in fixed width, 3 and 5 in MessagePack. From version 4 on a connection begins
-with Identify and keeps its version, and an expected version that was another one is answered by a message of
-its own.
+Versions 2 and 4 use fixed-width bodies, and versions 3 and 5 use MessagePack. From version 4 on, a
+connection must start with ``Identify`` and cannot change its version, and version conflicts have
+their own message type.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ from landed.log.protocol.packing import Correlation, Decoded
 from landed.log.rules import VersionConflict
 
 RequestForm = tuple[Operation, Callable[[bytes], Decoded], bool]
-"""What is asked for, how its body is read, whether it is a fixed frame."""
+"""A request's operation, its decoder, and whether it uses a fixed-size frame."""
 
 
 class ProtocolVersion(NamedTuple):
-    """One version, as the server speaks it."""
+    """The server's encoders and decoders for one protocol version."""
 
     number: int
     requests: Mapping[int, RequestForm]
@@ -29,15 +29,15 @@ class ProtocolVersion(NamedTuple):
     encode_answer: Callable[[WireAnswer | Failure, Correlation], bytes | None]
     encode_error: Callable[[int, str, Correlation], bytes]
     encode_conflict: Callable[[VersionConflict, Correlation], bytes] | None
-    """None where a conflict is an error like any other."""
+    """``None`` if this version reports conflicts as ordinary errors."""
     error_bytes: int
-    """What an error takes besides its text, more than in version 3."""
+    """Extra bytes of overhead in an error body, compared with version 3."""
     not_understood: bytes
-    """The whole frame that tells a client that its request was not understood."""
+    """The complete ProtocolError frame."""
 
     @property
     def begins_with_identify(self) -> bool:
-        """Such a connection also keeps its version."""
+        """Whether a connection must start with ``Identify`` and keep its version."""
         return self.encode_conflict is not None
 
 
@@ -78,7 +78,7 @@ VERSIONS: Final[Mapping[int, ProtocolVersion]] = {
     4: _in_fixed_width(4, is_new=True),
     5: _in_msgpack(5, is_new=True),
 }
-"""Every version that the server answers in."""
+"""All versions that the server supports."""
 
 OURS: Final = VERSIONS[VERSION]
-"""What a connection speaks until its first frame says otherwise."""
+"""The version assumed until a connection's first frame arrives."""

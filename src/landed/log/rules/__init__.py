@@ -1,7 +1,4 @@
-"""What may be appended, and at which version.
-
-Pure functions. Start with judge.py.
-"""
+"""The log's data model: requests, responses and the pure functions that validate writes."""
 
 from landed.log.rules.answers import (
     AggregateClosed,

@@ -1,4 +1,4 @@
-"""What the log may answer: yes, one of the noes, or nobody knows. Closed unions."""
+"""Responses of the log: a success, a rejection or an unknown outcome."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ _Kind = TypeVar("_Kind", bound=type)
 
 
 def _distinct_type(kind: _Kind) -> _Kind:
-    """Make an answer equal only to its own kind.
+    """Make instances of a named tuple equal only to instances of the same class.
 
-    A named tuple equals any tuple of the same values: a sequence in flight would equal one that is
-    taken, and every answer without fields would equal every other.
+    By default, a named tuple equals any tuple with the same values. ``SequenceInFlight`` would then
+    equal ``SequenceTaken``, and all responses without fields would be equal.
     """
     kind.__eq__ = _equals  # type: ignore[assignment,method-assign]
     kind.__ne__ = _differs  # type: ignore[assignment,method-assign]
@@ -30,39 +30,46 @@ def _differs(answer: tuple[object, ...], other: object) -> bool:
     return not _equals(answer, other)
 
 
-# --- Yes ----------------------------------------------------------------------------------------
+# --- Successes ---
 
 
 @_distinct_type
 class Appended(NamedTuple):
-    """The write is durable and readable. One new version a part with events, in their order."""
+    """Response to a write that is durable and readable."""
 
     versions: tuple[int, ...]
-    """Over the wire a write of several parts is not told its versions (rule W12): then empty."""
+    """The new version of each part that has events, in order.
+
+    Empty for a multi-part write sent to a server, because the protocol does not return those
+    versions (rule W12).
+    """
 
 
 @_distinct_type
 class Trimmed(NamedTuple):
-    """The trim holds, or held already."""
+    """Response to a trim that was applied, now or earlier."""
 
 
 @_distinct_type
 class Deleted(NamedTuple):
-    """Every aggregate named is deleted."""
+    """Response to a delete that removed all of its aggregates."""
 
 
 @_distinct_type
 class Page(NamedTuple):
-    """A prefix of what the read selects, in ascending version order."""
+    """One page of the batches that match a read, in ascending version order."""
 
     batches: tuple[Batch, ...]
     next_version: int | None
-    """Where to go on. Its absence, not an empty page, ends the reading (rule R10)."""
+    """First version of the next page, or ``None`` on the last page.
+
+    An empty page is not necessarily the last (rule R10).
+    """
 
 
 @_distinct_type
 class Details(NamedTuple):
-    """An aggregate's state without its events. Deleted ones answer too."""
+    """An aggregate's metadata, without its events. Also available for deleted aggregates."""
 
     first_version: int
     """The first readable version; 0 if deleted."""
@@ -78,28 +85,33 @@ class Details(NamedTuple):
 
 @_distinct_type
 class FeedPage(NamedTuple):
-    """Entries after the position asked for, in feed order."""
+    """One page of feed entries after the requested position, in feed order."""
 
     entries: tuple[FeedEntry, ...]
     next_after: int
-    """What to ask after next; past entries that are gone, never past one that may still come."""
+    """Value of ``after`` for the next request.
+
+    It skips removed entries, but never an entry that may still be committed.
+    """
     is_at_end: bool
-    """Nothing more was durable when the page was read."""
+    """``True`` if no further entry was durable when the page was read."""
 
 
-# --- No: this attempt changed nothing -----------------------------------------------------------
-# `key` names the part at fault; it does not travel over the wire (rule M3), so a client has None.
-# A number is None where a node did not say it; None is never 0 (rule A3).
+# --- Rejections: the attempt changed nothing ---
+# `key` identifies the rejected part. It is not transmitted (rule M3), so it is None on a client.
+# A number is None, never 0, if the node did not report it (rule A3).
 
 
 @_distinct_type
 class NoEvents(NamedTuple):
+    """Rejection of a write that has a part without events."""
+
     key: AggregateKey | None
 
 
 @_distinct_type
 class ReservedType(NamedTuple):
-    """An event has major type 0."""
+    """Rejection of an event with the reserved major type 0."""
 
     key: AggregateKey | None
     client_seq: int | None
@@ -107,7 +119,10 @@ class ReservedType(NamedTuple):
 
 @_distinct_type
 class SequenceTaken(NamedTuple):
-    """At or below the highest sequence, durably. By whom is another question (rule I12)."""
+    """Rejection of a client sequence at or below the highest durable one.
+
+    The earlier write may be a different request (rule I12).
+    """
 
     key: AggregateKey | None
     highest_seq: int | None
@@ -116,7 +131,7 @@ class SequenceTaken(NamedTuple):
 
 @_distinct_type
 class SequenceInFlight(NamedTuple):
-    """At or below a sequence that is accepted but not yet durable (rule I9)."""
+    """Rejection of a client sequence at or below one that is not yet durable (rule I9)."""
 
     key: AggregateKey | None
     highest_seq: int | None
@@ -125,17 +140,20 @@ class SequenceInFlight(NamedTuple):
 
 @_distinct_type
 class TooLarge(NamedTuple):
-    """More than a request may have. Too many bytes could never be sent to a reader either."""
+    """Rejection of a request that exceeds the limit on bytes or events."""
 
     size: int | None
     allowed: int | None
     detail: str = "bytes"
-    """Of what: bytes or events."""
+    """The unit of ``size`` and ``allowed``: "bytes" or "events"."""
 
 
 @_distinct_type
 class SequenceJump(NamedTuple):
-    """So far above the highest sequence that it looks like a mistake; it would close off all in between."""
+    """Rejection of a client sequence that is implausibly far above the highest one.
+
+    Accepting it would make all sequences in between unusable.
+    """
 
     key: AggregateKey | None
     highest_seq: int | None
@@ -144,30 +162,32 @@ class SequenceJump(NamedTuple):
 
 @_distinct_type
 class VersionConflict(NamedTuple):
+    """Rejection of a request whose expected version differs from the current version."""
+
     key: AggregateKey | None
     expected: int | None
     actual: int | None
     others: tuple[tuple[AggregateKey, int, int], ...] = ()
-    """The same of every other part whose expected version is another one."""
+    """``(key, expected, actual)`` for each other part that also has a conflict."""
 
 
 @_distinct_type
 class AggregateMissing(NamedTuple):
-    """Never written, or deleted, and the request does not create it."""
+    """Rejection because the aggregate does not exist and the request does not create it."""
 
     key: AggregateKey | None
 
 
 @_distinct_type
 class AggregateClosed(NamedTuple):
-    """Deleted for good."""
+    """Rejection because the aggregate was deleted and cannot be recreated."""
 
     key: AggregateKey | None
 
 
 @_distinct_type
 class BelowFirstVersion(NamedTuple):
-    """A read from below the first version left."""
+    """Rejection of a read that starts at a trimmed version."""
 
     requested: int | None
     first_version: int | None
@@ -175,13 +195,15 @@ class BelowFirstVersion(NamedTuple):
 
 @_distinct_type
 class TrimBeyondEnd(NamedTuple):
+    """Rejection of a trim beyond the aggregate's current version."""
+
     requested: int | None
     version: int | None
 
 
 @_distinct_type
 class Misrouted(NamedTuple):
-    """The keys lie on several shards, or there is nothing to route by."""
+    """Rejection of a request whose keys span several shards or cannot be routed."""
 
     is_nothing: bool
     num_shards: int | None
@@ -190,18 +212,20 @@ class Misrouted(NamedTuple):
 
 @_distinct_type
 class Busy(NamedTuple):
-    """Shedding load; nothing was accepted."""
+    """Rejection because the node is overloaded."""
 
 
 @_distinct_type
 class NotLoaded(NamedTuple):
-    """The store is damaged or refuses, until it is mended; nothing was accepted."""
+    """Rejection because the store is damaged or rejects writes until it is repaired."""
 
     detail: str
 
 
 @_distinct_type
 class NotLeader(NamedTuple):
+    """Rejection because the node is not the leader."""
+
     leader_address: str | None
 
 
@@ -223,14 +247,14 @@ Rejection = (
     | NotLeader
 )
 
-# --- Nobody knows -------------------------------------------------------------------------------
+# --- Unknown outcome ---
 
 
 @_distinct_type
 class Unknown(NamedTuple):
-    """The step that makes it durable failed; it may or may not come to light.
+    """Response to a failed commit. The change may or may not have been stored.
 
-    For a read: the store could not be read; nothing was changed.
+    For a read, it means that the store could not be read.
     """
 
     detail: str

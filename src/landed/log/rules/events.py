@@ -1,4 +1,4 @@
-"""Events, the batches they land in, and the entries of the feed."""
+"""Events, batches and feed entries."""
 
 from __future__ import annotations
 
@@ -11,33 +11,41 @@ from msgspec import Meta
 from landed.shared.ids import AggregateKey, ClientId, EventId, UserId
 
 U64 = Annotated[int, Meta(ge=0)]
-"""A whole number of 0 to 2**64 - 1. The upper end is checked where it is written down: msgspec takes
-no bound above 2**63."""
+"""An unsigned 64-bit integer.
+
+The upper bound is checked during encoding, because msgspec does not support bounds above 2**63.
+"""
 Iv = Annotated[bytes, Meta(min_length=12, max_length=12)]
 
 
 class Event(NamedTuple):
-    """An immutable fact in the log, in the field order of the protocol.
+    """An immutable event in the log. Fields are in protocol order.
 
-    A writer fills everything but ``event_seq``, which the log assigns whatever a writer puts there
-    (rule W11). A named tuple because a page may hold a hundred thousand of them.
+    The writer sets every field except ``event_seq``, which the log overwrites (rule W11). This is a
+    named tuple because a page can hold 100,000 events.
     """
 
     client_seq: U64
-    """The writer's own number for it, per aggregate; the log's key. 1 and up; 0 means none."""
+    """The writer's per-aggregate sequence number, used for deduplication.
+
+    Starts at 1. 0 means none.
+    """
     event_seq: U64
     """Position among the events of its aggregate, 1-based; assigned by the log."""
     event_id: EventId | None
-    """The caller's key. Opaque to the log; need not be unique."""
+    """An ID chosen by the caller. The log does not interpret it or require it to be unique."""
     event_ms: U64
-    """The writer's time, by convention milliseconds since 1970. Never checked, never an order."""
+    """The writer's timestamp, by convention in Unix milliseconds.
+
+    Not validated or used for ordering.
+    """
     type_major: U64
-    """What kind of event it is; 1 and up, 0 is refused."""
+    """The event type, 1 or greater."""
     type_minor: U64
     value: bytes
     """The payload, opaque to the log; may be empty."""
     iv: Iv | None = None
-    """12 bytes if the payload is encrypted; the log then never looks into it."""
+    """The 12-byte initialization vector, if the payload is encrypted."""
 
     @classmethod
     def new(
@@ -51,7 +59,10 @@ class Event(NamedTuple):
         event_ms: int = 0,
         iv: bytes | None = None,
     ) -> Event:
-        """Make an event to be written. The two keys must be said, if only as 0 and None."""
+        """Build an event to write.
+
+        Pass ``client_seq=0`` or ``event_id=None`` to leave them unset.
+        """
         return cls(
             client_seq,
             0,
@@ -68,16 +79,16 @@ class Batch(NamedTuple):
     """The events that one write appended to one aggregate, as read back."""
 
     version: int
-    """1-based and contiguous within one life of the aggregate."""
+    """Starts at 1 and has no gaps within one generation of the aggregate."""
     client_id: ClientId
     user_id: UserId | None
     server_ms: int
-    """When the log accepted it, milliseconds since 1970. Does not define order."""
+    """Time the log accepted the batch, in Unix milliseconds. Not used for ordering."""
     events: tuple[Event, ...]
 
 
 class FeedKind(IntEnum):
-    """What happened at a position of the feed."""
+    """The type of change in a feed entry."""
 
     DELETED = 0
     WRITTEN = 1
@@ -85,10 +96,10 @@ class FeedKind(IntEnum):
 
 
 class FeedEntry(NamedTuple):
-    """One change of one aggregate, at its place in the order of the whole log."""
+    """One change to one aggregate, with its position in the log."""
 
     position: int
-    """1-based, rising, with gaps; never reused and never reordered."""
+    """Starts at 1 and increases, possibly with gaps. Never reused or reordered."""
     key: AggregateKey
     kind: FeedKind
     batch: Batch | None

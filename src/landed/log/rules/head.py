@@ -1,4 +1,4 @@
-"""What the rules need to know of an aggregate before it admits a change."""
+"""The per-aggregate state needed to validate a change."""
 
 from __future__ import annotations
 
@@ -12,6 +12,8 @@ from landed.shared.ids import ClientId, UserId
 
 
 class Lifecycle(IntEnum):
+    """Whether an aggregate was never written, exists or is deleted."""
+
     NEVER = 0
     """Never written."""
     LIVE = 1
@@ -19,19 +21,18 @@ class Lifecycle(IntEnum):
 
 
 class Head(Struct, frozen=True, gc=False):
-    """An aggregate in one line. Replaced, never changed.
+    """An immutable summary of an aggregate's current state.
 
-    A struct, as all that is made for each write: it is made and read in C, and the collector of cycles
-    need not look through a hundred thousand of them.
+    One is created per write. A struct is fast to build and is skipped by the garbage collector.
     """
 
     lifecycle: Lifecycle
     generation: int
-    """How many lives the key has had; 0 if never written. Old lives are never readable again."""
+    """Number of times the aggregate was created. Earlier generations are not readable."""
     version: int
-    """The newest version; of a deleted aggregate the one it had when it was deleted."""
+    """The current version, or the version at deletion."""
     event_seq: int
-    """The newest event_seq, likewise."""
+    """The highest ``event_seq``, or its value at deletion."""
     first_version: int
     """The first version still readable."""
     allow_recreate: bool
@@ -43,4 +44,4 @@ class Head(Struct, frozen=True, gc=False):
 
 
 NEVER: Final = Head(Lifecycle.NEVER, 0, 0, 0, 0, False, False, 0, ClientId(UUID(int=0)), None)
-"""The head of every key that nobody has written yet."""
+"""The head of an aggregate that was never written."""

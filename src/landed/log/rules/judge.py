@@ -1,8 +1,8 @@
-"""What may be written, trimmed and deleted: every rule, in the order in which it is checked.
+"""Validation of writes, trims and deletes.
 
-Each function takes a request and the state that all accepted changes make, durable or not. It
-returns what the change would make of each aggregate, or why not. Nothing is changed here: the
-engine stores the result, so a refusal leaves no trace.
+Each function takes a request and the state produced by all accepted changes, durable or not. It
+returns the new head of each aggregate, or a rejection. The functions have no side effects. The
+engine stores the result.
 """
 
 from __future__ import annotations
@@ -30,20 +30,20 @@ from landed.shared.ids import AggregateKey, ClientId
 
 
 class KnownState(Protocol):
-    """Every accepted change, durable or not (rule W9)."""
+    """The state produced by all accepted changes, durable or not (rule W9)."""
 
     def head(self, key: AggregateKey) -> Head:
-        """The aggregate's head; ``NEVER`` if it was never written."""
+        """Return the aggregate's head, or ``NEVER`` if it was never written."""
 
     def highest_seq(self, key: AggregateKey, client_id: ClientId) -> int:
-        """The highest client_seq that the client ever committed to the aggregate; 0 if none."""
+        """Return the client's highest committed sequence for the aggregate, or 0."""
 
     def in_flight(self, key: AggregateKey, client_id: ClientId) -> int | None:
-        """The highest client_seq of the client that is accepted and not yet durable; None if none."""
+        """Return the client's highest accepted sequence that is not yet durable, or ``None``."""
 
 
 class AggregateChange(NamedTuple):
-    """What an admitted change makes of one aggregate."""
+    """The effect of an accepted request on one aggregate."""
 
     key: AggregateKey
     head: Head
@@ -52,22 +52,21 @@ class AggregateChange(NamedTuple):
 
 
 AdmittedChanges = tuple[AggregateChange, ...]
-"""One for each part of the request that changes its aggregate. Empty: admitted, and nothing changes."""
+"""One item per changed aggregate. Empty if the request is accepted but changes nothing."""
 
 
 def validate_write(
     write: Write, state: KnownState, *, now_ms: int, seq_jump_max: int
 ) -> AdmittedChanges | Rejection:
-    """Say whether a write may be appended, and what it makes of each aggregate.
+    """Validate a write and return its changes, or the rejection of the first invalid part.
 
-    All parts are judged before any is appended, and the first that fails is the answer (rules M1,
-    M3).
+    All parts are validated before any is appended (rules M1, M3).
 
     Args:
-        write: one or more parts, each for another aggregate.
-        state: what is accepted so far; it knows every aggregate and client that the write names.
-        now_ms: server time to stamp, milliseconds since 1970.
-        seq_jump_max: how far above the highest sequence the next one may lie; 0 for no bound.
+        write: One or more parts, each for a different aggregate.
+        state: The accepted state of every aggregate and client in the write.
+        now_ms: The server timestamp, in milliseconds since the Unix epoch.
+        seq_jump_max: Maximum distance above the highest sequence, or 0 for no limit.
     """
     refusal = _check_form(write)
     if refusal is not None:
@@ -109,23 +108,22 @@ def check_version_and_sequence(
     in_flight: int | None,
     seq_jump_max: int,
 ) -> Rejection | None:
-    """Say whether an aggregate's newest version and a writer's sequences let a part in.
+    """Check a part's expected version and client sequence. Return a rejection or ``None``.
 
-    Plain numbers, because the commonest write is judged by them alone.
+    The arguments are plain integers so that single-event writes can call this directly.
 
     Args:
-        key: only to be named in a refusal.
-        expected_version: by the writer; None if any version will do (rule W5).
-        version: the newest one; of a deleted aggregate, the one at deletion (rule W6).
-        lowest: of the part's sequences.
-        highest: likewise.
-        taken: the writer's highest sequence that is durable, 0 if none; None if the sequence is
-            not enforced, and so not judged.
-        in_flight: its highest sequence that is accepted and not durable yet; None if none.
-        seq_jump_max: as for ``validate_write``.
+        key: The aggregate, reported in the rejection.
+        expected_version: The version the writer expects, or ``None`` for any (rule W5).
+        version: The current version, or the version at deletion (rule W6).
+        lowest: The part's lowest client sequence.
+        highest: The part's highest client sequence.
+        taken: The writer's highest durable sequence (0 if none). ``None`` skips the check.
+        in_flight: The writer's highest accepted sequence that is not yet durable, if any.
+        seq_jump_max: See ``validate_write``.
     """
-    # Before the sequence: a writer with a stale view must learn of the conflict, not of a
-    # duplicate. Obeying the wrong one doubles the write (rules W3, I13).
+    # Check the version first. A writer with a stale view must get a conflict, because handling a
+    # duplicate-sequence error instead would apply the write twice (rules W3, I13).
     if expected_version is not None and expected_version != version:
         return VersionConflict(key, expected_version, version)
     if taken is None:
@@ -136,7 +134,7 @@ def check_version_and_sequence(
         return SequenceInFlight(key, known, lowest)
     if taken and lowest <= taken:  # 0 is not a sequence (rule I8)
         return SequenceTaken(key, taken, lowest)
-    # The highest sequence never falls: one absurd number would close the aggregate to the client.
+    # The highest sequence never decreases, so one huge value would lock the client out.
     if seq_jump_max and highest > known + seq_jump_max:
         return SequenceJump(key, known, highest)
     return None
@@ -145,9 +143,9 @@ def check_version_and_sequence(
 def validate_delete(
     delete: Delete, state: KnownState, *, now_ms: int
 ) -> AdmittedChanges | Rejection:
-    """Say whether aggregates may be deleted: all or none.
+    """Validate an atomic delete and return its changes or a rejection.
 
-    A missing aggregate anywhere comes before a conflict anywhere (rule D2).
+    A missing aggregate takes precedence over a version conflict in any part (rule D2).
     """
     for part in delete.parts:
         if state.head(part.key).lifecycle is not Lifecycle.LIVE:
@@ -173,7 +171,7 @@ def validate_delete(
 
 
 def validate_trim(trim: Trim, state: KnownState, *, now_ms: int) -> AdmittedChanges | Rejection:
-    """Say whether the first readable version of an aggregate may rise (rules T1, T3)."""
+    """Validate a trim and return its change or a rejection (rules T1, T3)."""
     head = state.head(trim.key)
     if head.lifecycle is not Lifecycle.LIVE:
         return AggregateMissing(trim.key)
@@ -194,7 +192,7 @@ def validate_trim(trim: Trim, state: KnownState, *, now_ms: int) -> AdmittedChan
 def _with_others(
     refusal: Rejection, parts: tuple[Part, ...] | tuple[DeletePart, ...], state: KnownState
 ) -> Rejection:
-    """Name every conflict at once, so that a writer catches up in one step (rule M10)."""
+    """Add the conflicts of all other parts, so the writer catches up in one step (rule M10)."""
     if not isinstance(refusal, VersionConflict) or len(parts) == 1:
         return refusal
     others = [
@@ -206,7 +204,7 @@ def _with_others(
 
 
 def _check_form(write: Write) -> Rejection | None:
-    """Check what can be said without looking at any aggregate (rule W2)."""
+    """Run the checks that do not depend on stored state (rule W2)."""
     is_empty = True
     for part in write.parts:
         if part.events:
@@ -220,11 +218,11 @@ def _check_form(write: Write) -> Rejection | None:
 
 
 def _check_existence(part: Part, head: Head) -> Rejection | None:
-    """An unknown or deleted aggregate is written, and so created, only if both sides allow it (rule W4)."""
+    """Reject a write to a missing or deleted aggregate unless it may be created (rule W4)."""
     if head.lifecycle is Lifecycle.LIVE:
         return None
     if not part.events:
-        # It creates nothing. A version is expected of an unknown aggregate too: 0 (rule W22).
+        # A guard creates nothing. An aggregate that was never written has version 0 (rule W22).
         return AggregateMissing(part.key) if head.lifecycle is Lifecycle.DELETED else None
     if head.lifecycle is Lifecycle.DELETED and not head.allow_recreate:
         return AggregateClosed(part.key)
@@ -232,21 +230,21 @@ def _check_existence(part: Part, head: Head) -> Rejection | None:
 
 
 def _sequences(events: tuple[Event, ...]) -> tuple[int, int]:
-    """The lowest client_seq, which is checked, and the highest, which is remembered (rule I6)."""
-    if len(events) == 1:  # most writes: two microseconds less
+    """Return the lowest and highest client sequence of the events (rule I6)."""
+    if len(events) == 1:  # fast path for most writes, saves 2 microseconds
         return events[0].client_seq, events[0].client_seq
     seqs = [event.client_seq for event in events]
     return min(seqs, default=0), max(seqs, default=0)
 
 
 def _appended(head: Head, part: Part, write: Write, now_ms: int) -> Head:
-    """The head after one more batch (rule W10)."""
+    """Return the head after appending one batch (rule W10)."""
     version, event_seq = head.version + 1, head.event_seq + len(part.events)
     generation, first_version = head.generation, head.first_version
     if head.lifecycle is not Lifecycle.LIVE:
         generation += 1
         if not head.allow_continuation:
             version, event_seq = 1, len(part.events)  # rule D9
-        first_version = version  # what was there before the delete is gone (rule D11)
+        first_version = version  # versions before the delete stay unreadable (rule D11)
     last = (now_ms, write.client_id, write.user_id)
     return Head(Lifecycle.LIVE, generation, version, event_seq, first_version, False, False, *last)

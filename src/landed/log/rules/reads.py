@@ -1,4 +1,4 @@
-"""What a reader may ask for, and which batches and events its filters select."""
+"""Read requests and the evaluation of their filters."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ from landed.shared.ids import AggregateKey, ClientId, UserId
 
 
 class ReadFilters(NamedTuple):
-    """Conditions on batches and events, all inclusive and all ANDed (rule R5).
+    """Filters for a read. All must match, and all bounds are inclusive (rule R5).
 
-    In the field order of the protocol. Version, client, user and server time select whole batches;
-    type, event time, event_seq and client_seq also remove single events.
+    Version, client, user and server time filter whole batches. Type, event time, ``event_seq`` and
+    ``client_seq`` filter individual events. Fields are in protocol order.
     """
 
     from_version: U64 = 1
     to_version: U64 | None = None
     include_types: tuple[U64, ...] | None = None
-    """Major types; None or empty: all of them."""
+    """Major types to include. ``None`` or empty includes all types."""
     exclude_client: ClientId | None = None
     include_client: ClientId | None = None
     exclude_user: UserId | None = None
@@ -36,31 +36,31 @@ class ReadFilters(NamedTuple):
 
 
 class Read(NamedTuple):
-    """One page of one aggregate's batches, in version order."""
+    """Request for one page of an aggregate's batches, in version order."""
 
     key: AggregateKey
     filters: ReadFilters = ReadFilters()
 
 
 class GetDetails(NamedTuple):
-    """What is known of an aggregate besides its events."""
+    """Request for an aggregate's metadata."""
 
     key: AggregateKey
 
 
 class FeedRead(NamedTuple):
-    """The changes of the whole log after a position, in an order that never changes."""
+    """Request for the changes to all aggregates after a feed position, in a stable order."""
 
     after: U64
-    """Position of the last entry seen; 0 from the start."""
+    """Position of the last entry seen, or 0 to read from the start."""
     limit: U64 = 1_000
-    """Entries at most. The page budget in bytes holds as well."""
+    """Maximum number of entries. The page size limit in bytes also applies."""
     wait_ms: U64 = 0
     """How long to wait for an entry if there is none yet. The server bounds it."""
 
 
 def selects_batch(filters: ReadFilters, batch: Batch) -> bool:
-    """Say whether a batch passes the conditions on batches (not the version range)."""
+    """Return whether a batch matches the batch filters, ignoring the version range."""
     if filters.include_client is not None and batch.client_id != filters.include_client:
         return False
     if filters.exclude_client is not None and batch.client_id == filters.exclude_client:
@@ -73,12 +73,12 @@ def selects_batch(filters: ReadFilters, batch: Batch) -> bool:
 
 
 def has_event_conditions(filters: ReadFilters) -> bool:
-    """Say whether single events may be removed, so that events must be looked at."""
+    """Return whether any filter applies to individual events."""
     return bool(filters.include_types) or any(bound is not None for bound in filters[9:])
 
 
 def selects_event(filters: ReadFilters, event: Event) -> bool:
-    """Say whether a single event passes the conditions on events (rule R6)."""
+    """Return whether an event matches the event filters (rule R6)."""
     if filters.include_types and event.type_major not in filters.include_types:
         return False
     return (
@@ -89,7 +89,7 @@ def selects_event(filters: ReadFilters, event: Event) -> bool:
 
 
 def select(filters: ReadFilters, batch: Batch) -> Batch | None:
-    """Return what the filters leave of a batch, or None if nothing is left of it."""
+    """Return the batch with only its matching events, or ``None`` if nothing matches."""
     if not selects_batch(filters, batch):
         return None
     if not has_event_conditions(filters):
@@ -103,7 +103,7 @@ def _within(value: int, low: int | None, high: int | None) -> bool:
 
 
 def build_details(key: AggregateKey, head: Head) -> Details | AggregateMissing:
-    """Answer a question for details from the head that readers may see (rules N1, N3)."""
+    """Build the response to ``GetDetails`` from a committed head (rules N1, N3)."""
     if head.lifecycle is Lifecycle.NEVER:
         return AggregateMissing(key)
     is_deleted = head.lifecycle is Lifecycle.DELETED

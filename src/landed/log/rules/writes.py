@@ -1,4 +1,4 @@
-"""What a writer may ask for: write, trim, delete. And every request the log takes, as one union."""
+"""Write, trim and delete requests."""
 
 from __future__ import annotations
 
@@ -13,37 +13,40 @@ from landed.log.rules.reads import FeedRead, GetDetails, Read
 from landed.shared.ids import AggregateKey, ClientId, EventId, UserId
 
 ANY: Final = None
-"""The expected version of a writer that does not care. It must be said: there is no default."""
+"""Expected version that disables the version check. It must be passed explicitly."""
 
 
 class Part(NamedTuple):
-    """A write's part for one aggregate; it becomes one batch.
+    """The part of a write that targets one aggregate. It is stored as one batch.
 
-    Without events, with an expected version and without the two permissions, it adds nothing: it
-    refuses the whole write if the aggregate has another version.
+    A part with an expected version, no events and both flags false is a guard. It appends nothing,
+    but the whole write is rejected if the aggregate has a different version.
     """
 
     key: AggregateKey
     events: tuple[Event, ...]
     expected_version: U64 | None
-    """The version the aggregate must have; 0: it was never written; ANY: whatever version it has."""
+    """The version the aggregate must have.
+
+    Use 0 for a new aggregate and ``ANY`` to skip the check.
+    """
     allow_create: bool
     enforce_sequence: bool
-    """Refuse the write unless its lowest client_seq is above the highest one seen."""
+    """Reject the write unless its lowest ``client_seq`` is above this client's highest."""
 
     @property
     def only_expects(self) -> bool:
-        """Whether it adds nothing on purpose."""
+        """Whether the part is a guard that only checks the version."""
         is_guard = self.expected_version is not None
         return is_guard and not (self.events or self.allow_create or self.enforce_sequence)
 
 
 class Write(NamedTuple):
-    """One all-or-nothing request: every part lands, or none does (rule M1)."""
+    """An atomic write request. Either all parts are appended or none (rule M1)."""
 
     client_id: ClientId
     parts: tuple[Part, ...]
-    """One or more, each key once."""
+    """One or more parts with distinct keys."""
     user_id: UserId | None = None
 
     @classmethod
@@ -58,19 +61,19 @@ class Write(NamedTuple):
         enforce_sequence: bool = True,
         user_id: UUID | None = None,
     ) -> Write:
-        """Make a write of one part."""
+        """Build a write to a single aggregate."""
         part = Part(key, tuple(events), expected_version, allow_create, enforce_sequence)
         return cls(ClientId(client_id), (part,), None if user_id is None else UserId(user_id))
 
 
 PlainEvent = tuple[int, int, EventId | bytes | None, int, int, int, bytes, bytes | None]
-"""The fields of an ``Event``; its id may still be the 16 bytes that it is on the wire and on the disk."""
+"""The fields of an ``Event``. The ID may be in its 16-byte encoded form."""
 
 
 class PlainWrite(Struct, frozen=True, gc=False):
-    """The commonest write, one event to one aggregate under an enforced sequence, as plain values.
+    """A compact form of the most common write: one event with an enforced sequence.
 
-    It means what ``as_write`` returns, whose seven objects take longer to make than to judge.
+    It is equivalent to ``as_write()``, which takes longer to build than to validate.
     """
 
     packed_key: bytes
@@ -82,10 +85,11 @@ class PlainWrite(Struct, frozen=True, gc=False):
 
     @property
     def key(self) -> AggregateKey:
+        """The aggregate's key."""
         return AggregateKey.from_packed(self.packed_key)
 
     def as_write(self) -> Write:
-        """The same write in the form that every write can have."""
+        """Return the equivalent ``Write``."""
         client_seq, event_seq, event_id = self.event[:3]
         if isinstance(event_id, bytes):
             event_id = EventId(UUID(bytes=event_id))
@@ -95,7 +99,7 @@ class PlainWrite(Struct, frozen=True, gc=False):
 
 
 class Trim(NamedTuple):
-    """Make every version below ``keep_from`` of one aggregate unreadable (rule T1)."""
+    """Request to make an aggregate's versions below ``keep_from`` unreadable (rule T1)."""
 
     key: AggregateKey
     keep_from: U64
@@ -104,17 +108,17 @@ class Trim(NamedTuple):
 
 
 class DeletePart(NamedTuple):
-    """A delete's part for one aggregate."""
+    """The part of a delete that targets one aggregate."""
 
     key: AggregateKey
     expected_version: U64 | None
     allow_recreate: bool
     allow_continuation: bool
-    """After a recreate, go on counting instead of starting at 1 again."""
+    """If the aggregate is recreated, continue its version numbers instead of restarting at 1."""
 
 
 class Delete(NamedTuple):
-    """End the present life of one or more aggregates, all or none."""
+    """Request to delete one or more aggregates atomically."""
 
     client_id: ClientId
     parts: tuple[DeletePart, ...]
@@ -126,7 +130,7 @@ Request = Mutation | Read | GetDetails | FeedRead
 
 
 def keys_of(change: Mutation | PlainWrite) -> list[AggregateKey]:
-    """The aggregates that a change names."""
+    """Return the keys of the aggregates in a request."""
     return (
         [change.key]
         if isinstance(change, (Trim, PlainWrite))

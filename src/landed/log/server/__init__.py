@@ -1,7 +1,4 @@
-"""A log behind a socket.
-
-Start with session.py, one connection; listener.py owns the socket.
-"""
+"""The log server, which exposes a storage engine over TCP, TLS or a Unix socket."""
 
 from landed.log.server.listener import Server, serve
 

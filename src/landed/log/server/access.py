@@ -1,14 +1,14 @@
-"""Who may use a log server, and what each caller may do.
+"""Authentication and authorization for a log server.
 
-One file names them all::
+Callers are listed in a TOML file::
 
-    [till-1]                      # its name in logs
-    key = "sha256:9f86d081…"      # or  certificate = "till-1.example",  a name in its certificate
-    client_id = "6f1d3c…"         # what it writes as; "any" for a gateway that writes for its devices
-    organisation = "6f1d3c…"      # the only one that it reads and writes; left out: all
-    may = "write"                 # or  "read"
+    [till-1]                      # the name used in logs
+    key = "sha256:9f86d081…"      # or certificate = "till-1.example", a name in its certificate
+    client_id = "6f1d3c…"         # the client ID it must write with, or "any" for a gateway
+    organisation = "6f1d3c…"      # optional, restricts it to one organization
+    may = "write"                 # or "read"
 
-``landed key`` makes a key and its lines. The file holds no secret: only what a key hashes to.
+``landed log keygen`` generates a key and its entry. The file contains only hashes of keys.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ NOT_ALLOWED: Final = 10007
 
 
 class _Entry(msgspec.Struct, forbid_unknown_fields=True):
-    """The lines of one caller, as they stand in the file."""
+    """One entry of the callers file."""
 
     client_id: str
     key: str | None = None
@@ -65,30 +65,30 @@ class _Entry(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Caller(NamedTuple):
-    """One caller and its rights."""
+    """An authenticated caller and its permissions."""
 
     name: str
     proof: str
-    """What it proves itself with: ``sha256:…`` of its key, or a name in its certificate."""
+    """The credential: the ``sha256:…`` hash of its key, or a name in its certificate."""
     client_id: ClientId | None
-    """Nobody writes as another. None: it writes for others."""
+    """The client ID that its writes must use. ``None`` allows any."""
     organisation: UUID | None
     may_write: bool
     has_proven_id: bool = False
     """Whether ``client_id`` comes from a key pair presented with an API key, not from the file."""
 
     def refusal_of(self, request: Any) -> Failure | None:
-        """What a request is answered with instead of being carried out; None if it may be."""
+        """Return the rejection if the caller may not make this request, or ``None``."""
         if isinstance(request, (PlainWrite, Write, Trim, Delete)):
             if not self.may_write:
-                return Failure(NOT_ALLOWED, {"detail": f"{self.name} may only read"})
+                return Failure(NOT_ALLOWED, {"detail": f"{self.name} has read-only access"})
             if self.client_id is not None and request.client_id != self.client_id:
-                detail = f"{self.name} writes as {self.client_id}, not as {request.client_id}"
+                detail = f"{self.name} must use client ID {self.client_id}, not {request.client_id}"
                 return Failure(WRONG_CLIENT, {"detail": detail})
         if self.organisation is None or isinstance(request, Probe):
             return None
         if isinstance(request, FeedRead):
-            detail = f"the feed tells of all organisations, and {self.name} belongs to one"
+            detail = f"{self.name} is restricted to one organization and cannot read the feed"
             return Failure(NOT_ALLOWED, {"detail": detail})
         if isinstance(request, ListRequest | WatchChanges):
             asked = (
@@ -98,29 +98,29 @@ class Caller(NamedTuple):
             )
             if asked == {self.organisation}:
                 return None
-            detail = f"{self.name} belongs to organisation {self.organisation}: ask for its own"
+            detail = f"{self.name} must filter by its organization {self.organisation}"
             return Failure(NOT_ALLOWED, {"detail": detail})
         keys = [part.key for part in request.parts] if hasattr(request, "parts") else [request.key]
         if any(key.org != self.organisation for key in keys):
-            detail = f"{self.name} belongs to organisation {self.organisation}"
+            detail = f"{self.name} is restricted to organization {self.organisation}"
             return Failure(NOT_ALLOWED, {"detail": detail})
         return None
 
     @property
     def told(self) -> Identified:
-        """What a caller hears of itself."""
+        """The response to the caller's ``Identify`` request."""
         level = AccessLevel.READ_WRITE if self.may_write else AccessLevel.READ_ONLY
         return Identified(self.client_id, level)
 
 
 class Access:
-    """The callers of one server, by what they prove themselves with.
+    """A server's callers, indexed by credential.
 
     Args:
-        path: of the file. It is read again by ``reload``.
+        path: The callers file.
 
     Raises:
-        ConfigurationError: it cannot be read, others may write it, or an entry makes no sense.
+        ConfigurationError: The file is unreadable, writable by other users or invalid.
     """
 
     def __init__(self, path: Path) -> None:
@@ -128,16 +128,16 @@ class Access:
         self._callers = _read(path)
 
     def reload(self) -> None:
-        """Read the file again. If it is wrong, everything stays as it was.
+        """Read the file again.
 
         Raises:
-            ConfigurationError: as when it is made.
+            ConfigurationError: The file is invalid. The previous callers stay in effect.
         """
         self._callers = _read(self._path)
 
     @property
     def needs_certificates(self) -> bool:
-        """Whether some callers have no key."""
+        """Whether any caller authenticates with a certificate."""
         return not all(proof.startswith(_HASHED) for proof in self._callers)
 
     def still_knows(self, caller: Caller) -> bool:
@@ -148,7 +148,7 @@ class Access:
         return known == caller
 
     def by_certificate(self, certificate: Mapping[str, Any] | None) -> Caller | None:
-        """Find a caller by a certificate that was verified already, as ``ssl`` tells of it."""
+        """Return the caller for a verified certificate from ``getpeercert()``, or ``None``."""
         for name in _names_in(certificate or {}):
             caller = self._callers.get(name)
             if caller is not None and not name.startswith(_HASHED):
@@ -186,12 +186,12 @@ class Access:
 
 
 def now_ms() -> int:
-    """Milliseconds since 1970, by this machine."""
+    """Return the current time in Unix milliseconds."""
     return time.time_ns() // 1_000_000
 
 
 def hashed(key: bytes) -> str:
-    """What the file holds of a key."""
+    """Return a key's hash as it appears in the callers file."""
     return _HASHED + sha256(key).hexdigest()
 
 
@@ -199,31 +199,37 @@ def _read(path: Path) -> dict[str, Caller]:
     try:
         if path.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
             raise ConfigurationError(
-                f"{path}: others may write it, and so let themselves in. chmod go-w {path}"
+                f"{path} is writable by other users, who could grant themselves access. "
+                f"Run: chmod go-w {path}"
             )
         entries = msgspec.convert(tomllib.loads(path.read_text("utf-8")), dict[str, _Entry])
     except (OSError, UnicodeError, tomllib.TOMLDecodeError, msgspec.ValidationError) as error:
-        raise ConfigurationError(f"{path} cannot name the callers: {error}") from None
+        raise ConfigurationError(f"Cannot load the callers file {path}: {error}") from None
     callers: dict[str, Caller] = {}
     for name, entry in entries.items():
         proofs = [proof for proof in (entry.key, entry.certificate) if proof]
         is_hash = len(proofs) == 1 and _HASH.fullmatch(proofs[0]) is not None
         if len(proofs) != 1 or is_hash != (entry.key is not None):
             raise ConfigurationError(
-                f"{path}: [{name}] needs either key = 'sha256:…' or certificate = 'a name in it'"
+                f"{path}: [{name}] needs either key = 'sha256:…' or certificate = '<name>'."
             )
         (proof,) = proofs
         if proof in callers:
-            raise ConfigurationError(f"{path}: [{name}] and [{callers[proof].name}] are one caller")
+            raise ConfigurationError(
+                f"{path}: [{name}] and [{callers[proof].name}] have the same credential."
+            )
         try:
             client_id = None if entry.client_id == ANYBODY else ClientId(UUID(entry.client_id))
         except ValueError:
             raise ConfigurationError(
-                f"{path}: [{name}] writes as a UUID, or as '{ANYBODY}': {entry.client_id!r}"
+                f"{path}: client_id of [{name}] must be a UUID or '{ANYBODY}', not "
+                f"{entry.client_id!r}."
             ) from None
         callers[proof] = Caller(name, proof, client_id, entry.organisation, entry.may == "write")
     if not callers:
-        raise ConfigurationError(f"{path} names no caller. landed key NAME makes one")
+        raise ConfigurationError(
+            f"{path} lists no callers. Create one with `landed log keygen NAME`."
+        )
     return callers
 
 

@@ -1,4 +1,4 @@
-"""Who was refused, who deleted and who trimmed: one line each, where a log is kept of what a server notes."""
+"""Audit events for rejected requests, deletes and trims."""
 
 from __future__ import annotations
 
@@ -9,17 +9,17 @@ from landed.log.rules import Delete, Deleted, Trim, Trimmed, Write
 from landed.shared.instrumentation import EventCallback
 
 _NAMED_MAX: Final = 3
-"""Aggregates named in a line; of more it has the number."""
+"""Maximum aggregate keys listed in one event."""
 
 
 def record(on_event: EventCallback, who: str, request: Any, answer: WireAnswer | Failure) -> None:
-    """Note a refusal, a delete or a trim.
+    """Emit an audit event for a rejection, delete or trim.
 
     Args:
-        note: takes it.
-        who: a caller's name, or the address of one who is not known.
-        request: what was asked.
-        answer: what became of it.
+        on_event: Receives the event.
+        who: The caller's name, or its address if it is not authenticated.
+        request: The request.
+        answer: The response.
     """
     if isinstance(answer, Failure):
         told = {"code": answer.code, "why": answer.fields.get("detail", "")}

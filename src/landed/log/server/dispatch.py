@@ -1,4 +1,4 @@
-"""What answers a request: the engine, or the server itself."""
+"""Dispatch of requests to the storage engine or the server's own handlers."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from landed.log.storage.listing import list_page
 
 
 def _identified(asked: Identify) -> Identified | Failure:
-    """This server does not want to know who calls. A client learns the id that its key pair proves."""
+    """Handle ``Identify`` on a server without access control, verifying any RSA proof."""
     if None in (asked.public_key, asked.nonce, asked.signature):
         return Identified()
     public = proven(asked, now_ms())
@@ -33,10 +33,7 @@ def dispatch(
     engine: Engine,
     done: Callable[[WireAnswer | Failure], None],
 ) -> None:
-    """Hand a request to the part that answers it; ``done`` takes the answer, now or later.
-
-    Everything about a log is the engine's, the routing of its keys included.
-    """
+    """Start a request. ``done`` receives the response, immediately or later."""
     if isinstance(request, Identify):
         done(_identified(request))
     elif isinstance(request, Probe):

@@ -1,7 +1,7 @@
-"""Connections over TLS, from the moment they are accepted until their handshake is done.
+"""Accepting TLS connections with a limit on pending handshakes.
 
-asyncio tells of a connection only after its handshake, so no limit of the server could count one that
-never finishes. Here they are accepted and counted first.
+asyncio reports a connection only after its handshake, so connection limits would miss clients that
+never finish one. This module accepts and counts them first.
 """
 
 from __future__ import annotations
@@ -21,16 +21,16 @@ from landed.shared.instrumentation import EventCallback
 
 _EXHAUSTED: Final = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM})
 _EXHAUSTED_S: Final = 1.0
-"""How long nothing is accepted after the process had no descriptor or no memory left for it."""
+"""Pause in accepting after the process runs out of file descriptors or memory."""
 
 _HANDSHAKE_S: Final = 0.001
-"""What a handshake costs this process, about."""
+"""Estimated processing time of one handshake."""
 
 
 class Handshakes:
-    """Accept connections from a socket, and hand each over once both ends have proved themselves.
+    """A TLS listener that creates a session for each completed handshake.
 
-    When there are too many from one address, or in all, the oldest ends: it had the most time.
+    When the per-address or total limit is reached, the oldest pending handshake is cancelled.
     """
 
     def __init__(
@@ -50,7 +50,7 @@ class Handshakes:
         self._counters = counters
         self._on_event = on_event
         self._under_way: dict[asyncio.Task[None], str] = {}
-        """With the network of each; the oldest first."""
+        """Pending handshakes and their networks, oldest first."""
         self._of_network: defaultdict[str, dict[asyncio.Task[None], None]] = defaultdict(dict)
         self._owed_s = 0.0
         self._accepting = asyncio.get_running_loop().create_task(self._accept())
@@ -59,7 +59,7 @@ class Handshakes:
         return len(self._under_way)
 
     def close(self) -> None:
-        """Accept nothing more, and end the connections that are not there yet."""
+        """Stop accepting connections and cancel pending handshakes."""
         for task in (self._accepting, *self._under_way):
             task.cancel()
         self.sockets[0].close()
@@ -69,7 +69,7 @@ class Handshakes:
         while True:
             try:
                 connection, address = await loop.sock_accept(self.sockets[0])
-            except OSError as error:  # one that is gone again, or no room
+            except OSError as error:  # the client disconnected, or resources are exhausted
                 self._on_event("server.accept_failed", {"error": str(error)})
                 await asyncio.sleep(_EXHAUSTED_S if error.errno in _EXHAUSTED else 0)
                 continue
@@ -79,7 +79,7 @@ class Handshakes:
             self._under_way[task] = network
             self._of_network[network][task] = None
             task.add_done_callback(self._forget)
-            # As much time as handshakes took is left to those who are connected.
+            # Pause for as long as the handshakes took, to leave time for open connections.
             rest_s, self._owed_s = self._owed_s, 0.0
             await asyncio.sleep(rest_s)
 
@@ -118,15 +118,15 @@ class Handshakes:
                 self._session, connection, ssl=self._tls, ssl_handshake_timeout=limit_s
             )
             self._owed_s += _HANDSHAKE_S
-        except (OSError, ValueError) as error:  # ssl's errors are of both kinds
+        except (OSError, ValueError) as error:  # ssl raises both types
             if isinstance(error, ssl.SSLError):
                 self._owed_s += _HANDSHAKE_S
-            why = str(error) or "it said nothing"
+            why = str(error) or "the client sent no data"
             self._on_event("server.handshake_failed", {"address": network, "error": why})
 
 
 async def _first_byte(loop: asyncio.AbstractEventLoop, connection: socket.socket) -> None:
-    """Wait until a client says something. What TLS needs for it takes 300 KB and half a millisecond."""
+    """Wait for the client's first byte, because TLS setup costs 300 KB and 0.5 ms."""
     connection.setblocking(False)
     spoken = asyncio.Event()
     loop.add_reader(connection, spoken.set)
@@ -137,10 +137,10 @@ async def _first_byte(loop: asyncio.AbstractEventLoop, connection: socket.socket
 
 
 def network_of(address: Any) -> str:
-    """Whom connections are counted for: an IPv4 address, or the 64 bits that one IPv6 host has for itself."""
+    """Return the key for per-address limits: an IPv4 address or an IPv6 /64 network."""
     try:
         host = ipaddress.ip_address(address[0])
-    except (IndexError, TypeError, ValueError):  # a Unix socket's, or gone already
+    except (IndexError, TypeError, ValueError):  # a Unix socket, or already disconnected
         return "unix"
     if isinstance(host, ipaddress.IPv6Address):
         if host.ipv4_mapped is None:

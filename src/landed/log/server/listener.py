@@ -1,4 +1,4 @@
-"""The socket that listens, the sweep over its sessions, and the way to end them all."""
+"""The server's listening socket, timeout sweep and shutdown."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.shared.listening import ACCEPTED_AT_ONCE, bind, bind_unix, raise_backlog
 
 STOOD_STILL_S: Final = 1.0
-"""A sweep that comes so much later was held up: the process was stopped, or its machine slept."""
+"""A sweep that is this late indicates that the process or machine was suspended."""
 _SWEEP_MAX_S: Final = 0.5
 _SWEEP_MIN_S: Final = 0.02
 
 
 class Server:
-    """A log that answers on a port. Made by ``serve``."""
+    """A running log server. Create one with ``serve``."""
 
     def __init__(
         self,
@@ -66,39 +66,39 @@ class Server:
 
     @property
     def counters(self) -> Counters:
-        """What it counted since the start."""
+        """The counters since startup."""
         return self._shared.counters
 
     @property
     def admission(self) -> Admission:
-        """How many request bytes it holds."""
+        """The tracker of request memory."""
         return self._shared.admission
 
     @property
     def connections(self) -> int:
-        """Connections now, those included that are gone but still carried out."""
+        """The number of sessions, including disconnected ones with unfinished requests."""
         return len(self._shared.sessions)
 
     @property
     def log_position(self) -> int:
-        """Of the newest feed entry."""
+        """The position of the newest feed entry."""
         return self._shared.engine.position
 
     @property
     def unsent_bytes(self) -> int:
-        """Answers that clients have not taken yet."""
+        """The total response bytes in write buffers."""
         return sum(session.unsent_bytes for session in self._shared.sessions)
 
     @property
     def is_ready(self) -> bool:
-        """It accepts connections, and the engine takes changes."""
+        """Whether the server is listening and the engine is running."""
         return self._listening is not None and not self._shared.engine.is_stopped
 
     async def listen(self, host: str, port: int) -> None:
-        """Begin to accept connections. A host that begins with / is a Unix socket, without a port.
+        """Start accepting connections. A ``host`` that starts with ``/`` is a Unix socket path.
 
         Raises:
-            ListenFailedError: the address is taken, not ours or not allowed.
+            ListenFailedError: The address is in use, not local or not permitted.
         """
         try:
             self._listening = await self._listen(host, port)
@@ -128,21 +128,21 @@ class Server:
         return await self._loop.create_server(session, host, port, backlog=ACCEPTED_AT_ONCE)
 
     def end_unknown(self) -> None:
-        """End the connections of callers whose rights have changed; what they sent is answered first."""
+        """Gracefully close the connections of callers whose permissions have changed."""
         access = self._shared.access
         for session in list(self._shared.sessions):
             if access and session.caller and not access.still_knows(session.caller):
                 session.finish()
 
     async def wait_stopped(self) -> None:
-        """Return when the engine stopped, so that nothing can be served any more (rule C7)."""
+        """Wait until the engine has stopped and no requests can be served (rule C7)."""
         await self._stopped.wait()
 
     async def close(self, grace_s: float | None = None) -> None:
-        """Stop accepting, answer what was received whole, and close every connection.
+        """Stop listening, complete the fully received requests and close all connections.
 
-        What is not answered after ``grace_s`` seconds (default: ``shutdown_grace_s``) is cut off;
-        the engine still carries it out. The engine stays open. Idempotent.
+        Connections are aborted after ``grace_s`` seconds (default ``shutdown_grace_s``), but the
+        engine still executes their requests. The engine stays open. Idempotent.
         """
         self._shared.is_closing = True
         listening, self._listening = self._listening, None
@@ -155,7 +155,7 @@ class Server:
                 await self._empty.wait()
         except TimeoutError:
             self._cut_off()
-            await asyncio.sleep(0)  # the transports say goodbye in the next turn
+            await asyncio.sleep(0)  # transports close in the next loop iteration
         if self._sweeper is not None:
             self._sweeper.cancel()
             self._sweeper = None
@@ -179,7 +179,7 @@ class Server:
         now = self._loop.time() - self._stood_still_s
         late_s = now - self._shared.now - self._sweep_s
         if late_s > STOOD_STILL_S:
-            # What clients sent meanwhile is still unread: they were not idle.
+            # Do not count the suspension as idle time, because client input is still unread.
             self._stood_still_s += late_s
             now -= late_s
         self._shared.now = now
@@ -193,7 +193,7 @@ class Server:
         self._empty.set()
 
     def _engine_stopped(self) -> None:
-        """Nobody may be told anything: the outcome of what they wait for is not known."""
+        """Abort all connections without a response, because pending outcomes are unknown."""
         if self._stopped.is_set():
             return
         self._stopped.set()
@@ -215,15 +215,20 @@ async def serve(
     access: Access | None = None,
     tls: ssl.SSLContext | None = None,
 ) -> Server:
-    """Serve an engine on a port; 0 picks one. The engine is the caller's: closing it as well.
+    """Start a server for an engine. The caller remains responsible for closing the engine.
 
     Args:
-        host: an address, or the path of a Unix socket.
-        access: who may do what; None: every program that reaches the port may do everything.
-        tls: see ``landed.shared.tls``; None: in the clear.
+        engine: The storage engine.
+        host: The address to listen on, or the path of a Unix socket.
+        port: The TCP port. 0 selects a free one.
+        limits: Resource limits. Defaults to ``Limits()``.
+        clock: The source of the start time.
+        on_event: Receives instrumentation and audit events.
+        access: The permitted callers. ``None`` gives every client full access.
+        tls: The server's TLS context. ``None`` disables encryption.
 
     Raises:
-        ListenFailedError: the address is taken, not ours or not allowed.
+        ListenFailedError: The address is in use, not local or not permitted.
     """
     server = Server(engine, limits or Limits(), clock, on_event, access=access, tls=tls)
     await server.listen(host, port)

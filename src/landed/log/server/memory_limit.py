@@ -1,4 +1,4 @@
-"""How many request bytes a server holds in memory, and who has to wait for room."""
+"""Admission control for the memory used by requests."""
 
 from __future__ import annotations
 
@@ -6,18 +6,18 @@ from typing import Protocol
 
 
 class PausedReader(Protocol):
-    """Something that can go on reading once there is room."""
+    """A connection that can be paused by the memory limit."""
 
-    def make_room(self) -> None: ...
+    def make_room(self) -> None:
+        """Resume reading."""
 
 
 class Admission:
-    """Count request bytes over all connections: those of unfinished requests and of running ones.
+    """A limit on the bytes of incomplete and running requests across all connections.
 
-    Above the bound no connection is read on, until answers have made room. If nothing is running, no answer
-    will ever do that: all the bytes belong to requests that are not complete. Then one connection
-    at a time is favoured and reads its request to the end. Memory is thus bounded by the bound plus
-    one request, and a server full of half-sent requests still makes progress.
+    Above the limit, reading pauses until completed requests free memory. If no request is running,
+    one connection at a time may finish reading its request. Memory is thus bounded by the limit
+    plus one request, and a server full of partial requests cannot deadlock.
     """
 
     held: int
@@ -32,11 +32,12 @@ class Admission:
 
     @property
     def is_full(self) -> bool:
+        """Whether the limit is exceeded."""
         return self.held > self._bytes_max
 
     @property
     def waiting(self) -> int:
-        """Connections that do not read because of the bound."""
+        """The number of connections paused by the limit."""
         return len(self._waiting)
 
     def arrived(self, size: int) -> None:
@@ -44,22 +45,22 @@ class Admission:
         self.held += size
 
     def started(self, size: int) -> None:
-        """Say that so many of the bytes now belong to a running request."""
+        """Record that ``size`` bytes now belong to a running request."""
         self._running += size
 
     def finished(self, size: int) -> None:
-        """Let go of the bytes of answered requests, and wake those who wait if there is room."""
+        """Release the bytes of completed requests, and resume paused readers if possible."""
         self._running -= size
         self.held -= size
         self._wake()
 
     def dropped(self, size: int) -> None:
-        """Let go of bytes that never became a request."""
+        """Release bytes that were discarded without being decoded."""
         self.held -= size
         self._wake()
 
     def must_wait(self, reader: PausedReader) -> bool:
-        """Say whether a reader that wants more bytes has to stop reading until ``make_room``."""
+        """Return whether a reader must pause until its ``make_room`` is called."""
         if self.held <= self._bytes_max or reader is self._favoured:
             return False
         if self._favoured is None and not self._running:
@@ -69,7 +70,7 @@ class Admission:
         return True
 
     def leave(self, reader: PausedReader) -> None:
-        """Say that a reader's request is complete, or that it is gone: the favour passes on."""
+        """Remove a reader that finished its request or closed, and favor the next one."""
         self._waiting.pop(reader, None)
         if reader is self._favoured:
             self._favoured = None

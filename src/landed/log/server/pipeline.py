@@ -1,7 +1,7 @@
-"""The requests of one connection, in their order: taken from bytes, carried out, answered.
+"""Decoding, execution and response ordering for the requests of one connection.
 
-Knows no socket and no time; session.py has those. It can therefore go on after the connection is
-gone, with what had been received whole (rule W20).
+The pipeline does not use the socket, so it can finish fully received requests after the client
+disconnects (rule W20).
 """
 
 from __future__ import annotations
@@ -41,32 +41,34 @@ from landed.log.server.watches import LATENCY_MAX_MS, Watcher
 
 _WRITE: Final = Operation.WRITE
 STRANGER_BYTES_MAX: Final = 16 * 1024
-"""Body of a request of an unknown caller. It is refused anyway; this is enough to be told why."""
+"""Maximum request body before authentication. Large enough to get a clear rejection."""
 LATENCY_TOO_HIGH: Final = 8001
 WEIGHED_BYTES: Final = 1024
-"""Smaller requests are not worth weighing: a hundred tiny events need more."""
+"""The cost of smaller requests is not estimated. A hundred tiny events exceed this size."""
 LIGHT_S: Final = 0.0005
-"""What costs less is free where callers are not known."""
+"""Cheaper requests are not charged on a server without access control."""
 EVENT_S: Final = 4e-6
 PART_S: Final = 40e-6
 BYTE_S: Final = 12e-9
-"""What an event, an aggregate and a byte of a large request cost this process, about."""
+"""Estimated processing time per event, aggregate and byte of a large request."""
 REQUEST_S: Final = 150e-6
-"""What a small request costs with its part of a commit. Less would let hundreds at a time fill every commit, and
-others wait for those."""
+"""Estimated cost of a small request, including its share of a commit.
+
+A lower value would let one client fill every commit and delay the others.
+"""
 TURN_S: Final = 0.005
-"""After requests that cost so much, others have their turn."""
+"""Processing time after which a connection yields to the others."""
 
 
 class PipelinedRequest(Struct, eq=False):
-    """A request and, once there is one, its answer."""
+    """A request and its response, once available."""
 
     pipeline: RequestPipeline
     received: Received | ReceivedPlain
     answer: WireAnswer | Failure | None = None
 
     def done(self, answer: WireAnswer | Failure) -> None:
-        """Take the answer. A later one, of a feed that was cut short, is not looked at."""
+        """Set the response. Later calls, such as from an interrupted feed request, are ignored."""
         if self.answer is None:
             self.answer = answer
             line = self.pipeline
@@ -79,12 +81,10 @@ class PipelinedRequest(Struct, eq=False):
 
 
 class RequestPipeline:
-    """Carry out requests one after another and hand out their answers in the same order.
+    """The requests of one connection, executed and responded to in order.
 
-    Writes that follow one another run together, so that they share flushes; the engine judges
-    them in the order in which they are handed over. Any other request runs alone: it waits for the
-    answers to those before it, and those behind it wait for its own. So each request sees what its
-    predecessors did (rule G7).
+    Consecutive writes run concurrently so that they share commits, and the engine validates them in
+    order. Any other request runs alone, so each request sees the effects of earlier ones (rule G7).
     """
 
     __slots__ = (
@@ -109,28 +109,31 @@ class RequestPipeline:
     )
 
     violation: ProtocolViolation | None
-    """What the client did wrong; nothing is taken after it."""
+    """The client's protocol violation, if any. No requests are accepted after it."""
     address: str
-    """Where the client is, for the log."""
+    """The client's address, for logging."""
     exchanges: deque[PipelinedRequest]
-    """Those started and not yet sent an answer, the next one to be sent first."""
+    """Started requests whose response has not been sent, oldest first."""
     running: int
-    """How many of them have no answer yet."""
+    """Number of started requests without a response."""
     is_alone: bool
-    """The last of them is one that nothing may run beside."""
+    """Whether the last started request must run alone."""
     caller: Caller | None
-    """Who is at the other end, where the server wants to know."""
+    """The authenticated caller, if the server has access control."""
     owed_s: float
-    """What requests cost that its share was not charged with yet."""
+    """Estimated processing time not yet charged to ``share``."""
     share: Share | None
-    """Of the server's time; None until the caller is known, or has asked for something large."""
+    """The caller's time budget. ``None`` until it authenticates or sends a large request."""
     unmade: int
-    """Bytes received that no request was made of yet."""
+    """Bytes received but not yet decoded."""
     watcher: Watcher | None
-    """Tells what changed from now on, in answer to ``watched``. Then the client only listens."""
+    """The subscription created by the ``watched`` request.
+
+    The client must send nothing after it.
+    """
     watched: Received | ReceivedPlain
     is_detached: bool
-    """Nobody takes the answers: only what changes the log is still carried out."""
+    """Whether responses are discarded. Only writes, trims and deletes are still executed."""
 
     def __init__(self, shared: Shared, on_ready: Callable[[], None]) -> None:
         self._shared = shared
@@ -141,7 +144,7 @@ class RequestPipeline:
             self._wire.request_max = min(STRANGER_BYTES_MAX, shared.limits.max_request_size)
         self.address = ""
         self.exchanges = deque()
-        self._held: Received | None = None  # waits for those before it
+        self._held: Received | None = None  # waits for earlier requests
         self.running = 0
         self.is_alone = False
         self._is_ending = False
@@ -155,38 +158,40 @@ class RequestPipeline:
 
     @property
     def is_blocked(self) -> bool:
-        """Something has to be answered before the next request can start."""
+        """Whether the next request must wait for a response to an earlier one."""
         return self.is_alone or self._held is not None or len(self.exchanges) >= self._requests_max
 
     @property
     def is_settled(self) -> bool:
-        """Nothing runs, nothing waits, and every answer was taken."""
+        """Whether all requests are complete and their responses taken."""
         return not self.exchanges and self._held is None
 
     @property
     def may_advance(self) -> bool:
-        """There is something that was received and not started."""
+        """Whether there is received input that has not been started."""
         return self.unmade > 0 or self._held is not None
 
     def know(self, caller: Caller) -> None:
-        """Take what this caller may send."""
+        """Set the authenticated caller and allow full-size requests."""
         self.caller = caller
         if self._shared.shares is not None:
             self.share = self._shared.shares.of(caller)
         self._wire.request_max = self._shared.limits.max_request_size
 
     def receive(self, data: memoryview) -> None:
-        """Take bytes; they are copied."""
+        """Buffer a copy of received bytes."""
         self.unmade += len(data)
         self._shared.admission.arrived(len(data))
         self._wire.receive(data)
 
     def advance(self) -> int:
-        """Start every request that can start now. Returns how many whole ones it took."""
+        """Start every request that can start now. Return the number of requests decoded."""
         taken = 0
         if self.watcher is not None:
             if self.unmade:
-                self._violated(ProtocolViolation("a client that watches only listens", None, 0))
+                self._violated(
+                    ProtocolViolation("a watching client must not send requests", None, 0)
+                )
             return 0
         while not self.is_alone and self.violation is None and self.owed_s < TURN_S:
             if self._held is not None:
@@ -205,7 +210,7 @@ class RequestPipeline:
         return taken
 
     def _take_plain_writes(self, room: int) -> int:
-        """Start the commonest writes that come next. Returns how many."""
+        """Start consecutive single-event writes and return their number."""
         shared, caller = self._shared, self.caller
         if caller is not None:
             room = min(room, ceil((TURN_S - self.owed_s) / REQUEST_S))
@@ -227,7 +232,7 @@ class RequestPipeline:
         return len(writes)
 
     def _take_one(self) -> int:
-        """Start the next request, whatever it is, or hold it until it may run alone. Returns 0 if there is none."""
+        """Start the next request, or hold it until it can run alone. Return 0 if there is none."""
         shared, received = self._shared, self._wire.next_request()
         if received is NEED_DATA:
             return 0
@@ -255,19 +260,19 @@ class RequestPipeline:
         return 1
 
     def _begin(self, received: Received | ReceivedPlain) -> PipelinedRequest:
-        """Give a request its place among the answers."""
+        """Reserve the request's place in the response order."""
         exchange = PipelinedRequest(self, received)
         self.exchanges.append(exchange)
         self.running += 1
         return exchange
 
     def in_doubt(self) -> None:
-        """Take note that one outcome is unknown: perhaps all are."""
+        """After an unknown outcome, notify the server if the engine has stopped."""
         if self._shared.engine.is_stopped:
             self._shared.on_engine_stopped()
 
     def take_answers(self) -> list[bytes]:
-        """The frames that may be sent now, in order."""
+        """Return the response frames that are ready to send, in order."""
         exchanges, is_detached, frame_of = self.exchanges, self.is_detached, self._wire.answer
         frames: list[bytes] = []
         size = 0
@@ -283,30 +288,30 @@ class RequestPipeline:
         return frames
 
     def end(self) -> None:
-        """Wait for no news any more: what is in hand is answered as soon as it can be."""
+        """Stop long-polling, so that pending requests complete as soon as possible."""
         self._is_ending = True
         self._cut_feed()
 
     def detach(self) -> None:
-        """Go on although the answers go nowhere."""
+        """Continue executing requests, but discard their responses."""
         self.is_detached = True
         self._cut_feed()
 
     def discard(self) -> None:
-        """Forget the bytes that no request will be made of any more, and tell no news."""
+        """Discard undecoded input and end the subscription, if any."""
         if self.watcher is not None:
             self._shared.watches.end(self.watcher)
             self.watcher = None
             self.is_alone = False
-        self._wire.discard()  # the collector of cycles may come for this object much later
+        self._wire.discard()  # free the memory now instead of waiting for the garbage collector
         unmade, self.unmade = self.unmade, 0
         if unmade:
             self._shared.admission.dropped(unmade)
 
     def _told(self, access: Access, received: Received) -> Identified | Failure | None:
-        """What a request is answered with by who asks for it; None if it is to be carried out.
+        """Authenticate or authorize a request. Return its response, or ``None`` to execute it.
 
-        A caller that does not prove itself hears why, and then the connection ends.
+        An unauthenticated client gets an error response and is then disconnected.
         """
         request = received.request
         if isinstance(request, Identify):
@@ -320,10 +325,12 @@ class RequestPipeline:
                 record(self._shared.on_event, self.caller.name, request, refusal)
             return refusal
         else:
-            detail = "set LANDED_API_KEY, or show a certificate that the callers' file names"
+            detail = "set LANDED_API_KEY, or use a client certificate listed in the callers file"
             found = Failure(UNKNOWN_CALLER, {"detail": detail})
         record(self._shared.on_event, self.address, request, found)
-        self._violated(ProtocolViolation(f"an unknown caller ({found.code})", None, 0))
+        self._violated(
+            ProtocolViolation(f"the client is not authenticated ({found.code})", None, 0)
+        )
         return found
 
     def _start(self, received: Received) -> None:
@@ -341,18 +348,18 @@ class RequestPipeline:
         done: Callable[[WireAnswer | Failure], None] = exchange.done
         if operation in MUTATIONS:
             done = partial(self._removed, exchange)
-        elif not isinstance(request, FeedRead):  # most of its time it waits for news
+        elif not isinstance(request, FeedRead):  # a feed request mostly waits, so it is not charged
             done = self._weighed(exchange, 0.0)
         if self._is_ending and isinstance(request, FeedRead):
             request = request._replace(wait_ms=0)
         dispatch(request, shared.engine, done)
 
     def _watch(self, exchange: PipelinedRequest, wanted: WatchChanges) -> None:
-        """Acknowledge it, and tell every change from here on."""
+        """Acknowledge a watch request and subscribe to changes."""
         latency_ms = wanted.latency_ms or 0
         owner = self.address if self.caller is None else self.caller.proof
         if wanted.shard:
-            exchange.done(Misrouted(True, 1, "everything is told on shard 0"))
+            exchange.done(Misrouted(True, 1, "all changes are reported on shard 0"))
         elif latency_ms > LATENCY_MAX_MS:
             told = {"requested_ms": latency_ms, "max_ms": LATENCY_MAX_MS}
             exchange.done(Failure(LATENCY_TOO_HIGH, told))
@@ -368,9 +375,9 @@ class RequestPipeline:
     def _weighed(
         self, exchange: PipelinedRequest, owed_s: float
     ) -> Callable[[WireAnswer | Failure], None]:
-        """Weigh a request by how long it takes, where it may take long: ``owed_s`` is only about right.
+        """Return a callback that charges the request's elapsed time beyond the estimate ``owed_s``.
 
-        Of a read neither its size nor its answer's tells.
+        The cost of a read cannot be estimated from the size of the request or the response.
         """
         if self.caller is None:
             return exchange.done
@@ -389,9 +396,9 @@ class RequestPipeline:
         exchange.done(answer)
 
     def _cut_feed(self) -> None:
-        """Answer a feed request that waits for news: none yet, and perhaps there are more.
+        """Complete a long-polling feed request with an empty page.
 
-        Nothing is skipped by it: the client asks again from the same position.
+        No entries are skipped, because the client polls again from the same position.
         """
         if self.is_alone and self.watcher is None:
             exchange = self.exchanges[-1]
@@ -408,7 +415,7 @@ class RequestPipeline:
 
 
 def _cost_s(received: Received) -> float:
-    """How long a request keeps the process busy: many tiny events take longer than one large one."""
+    """Estimate a request's processing time in seconds from its events, parts and bytes."""
     request, size = received.request, received.size
     parts = request.parts if isinstance(request, Write) else ()
     events = sum(len(part.events) for part in parts)

@@ -1,7 +1,7 @@
-"""One connection: a socket and its timing around a ``RequestPipeline`` of requests.
+"""Socket handling, flow control and timeouts for one client connection.
 
-No task and no stream read serves a request. Everything happens in callbacks: the transport hands
-over bytes, the engine hands over answers, and the server's sweep looks for those who take too long.
+Sessions use no tasks. They are driven by callbacks from the transport, the engine and the server's
+periodic timeout sweep.
 """
 
 from __future__ import annotations
@@ -17,27 +17,27 @@ from landed.log.server.shared import Shared
 from landed.log.server.shares import Share
 
 READ_AHEAD_BYTES: Final = 256 * 1024
-"""Bytes that may wait behind requests that run; the connection stops reading above it."""
+"""Maximum input buffered behind running requests before reading pauses."""
 
 
 class SessionPhase(Enum):
-    """The life of a connection."""
+    """The state of a session."""
 
     OPEN = auto()
-    """Requests are taken."""
+    """Requests are accepted."""
     FINISHING = auto()
-    """Nothing more is taken; what was received whole is carried out and answered."""
+    """No new input is accepted. Fully received requests are completed."""
     DRAINING = auto()
-    """Everything is said and our direction is closed; what still comes in is thrown away."""
+    """All responses are written and the write side is closed. Further input is discarded."""
     GONE = auto()
-    """There is no connection any more. What it had sent whole is still carried out."""
+    """The connection is closed. Fully received requests are still executed."""
 
 
-_OPEN: Final = SessionPhase.OPEN  # an enumeration's members are looked up slowly
+_OPEN: Final = SessionPhase.OPEN  # enum member lookup is slow
 
 
 class Session(asyncio.BufferedProtocol):
-    """Serve one connection until it ends."""
+    """The asyncio protocol for one client connection."""
 
     def __init__(self, shared: Shared) -> None:
         self._shared = shared
@@ -45,20 +45,20 @@ class Session(asyncio.BufferedProtocol):
         self._transport: asyncio.Transport | None = None
         self._phase = SessionPhase.OPEN
         self._is_flush_scheduled = False
-        self._is_choked = False  # the transport holds more than it likes to
-        self._is_paused = False  # we asked the transport not to read
-        self._is_crowded = False  # because the server holds too much, not because of ourselves
-        self._is_resting = False  # because its last request was a large one
+        self._is_choked = False  # the transport's write buffer is full
+        self._is_paused = False  # reading is paused
+        self._is_crowded = False  # paused by the server's memory limit
+        self._is_resting = False  # paused by the caller's time budget
         self._is_input_over = False
-        self._since = shared.now  # when the client began to keep us waiting
+        self._since = shared.now  # start of the current wait for the client
         self._written = 0
         self._taken = 0
         self._taken_at = shared.now
 
-    # --- what the transport calls ---------------------------------------------------------------
+    # --- Transport callbacks ---
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Take the connection, unless there are too many or the server is closing."""
+        """Accept the connection, unless the server is full or closing."""
         shared = self._shared
         self._transport = cast("asyncio.Transport", transport)
         is_full = len(shared.sessions) >= shared.limits.connections_max
@@ -80,29 +80,29 @@ class Session(asyncio.BufferedProtocol):
         self._since = shared.now
 
     def get_buffer(self, _sizehint: int) -> memoryview:
-        """Lend the common buffer for one read."""
+        """Return the server's shared receive buffer."""
         shared = self._shared
         return shared.crowded_buffer if shared.admission.is_full else shared.buffer
 
     def buffer_updated(self, nbytes: int) -> None:
-        """Copy the bytes out of the common buffer and start what they complete."""
+        """Copy the bytes out of the shared buffer and start any complete requests."""
         shared, line = self._shared, self._pipeline
         if self._phase is not _OPEN:
-            return  # what comes now is thrown away; the sweep bounds for how long
+            return  # discard the input until the drain timeout
         shared.counters.received_bytes += nbytes
         if not line.unmade:
             self._since = shared.now
         try:
             line.receive(shared.buffer[:nbytes])
             self._advance()
-        except Exception as error:  # noqa: BLE001  # the session's edge: it fails alone
+        except Exception as error:  # noqa: BLE001  # a failure must affect only this session
             self._fail(error)
         else:
             if line.unmade:
                 self._pause_if_needed()
 
     def eof_received(self) -> bool:
-        """Keep our direction open until everything received whole is answered."""
+        """Keep the write side open until all fully received requests have a response."""
         self._is_input_over = True
         if self._phase is SessionPhase.OPEN:
             self._phase = SessionPhase.FINISHING
@@ -110,18 +110,18 @@ class Session(asyncio.BufferedProtocol):
         return self._phase is SessionPhase.FINISHING and self._can_half_close
 
     def pause_writing(self) -> None:
-        """Start nothing more for a client that does not take its answers."""
+        """Stop starting requests while the client is not reading its responses."""
         self._is_choked = True
         self._taken_at = self._shared.now
         self._shared.choked[self] = None
 
     def resume_writing(self) -> None:
-        """Go on where ``pause_writing`` stopped."""
+        """Resume starting requests."""
         self._unchoke()
         self._schedule_flush()
 
     def connection_lost(self, _error: Exception | None) -> None:
-        """Go on without a connection: what was received whole is carried out (rule W20)."""
+        """Detach from the socket. Fully received requests are still executed (rule W20)."""
         self._transport = None
         if self._phase is SessionPhase.GONE:
             return
@@ -130,20 +130,20 @@ class Session(asyncio.BufferedProtocol):
         self._pipeline.detach()
         self._schedule_flush()
 
-    # --- what the server calls --------------------------------------------------------------------
+    # --- Called by the server ---
 
     @property
     def caller(self) -> Caller | None:
-        """Who is at the other end, where the server wants to know."""
+        """The authenticated caller, if the server has access control."""
         return self._pipeline.caller
 
     @property
     def unsent_bytes(self) -> int:
-        """Bytes of answers that the client has not taken."""
+        """The number of response bytes in the write buffer."""
         return 0 if self._transport is None else self._transport.get_write_buffer_size()
 
     def flush(self) -> None:
-        """Send what became ready in this loop turn, in one write, and start what it made room for."""
+        """Send all ready responses in one write, then start any requests that were waiting."""
         self._is_flush_scheduled = False
         try:
             line = self._pipeline
@@ -152,27 +152,27 @@ class Session(asyncio.BufferedProtocol):
                 self._send(frames)
             if line.may_advance:
                 self._advance()
-        except Exception as error:  # noqa: BLE001  # the session's edge: it fails alone
+        except Exception as error:  # noqa: BLE001  # a failure must affect only this session
             self._fail(error)
             return
         if self._phase is not _OPEN or self._is_paused:
             self._settle()
 
     def make_room(self) -> None:
-        """Read on: the server has room again."""
+        """Resume reading after the server's memory use has dropped."""
         self._is_crowded = False
         self._since = self._shared.now
         self._resume_if_possible()
 
     def finish(self) -> None:
-        """Take nothing more, answer what was received whole, then close."""
+        """Stop accepting input, complete the fully received requests, then close."""
         if self._phase is SessionPhase.OPEN:
             self._phase = SessionPhase.FINISHING
             self._pipeline.end()
             self._schedule_flush()
 
     def sweep(self, now: float) -> None:
-        """Look whether the client takes too long over something."""
+        """Close the connection if its send, drain or idle timeout has expired."""
         transport, limits = self._transport, self._shared.limits
         if transport is None:
             return
@@ -185,7 +185,7 @@ class Session(asyncio.BufferedProtocol):
             if taken > self._taken:
                 self._taken, self._taken_at = taken, now
             elif now - self._taken_at > limits.send_timeout_s:
-                self.drop_slow("it took no byte of its answers in time")
+                self.drop_slow("the client did not read its responses in time")
             self._since = now
             return
         self._taken, self._taken_at = self._written, now
@@ -195,11 +195,11 @@ class Session(asyncio.BufferedProtocol):
         elif not self._pipeline.is_settled or self._is_crowded or self._is_resting:
             self._since = now
         elif now - self._since > limits.idle_timeout_s and not transport.is_closing():
-            # Over TLS it takes a while to be gone, and asyncio cannot handle one that is closed twice.
+            # Closing TLS takes a while, and asyncio fails if a transport is closed twice.
             self._drop_idle()
 
     def drop_slow(self, reason: str) -> None:
-        """Give up a client that does not take its answers."""
+        """Disconnect a client that is not reading its responses."""
         self._shared.counters.dropped_slow += 1
         self._shared.on_event(
             "server.client_dropped", {"reason": reason, "unsent_bytes": self.unsent_bytes}
@@ -207,7 +207,7 @@ class Session(asyncio.BufferedProtocol):
         self.abort()
 
     def abort(self) -> None:
-        """End the connection at once. What was received whole is still carried out."""
+        """Close the connection immediately. Fully received requests are still executed."""
         self._unchoke()
         self._pipeline.detach()
         if self._transport is not None:
@@ -215,10 +215,10 @@ class Session(asyncio.BufferedProtocol):
 
     @property
     def _can_half_close(self) -> bool:
-        """TLS closes both directions at once."""
+        """Whether the write side can be closed separately, which TLS does not support."""
         return self._transport is not None and self._transport.can_write_eof()
 
-    # --- steps -------------------------------------------------------------------------------------
+    # --- Internals ---
 
     def _schedule_flush(self) -> None:
         if not self._is_flush_scheduled:
@@ -226,7 +226,7 @@ class Session(asyncio.BufferedProtocol):
             self._shared.schedule_flush(self)
 
     def _advance(self) -> None:
-        """Start what can start. A client that does not take answers gets nothing started."""
+        """Start requests, unless the write buffer is full or the caller is throttled."""
         if self._is_choked:
             return
         if self._phase is _OPEN:
@@ -240,7 +240,7 @@ class Session(asyncio.BufferedProtocol):
         line = self._pipeline
         if line.advance():
             if line.violation is None and self in self._shared.silent:
-                # Who is turned away at once makes room like the silent.
+                # Only a valid request protects a connection from eviction.
                 del self._shared.silent[self]
                 if line.share is not None:
                     line.share.join(self)
@@ -266,7 +266,7 @@ class Session(asyncio.BufferedProtocol):
         counters.writes += 1
         if self._is_choked:
             if transport.get_write_buffer_size() > shared.limits.unsent_bytes_max:
-                self.drop_slow("too much unsent")
+                self.drop_slow("unsent responses exceed unsent_bytes_max")
             else:
                 shared.relieve()
 
@@ -281,7 +281,7 @@ class Session(asyncio.BufferedProtocol):
             self._transport.pause_reading()
 
     def _charge(self) -> None:
-        """Charge the caller's share with what was taken, and let others have their turn after much."""
+        """Charge the caller for the started requests, and yield to others if they were costly."""
         line = self._pipeline
         cost_s, line.owed_s = line.owed_s, 0.0
         share = line.share
@@ -293,10 +293,10 @@ class Session(asyncio.BufferedProtocol):
             if self._phase is _OPEN:
                 self._rest()
             else:
-                self._schedule_flush()  # what was received whole is carried out at once
+                self._schedule_flush()  # a closing session is not throttled
 
     def _rest(self) -> None:
-        """Read nothing until it is this connection's turn again."""
+        """Pause reading until the caller's time budget allows more requests."""
         share, transport = self._pipeline.share, self._transport
         if self._is_resting or share is None or transport is None:
             return
@@ -307,13 +307,13 @@ class Session(asyncio.BufferedProtocol):
         share.wait(self)
 
     def take_turn(self) -> None:
-        """Go on: the caller has time again."""
+        """Resume a throttled connection."""
         self._is_resting = False
         if self._phase is not _OPEN or self._is_choked:
-            return  # what ends that state goes on
+            return  # processing resumes when that state ends
         try:
             self._take_requests()
-        except Exception as error:  # noqa: BLE001  # the session's edge: it fails alone
+        except Exception as error:  # noqa: BLE001  # a failure must affect only this session
             self._fail(error)
         else:
             self._resume_if_possible()
@@ -330,7 +330,7 @@ class Session(asyncio.BufferedProtocol):
         self._transport.resume_reading()
 
     def _settle(self) -> None:
-        """Take the step that follows when everything is answered, if it is."""
+        """Resume reading, or advance to the next phase once all requests are complete."""
         if self._phase is SessionPhase.OPEN:
             self._resume_if_possible()
         elif not self._pipeline.is_settled or self._is_choked:
@@ -341,9 +341,9 @@ class Session(asyncio.BufferedProtocol):
             self._forget()
 
     def _say_goodbye(self) -> None:
-        """Close our direction and read on for a while: closing over unread input sends a reset.
+        """Close the write side and keep reading for a while.
 
-        A reset can destroy answers on their way (wire spec 2.1).
+        Closing with unread input sends a reset, which can discard responses (wire spec 2.1).
         """
         self._phase = SessionPhase.DRAINING
         self._since = self._shared.now

@@ -1,4 +1,4 @@
-"""What the sessions of one server have in common."""
+"""State shared by all sessions of a server."""
 
 from __future__ import annotations
 
@@ -16,37 +16,43 @@ from landed.log.storage.interface import Engine
 from landed.shared.instrumentation import EventCallback
 
 RECEIVE_BYTES: Final = 256 * 1024
-"""What one read from a socket may bring; as much as a transport would allocate by itself."""
+"""Maximum bytes per socket read. Matches asyncio's default."""
 CROWDED_RECEIVE_BYTES: Final = 4 * 1024
-"""The same once the server holds too much: a read brings bytes before reading can be stopped."""
+"""Maximum bytes per read above the memory limit. Reading can only be paused after a read."""
 
 
 class Served(Protocol):
-    """A session, as far as the others of its server and the server itself deal with it."""
+    """The session interface used by the server. See ``Session`` for details."""
 
     @property
-    def unsent_bytes(self) -> int: ...
+    def unsent_bytes(self) -> int:
+        """The number of response bytes in the write buffer."""
 
     @property
-    def caller(self) -> Caller | None: ...
+    def caller(self) -> Caller | None:
+        """The authenticated caller."""
 
-    def flush(self) -> None: ...
+    def flush(self) -> None:
+        """Send all ready responses."""
 
-    def sweep(self, now: float) -> None: ...
+    def sweep(self, now: float) -> None:
+        """Enforce timeouts."""
 
-    def finish(self) -> None: ...
+    def finish(self) -> None:
+        """Close the connection gracefully."""
 
-    def drop_slow(self, reason: str) -> None: ...
+    def drop_slow(self, reason: str) -> None:
+        """Disconnect a client that is not reading."""
 
-    def abort(self) -> None: ...
+    def abort(self) -> None:
+        """Close the connection immediately."""
 
 
 class Shared:
-    """The engine, the bounds, the books, and one flush a loop turn.
+    """The engine, limits, counters and session registry of a server.
 
-    All sessions read into one buffer: a transport asks for it, fills it and hands it over in one
-    step, and the session copies out of it at once. A buffer for each of 4,096 connections would
-    be a gigabyte.
+    All sessions share one receive buffer and copy out of it immediately. Separate buffers for 4,096
+    connections would take a gigabyte.
     """
 
     def __init__(
@@ -63,22 +69,22 @@ class Shared:
     ) -> None:
         self.engine = engine
         self.access = access
-        """Who may use the server; None: every program that reaches it."""
+        """The permitted callers. ``None`` gives every client full access."""
         self.limits = limits
         self.on_event = on_event
         self.counters = Counters()
         self.watches = Watches(engine, loop, limits.unfiltered_watches_max)
         self.admission = Admission(limits.admitted_bytes_max)
         self.sessions: dict[Served, None] = {}
-        """Those with a connection, and those that still have to carry out what it had sent."""
+        """All sessions, including disconnected ones with unfinished requests."""
         self.silent: dict[Served, None] = {}
-        """Those that have never asked anything, the longest connected first: they make room for others."""
+        """Sessions that have not sent a request, oldest first. They are evicted first."""
         self.choked: dict[Served, None] = {}
-        """Those whose clients do not take their answers fast enough, the longest so first."""
+        """Sessions whose write buffer is full, longest blocked first."""
         self.now = loop.time()
-        """Loop time of the last sweep: a coarse clock that costs nothing to read."""
+        """Loop time of the last sweep, used as a cheap coarse clock."""
         self.shares = None if access is None else Shares(loop)
-        """Of the callers, where they are known."""
+        """The callers' time budgets, if the server has access control."""
         self.is_closing = False
         self.on_first = on_first
         self.on_empty = on_empty
@@ -87,28 +93,28 @@ class Shared:
         self._loop = loop
         self._scheduled: list[Served] = []
         self.buffer = memoryview(bytearray(RECEIVE_BYTES))
-        """Where the next read of any session goes; to be copied before the one after it."""
+        """The receive buffer. Its contents are valid only until the next read."""
         self.crowded_buffer = self.buffer[:CROWDED_RECEIVE_BYTES]
-        """The same while ``admission.is_full``."""
+        """The smaller receive buffer used while ``admission.is_full``."""
 
     def joined(self, session: Served) -> None:
-        """A connection begins."""
+        """Register a new session."""
         if not self.sessions:
             self.on_first()
         self.sessions[session] = self.silent[session] = None
 
     def left(self, session: Served) -> None:
-        """A connection is gone, and everything it had sent whole is carried out."""
+        """Unregister a session that is closed and has no unfinished requests."""
         self.sessions.pop(session, None)
         self.silent.pop(session, None)
         if not self.sessions:
             self.on_empty()
 
     def make_room(self) -> bool:
-        """End the connection that has been silent for longest, or one of a caller who has most of them.
+        """Evict one connection, and return whether there was one to evict.
 
-        Returns:
-            whether there is one to end.
+        The oldest silent connection goes first. Otherwise, a caller that holds more than half of
+        the connection limit loses one.
         """
         if self.silent:
             silent = next(iter(self.silent))
@@ -124,18 +130,17 @@ class Shared:
         return True
 
     def schedule_flush(self, session: Served) -> None:
-        """Flush a session at the end of this loop turn, once, with all that is ready by then."""
+        """Flush a session in the next event loop iteration."""
         if not self._scheduled:
             self._loop.call_soon(self._flush)
         self._scheduled.append(session)
 
     def relieve(self) -> None:
-        """Drop clients that do not read, the longest choked first, while too much is unsent.
-
-        Their answers take the memory that all requests need.
-        """
+        """Disconnect the longest-blocked clients while unsent responses exceed the memory limit."""
         while sum(session.unsent_bytes for session in self.choked) > self.limits.admitted_bytes_max:
-            next(iter(self.choked)).drop_slow("too much unsent over all connections")
+            next(iter(self.choked)).drop_slow(
+                "unsent responses across all connections exceed the limit"
+            )
 
     def _flush(self) -> None:
         scheduled, self._scheduled = self._scheduled, []

@@ -1,8 +1,8 @@
-"""How much of the server's time, and of its connections, each caller takes.
+"""Fair sharing of server time and connections among callers.
 
-Requests are weighed by what they cost, not counted: one can cost as much as a thousand others. A caller that
-took time waits as long again before it is served further, so that half is left to others. The same holds
-for all callers of one organisation together.
+Requests are charged by estimated cost, because one can cost as much as a thousand others. After
+using server time, a caller waits for the same duration, which leaves half to the others. The same
+applies to each organization as a whole.
 """
 
 from __future__ import annotations
@@ -13,29 +13,31 @@ from typing import Final, Protocol
 from landed.log.server.access import Caller
 
 AHEAD_S: Final = 0.005
-"""Nobody waits for less: a timer is no more exact, and who asks a little now and then never waits."""
+"""Shorter delays are skipped, because timers are not that precise."""
 ALONE_S: Final = 1.0
-"""A caller waits only if another one was served within this time."""
+"""A caller is throttled only if another one was served within this time."""
 _NEVER: Final = float("-inf")
 
 
 class Served(Protocol):
-    """A connection."""
+    """A connection that can be throttled."""
 
-    def take_turn(self) -> None: ...
+    def take_turn(self) -> None:
+        """Resume processing requests."""
 
-    def finish(self) -> None: ...
+    def finish(self) -> None:
+        """Close the connection gracefully."""
 
 
 class _Rivals:
-    """Whether more than one are served at a time."""
+    """A detector of contention between shares."""
 
     def __init__(self) -> None:
         self._last: Share | None = None
         self._changed_at = _NEVER
 
     def has_others(self, share: Share, now: float) -> bool:
-        """Whether another one was served lately. To be asked whenever one is."""
+        """Record that ``share`` is being served, and return whether another one was recently."""
         if share is not self._last:
             self._changed_at = _NEVER if self._last is None else now
             self._last = share
@@ -43,7 +45,7 @@ class _Rivals:
 
 
 class Shares:
-    """Those of all callers of one server."""
+    """The shares of all callers of a server."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
@@ -51,7 +53,7 @@ class Shares:
         self._shares: dict[object, Share] = {}
 
     def of(self, caller: Caller) -> Share:
-        """The share of a caller, and above it that of its organisation."""
+        """Return the caller's share, whose parent is its organization's share."""
         share = self._shares.get(caller.proof)
         if share is None:
             key = caller.organisation or caller.name
@@ -61,16 +63,18 @@ class Shares:
         return share
 
     def largest(self) -> Share | None:
-        """The one with the most connections."""
+        """Return the share with the most connections."""
         return max(self._shares.values(), key=lambda share: len(share.connections), default=None)
 
 
 class Share:
-    """One caller's, or one organisation's.
+    """The time budget and connections of one caller or organization.
 
     Args:
-        rivals: None where callers are not known: then each connection has a share, and always leaves half.
-        above: what is taken counts there too.
+        loop: The event loop.
+        rivals: The contention detector. Without access control it is ``None``, and each
+            connection has its own share that is always throttled.
+        above: The parent share, which is charged too.
     """
 
     __slots__ = ("_above", "_free_at", "_loop", "_rivals", "_timer", "_waiting", "connections")
@@ -90,29 +94,29 @@ class Share:
         self.connections: dict[Served, None] = {}
 
     def join(self, connection: Served) -> None:
-        """Count a connection."""
+        """Add a connection to this share and its parent."""
         self.connections[connection] = None
         if self._above is not None:
             self._above.join(connection)
 
     def leave(self, connection: Served) -> None:
-        """It is gone."""
+        """Remove a connection from this share and its parent."""
         self.connections.pop(connection, None)
         if self._above is not None:
             self._above.leave(connection)
 
     def charge(self, cost_s: float) -> None:
-        """Say what was just served."""
+        """Charge seconds of server time to this share and its parent."""
         self._free_at = max(self._free_at, self._loop.time()) + cost_s
         if self._above is not None:
             self._above.charge(cost_s)
 
     def must_wait(self) -> bool:
-        """Whether a connection that has something to ask is not served yet."""
+        """Return whether a new request must wait."""
         return bool(self._waiting) or self._waits_s() > AHEAD_S
 
     def wait(self, connection: Served) -> None:
-        """Call ``take_turn`` when there is time again; one connection after the other."""
+        """Queue a connection. Its ``take_turn`` is called when the budget allows."""
         self._waiting[connection] = None
         if self._timer is None:
             self._timer = self._loop.call_later(max(0.0, self._waits_s()), self._next)
@@ -127,7 +131,7 @@ class Share:
         if self._waits_s() <= AHEAD_S:
             connection = next(iter(self._waiting))
             del self._waiting[connection]
-            connection.take_turn()  # it may wait again, behind the others
+            connection.take_turn()  # it may rejoin the queue
         self._timer = None
         if self._waiting:
             self._timer = self._loop.call_later(max(0.0, self._waits_s()), self._next)

@@ -1,4 +1,4 @@
-"""Those who watch, as the protocol has it: they are told what changed, without the events."""
+"""Watch subscriptions, which notify clients of changes without sending the events."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from landed.log.storage.interface import Engine
 from landed.shared.ids import AggregateKey
 
 KEEP_ALIVE_S: Final = 5.0
-"""A client that hears nothing for longer may take the connection for dead."""
+"""Interval between keep-alives. Clients may treat a longer silence as a dead connection."""
 LOOK_S: Final = 0.5
-"""How often those who heard nothing are looked for."""
+"""Interval between checks for due keep-alives."""
 LATENCY_MAX_MS: Final = 2_000
 WAIT_MS: Final = 10_000
 GATHER_S: Final = 0.02
-"""Between two looks at the feed: what comes meanwhile is read at once, which costs writers less."""
+"""Delay between feed reads, which batches entries and reduces the load on writers."""
 PAUSE_S: Final = 0.5
 NAMES_MAX: Final = 100_000
 """Of organisations, types and aggregates that all watchers together ask for: each takes half a kilobyte."""
@@ -50,7 +50,7 @@ class _Entry(NamedTuple):
 
 
 class Watcher:
-    """One subscription. ``on_ready`` is called when ``take`` has something to say."""
+    """One subscription. ``on_ready`` is called when ``take`` has a notification."""
 
     def __init__(
         self,
@@ -63,7 +63,7 @@ class Watcher:
         self.is_overrun = False
         """Whether changes were discarded. The connection must then be closed."""
         self.told_at = loop.time()
-        """When it heard anything last."""
+        """Loop time of the last notification or keep-alive."""
         self._after = after
         self._loop = loop
         self._on_ready = on_ready
@@ -95,7 +95,7 @@ class Watcher:
             self._record_change(Change(key, ChangeKind.WRITTEN, min(first, version), version))
 
     def take(self) -> Changes | None:
-        """What is to be told now; empty only to show that the connection is alive."""
+        """Return the changes that are due, an empty keep-alive, or ``None``."""
         if not self._is_due:
             return None
         self._is_due, self.told_at = False, self._loop.time()
@@ -106,21 +106,21 @@ class Watcher:
         return changes
 
     def speak(self) -> None:
-        """Have something told now, and if it is that there is no news."""
+        """Make a notification due now, even if there are no changes."""
         self._timer = None
         if not self._is_due:
             self._is_due = True
             self._on_ready()
 
     def end(self) -> None:
-        """Say nothing any more."""
+        """Cancel the pending notification timer."""
         if self._timer is not None:
             self._timer.cancel()
 
     def _record_change(self, change: Change) -> None:
         if self.wanted.kinds is not None and change.kind not in self.wanted.kinds:
             return
-        self._pending.pop((change.key, change.kind), None)  # the last change is told last
+        self._pending.pop((change.key, change.kind), None)  # move the change to the end
         self._pending[change.key, change.kind] = change
         wait_s = self._latency_s and self._news_at + self._latency_s - self._loop.time()
         if wait_s <= 0:
@@ -174,7 +174,7 @@ class _Owner:
 
 
 class Watches:
-    """Reads the feed once for all watchers of a server, as long as there are some."""
+    """A server's subscriptions, which share one feed reader."""
 
     def __init__(
         self, engine: Engine, loop: asyncio.AbstractEventLoop, unfiltered_max: int
@@ -229,7 +229,7 @@ class Watches:
         return watcher
 
     def end(self, watcher: Watcher) -> None:
-        """Forget a watcher."""
+        """Remove a subscription."""
         watcher.end()
         owner = self._all.pop(watcher)
         self._names -= _names_in(watcher.wanted)

@@ -1,4 +1,1 @@
-"""Connections to several servers; a write is never sent again once it may have been received.
-
-Start with pool.py; assign.py decides which connection a request gets.
-"""
+"""A connection pool for log servers. It never resends a write that may have been received."""

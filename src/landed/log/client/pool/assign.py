@@ -1,22 +1,21 @@
-"""Which request goes over which connection: one synchronous pass over plain data, no I/O.
+"""Assignment of queued requests to connections, without I/O.
 
-The pass looks at a node's waiters, in order of arrival, and at its connections, and says what to do
-now: which request goes over which connection, which idle connections to close, how many dials to
-begin, whether to refuse the rest. Requests are written in the same turn in which they are assigned,
-so there is no state "assigned but not sent" that a cancellation could get between.
+``assign`` decides which requests to send on which connections, which idle connections to close, how
+many to open, and whether to reject the remaining requests. Requests are written in the same event
+loop iteration, so a cancellation cannot occur between assigning and sending.
 
-What always holds (rules P12, P13); tests/unit/log/client/test_assign.py explores it:
+Invariants (rules P12, P13), checked by tests/unit/log/client/test_assign.py:
 
-1. A connection carries one kind, unless all slots are taken; what is ALONE shares with nobody.
-2. A connection has at most ``depth`` requests unanswered, and takes no further one while at least
-   ``bytes_max`` of them are.
-3. Connections and dials together never exceed ``cap``; dials never exceed ``dials_max``.
-4. Nothing is sent over a connection that is to be closed, is not open, or has no room.
-5. Of one kind, none is sent before an earlier one. None at all is sent after
-   one for which there is neither a connection nor a dial, so none starves.
-6. Of idle connections the one used last is taken.
-7. With the breaker open no dial begins; on trial one is under way at most.
-8. Who is left waiting waits for something: a connection that is busy or on its way out, or a dial.
+1. A connection carries one kind of request unless all slots are taken. ALONE never shares.
+2. A connection has at most ``depth`` pending requests, and takes none while it has ``bytes_max``
+   pending bytes.
+3. Connections plus dials never exceed ``cap``. Dials never exceed ``dials_max``.
+4. Nothing is sent on a connection that is closing, closed or full.
+5. Requests of one kind are sent in order. No request overtakes one that has neither a connection
+   nor a dial, so none starves.
+6. The most recently used idle connection is preferred.
+7. No dial starts while the breaker is open, and at most one runs during a trial.
+8. Every request left in the queue is waiting for a busy or closing connection, or for a dial.
 """
 
 from __future__ import annotations
@@ -29,18 +28,18 @@ from landed.log.client.pool.exchange import Sharing
 
 
 class BreakerState(Enum):
-    """Whether a node may be dialled."""
+    """The state of a node's circuit breaker."""
 
     CLOSED = "closed"
-    """As usual."""
+    """Connection attempts are allowed."""
     OPEN = "open"
-    """It failed a moment ago: not now."""
+    """A recent attempt failed, so none is allowed."""
     TRIAL = "trial"
-    """Time to try again, with one dial."""
+    """One trial attempt is allowed."""
 
 
 class Waiter(Protocol):
-    """A request as the pass sees it."""
+    """The attributes of a queued request that ``assign`` needs."""
 
     kind: Sharing
     size: int
@@ -48,30 +47,30 @@ class Waiter(Protocol):
 
 
 class AssignableConnection(Protocol):
-    """A connection as the pass sees it."""
+    """The attributes of a connection that ``assign`` needs."""
 
     is_open: bool
-    """It may be given requests; not while it is on its way out."""
+    """Whether the connection accepts requests."""
     is_writable: bool
-    """The transport takes what is written; if not, the connection has no room."""
+    """Whether the transport's write buffer has room."""
     kind: Sharing | None
-    """What it carries now; None if idle."""
+    """The kind of its pending requests, or ``None`` if idle."""
     unanswered: int
     unanswered_bytes: int
     idle_since: float
     ends_at: float
-    """When it is too old to be given anything more; infinity for never."""
+    """Loop time at which the connection reaches its maximum age, or infinity."""
 
 
 class PoolLimits(NamedTuple):
-    """The bounds that the pass keeps."""
+    """The limits that ``assign`` enforces."""
 
     cap: int
     dials_max: int
     depth: int
     bytes_max: int
     idle_s: float
-    """An idle connection older than this is closed: the node may be about to close it, too."""
+    """Seconds after which an idle connection is closed."""
 
 
 W = TypeVar("W", bound=Waiter)
@@ -79,22 +78,22 @@ C = TypeVar("C", bound=AssignableConnection)
 
 
 class Assignment(NamedTuple, Generic[W, C]):
-    """What to do now."""
+    """The actions chosen by ``assign``."""
 
     sends: list[tuple[W, C]]
     """In the order of arrival."""
     closes: list[C]
-    """Idle too long, or too old. They hold their slots until they are gone."""
+    """Connections that are idle or too old. They keep their slots until they are closed."""
     dials: int
-    """How many to begin."""
+    """Number of connection attempts to start."""
     covered: int
-    """The first so many of those left waiting have a dial under way for them."""
+    """Number of requests at the front of the remaining queue that have a dial in progress."""
     refuses_rest: bool
-    """Nothing will come for those beyond ``covered``: no dial is allowed, no connection left."""
+    """Whether to reject requests beyond ``covered``, because no connection is left or allowed."""
 
 
 def is_stale(connection: AssignableConnection, now: float, idle_s: float) -> bool:
-    """Say whether an idle connection must not be used any more."""
+    """Return whether a connection is idle and past its idle timeout or maximum age."""
     return connection.unanswered == 0 and (
         now >= connection.idle_since + idle_s or now >= connection.ends_at
     )
@@ -109,15 +108,15 @@ def assign(
     now: float,
     terms: PoolLimits,
 ) -> Assignment[W, C]:
-    """Decide who is sent over which connection.
+    """Assign queued requests to connections.
 
     Args:
-        waiting: in order of arrival.
-        connections: every connection of the node that holds a slot, on its way out or not.
-        dialling: dials under way; each holds a slot.
-        breaker: whether the node may be dialled.
-        now: loop time.
-        terms: the bounds to keep.
+        waiting: The queued requests, in order of arrival.
+        connections: All of the node's connections, including closing ones.
+        dialling: Number of connection attempts in progress. Each holds a slot.
+        breaker: The state of the node's circuit breaker.
+        now: The loop time.
+        terms: The limits to enforce.
     """
     closes = [
         connection
@@ -155,7 +154,7 @@ def assign(
 
 
 class _Candidate(Generic[C]):
-    """A connection that may be given something, and what the plan has given it already."""
+    """A usable connection and its load, including the requests assigned so far."""
 
     __slots__ = ("bytes", "connection", "count", "kind")
 
@@ -174,14 +173,14 @@ class _Candidate(Generic[C]):
         )
 
     def give(self, waiter: Waiter) -> None:
-        # A mixed connection counts as what it was given last: kinds part again as soon as they can.
+        # A mixed connection takes the kind of its last request, so kinds separate again quickly.
         self.kind = waiter.kind
         self.count += 1
         self.bytes += waiter.size
 
 
 class _Dials:
-    """Dials under way and begun, and whom each of them is for."""
+    """Pending connection attempts and the requests reserved for them."""
 
     __slots__ = ("_depth", "_free", "_left", "begun", "covered", "room")
 
@@ -189,13 +188,13 @@ class _Dials:
         self.begun = 0
         self.covered = 0
         self.room: dict[Sharing, int] = {}
-        """Kinds that a dial is for, and how many more of each it will take."""
+        """Remaining capacity of the pending connections, by kind."""
         self._free = under_way
         self._left = left
         self._depth = depth
 
     def cover(self, kind: Sharing) -> bool:
-        """Let a dial be for a waiter of this kind too, if there is one or one may begin."""
+        """Reserve a place on a pending or new dial. Return ``False`` if there is none."""
         room = self.room.get(kind, 0)
         if not room:
             if self._free:
@@ -221,7 +220,7 @@ def _dials_left(connections: int, dialling: int, breaker: BreakerState, terms: P
 def _own_kind(
     kind: Sharing, candidates: list[_Candidate[C]], terms: PoolLimits
 ) -> _Candidate[C] | None:
-    """The fullest connection of this kind that has room: what is full is written in one go."""
+    """Return the fullest connection of this kind that has room, to batch socket writes."""
     best = None
     for candidate in candidates:
         if (
@@ -235,7 +234,7 @@ def _own_kind(
 
 
 def _last_used(candidates: list[_Candidate[C]]) -> _Candidate[C] | None:
-    """The idle connection used last; the others may grow old enough to be closed."""
+    """Return the most recently used idle connection, so that the others can expire."""
     best = None
     for candidate in candidates:
         if (
@@ -250,7 +249,7 @@ def _last_used(candidates: list[_Candidate[C]]) -> _Candidate[C] | None:
 def _any_kind(
     kind: Sharing, candidates: list[_Candidate[C]], terms: PoolLimits
 ) -> _Candidate[C] | None:
-    """No slot is left: the emptiest connection that has room, whatever it carries."""
+    """Return the least loaded connection of any kind. Used when no slot is free."""
     best = None
     if kind is Sharing.ALONE:
         return best

@@ -1,4 +1,4 @@
-"""What one call of a pool may still do, and what it has seen on its way."""
+"""The state of one call across retries and redirects."""
 
 from __future__ import annotations
 
@@ -11,32 +11,32 @@ E = TypeVar("E", bound=LandedError)
 
 
 class RequestPolicy(NamedTuple):
-    """How a caller wants its requests handled."""
+    """Read consistency and retry settings for a call."""
 
     consistency: Consistency
     busy_retries: int
 
 
 class PoolCall:
-    """One call: its end, its policy, the nodes it has asked."""
+    """The deadline, policy and attempts of one call."""
 
     __slots__ = ("attempts", "ends_at", "guess", "policy", "served_by", "tried")
 
     def __init__(self, policy: RequestPolicy, *, ends_at: float, guess: Address) -> None:
         self.policy = policy
         self.ends_at = ends_at
-        """Loop time; infinity for no limit on the whole call."""
+        """Deadline in loop time, or infinity."""
         self.guess = guess
-        """Who was taken for the leader when it began."""
+        """The presumed leader when the call started."""
         self.attempts = 0
-        """Request frames handed to a connection."""
+        """Number of requests passed to a connection."""
         self.served_by: str | None = None
-        """The node that was handed the last one."""
+        """The node that the last request was sent to."""
         self.tried: list[tuple[str, LandedError]] = []
-        """Nodes that did not take the change, and why."""
+        """Nodes that did not accept the write, with their errors."""
 
     def blame(self, error: E) -> E:
-        """Write on an error where it comes from (rule P7)."""
+        """Set ``attempts`` and ``served_by`` on the error and return it (rule P7)."""
         error.attempts = self.attempts
         error.served_by = self.served_by
         return error

@@ -1,4 +1,4 @@
-"""A node that cannot be dialled is left alone for a moment, then tried with one dial."""
+"""The circuit breaker for connection attempts."""
 
 from __future__ import annotations
 
@@ -6,10 +6,9 @@ from landed.log.client.pool.assign import BreakerState
 
 
 class Breaker:
-    """Remember failed dials of one node (rule P15).
+    """A circuit breaker for one node (rule P15).
 
-    Only dials count. A connection that breaks, a caller who gives up, or credentials that are
-    refused say nothing about whether the node can be reached.
+    Only failed connection attempts open it. Broken connections and cancelled calls do not.
     """
 
     def __init__(self, cooldown_s: float) -> None:
@@ -17,15 +16,15 @@ class Breaker:
         self._open_until: float | None = None
 
     def state(self, now: float) -> BreakerState:
-        """Say whether to dial, at loop time ``now``."""
+        """Return the state at loop time ``now``."""
         if self._open_until is None:
             return BreakerState.CLOSED
         return BreakerState.OPEN if now < self._open_until else BreakerState.TRIAL
 
     def failed(self, now: float) -> None:
-        """A dial failed: stay away for the cooldown."""
+        """Open the breaker for the cooldown period."""
         self._open_until = now + self._cooldown_s
 
     def succeeded(self) -> None:
-        """A dial succeeded: all is well."""
+        """Close the breaker."""
         self._open_until = None

@@ -1,4 +1,4 @@
-"""The nodes of one pool and what they share: loop, process, timer and the guess at the leader."""
+"""The nodes of a pool and their shared state."""
 
 from __future__ import annotations
 
@@ -23,12 +23,7 @@ from landed.shared.instrumentation import EventCallback
 
 
 class Cluster:
-    """Carries one request at a time to one node, and says what became of it.
-
-    Args:
-        options: checked.
-        jitter: draws waits, ages and the prefix of correlation ids.
-    """
+    """A pool's nodes, with their shared event loop, timer and presumed leader."""
 
     def __init__(self, options: PoolOptions, *, on_event: EventCallback, jitter: Random) -> None:
         self.options = options
@@ -50,15 +45,15 @@ class Cluster:
         self._prefix = jitter.randbytes(8)
         self._stamped = 0
 
-    # --- one call -----------------------------------------------------------------------------
+    # --- Calls ---
 
     def begin(self, policy: RequestPolicy, timeout_s: float | None) -> PoolCall:
-        """Begin a call, if the pool may be used here and now.
+        """Start a call and return its state.
 
         Raises:
-            PoolClosedError: it is closed.
-            PoolExhaustedError: the call has no time at all.
-            ConfigurationError: another loop, or a forked child (rule P17).
+            PoolClosedError: The pool is closed.
+            PoolExhaustedError: The timeout is not positive.
+            ConfigurationError: Called from another event loop or a forked child (rule P17).
         """
         self._check_home()
         if self.is_closed:
@@ -68,7 +63,7 @@ class Cluster:
         if timeout_s is None:
             return PoolCall(policy, ends_at=math.inf, guess=self.book.leader)
         if not timeout_s > 0:
-            raise PoolExhaustedError(f"no time for the call: {timeout_s} s")
+            raise PoolExhaustedError(f"The call has no time left (timeout_s={timeout_s}).")
         return PoolCall(policy, ends_at=self.now() + timeout_s, guess=self.book.leader)
 
     async def exchange(
@@ -80,18 +75,20 @@ class Cluster:
         *,
         wait_s: float = 0.0,
     ) -> RequestEnd:
-        """Send a request to one node, at most once, and wait for what becomes of it.
+        """Send a request to one node at most once, and return the result.
 
         Args:
-            address: of the node.
-            request: what to send; stamped with a fresh correlation id.
-            kind: whom it may share a connection with.
-            call: whose time it takes.
-            wait_s: how long the node itself may wait before it answers.
+            address: The node.
+            request: The request. It is given a new correlation ID.
+            kind: The class of requests that it can share a connection with.
+            call: The call that provides the deadline and counts the attempt.
+            wait_s: Extra time that the node may wait before it responds.
 
         Raises:
-            RequestTooLargeError, LocalProtocolError: nothing was sent, nor will it ever be.
-            asyncio.CancelledError: if it was sent, nobody knows; its connection is not used again.
+            RequestTooLargeError, LocalProtocolError: The request cannot be encoded and was not
+            sent.
+            asyncio.CancelledError: If the request was sent, its outcome is unknown and its
+                connection is not reused.
         """
         self._stamped += 1
         correlation = self._prefix + self._stamped.to_bytes(8, "big")
@@ -121,7 +118,7 @@ class Cluster:
                 call.served_by = node.name
 
     def node(self, address: Address) -> Node:
-        """The node at an address; made when it is first asked for."""
+        """Return the node for an address, creating it on first use."""
         node = self._nodes.get(address)
         if node is None:
             assert self._loop is not None
@@ -138,24 +135,25 @@ class Cluster:
         return node
 
     def _forget_dropped(self) -> None:
-        """Drop nodes that the book has dropped: redirects to ever new ones must not add up."""
+        """Remove unused nodes that left the address book, so that redirects cannot leak memory."""
         known = self.book.known
         for address, node in list(self._nodes.items()):
             if address not in known and node.is_quiet:
                 del self._nodes[address]
 
     def now(self) -> float:
+        """Return the event loop's time."""
         assert self._loop is not None
         return self._loop.time()
 
     def stats(self) -> dict[str, NodeStats]:
-        """Every node that was ever asked, by address."""
+        """Return connection statistics for each node used, by address."""
         return {node.name: node.stats() for node in self._nodes.values()}
 
-    # --- the end ------------------------------------------------------------------------------
+    # --- Shutdown ---
 
     async def close(self, grace_s: float) -> None:
-        """Refuse new work, let what was sent finish for so long, then cut it off (rule P16)."""
+        """Reject new requests, wait ``grace_s`` for pending ones, then abort them (rule P16)."""
         if self._loop is not None:
             self._check_home()
         self.is_closed = True
@@ -176,7 +174,7 @@ class Cluster:
         if self._timer is not None:
             self._timer.cancel()
 
-    # --- home and timer -----------------------------------------------------------------------
+    # --- Ownership and timer ---
 
     def _check_home(self) -> None:
         loop = asyncio.get_running_loop()
@@ -184,12 +182,16 @@ class Cluster:
             self._loop = loop
             self._process = os.getpid()
         elif self._loop is not loop:
-            raise ConfigurationError("this pool belongs to another event loop; make one a loop")
+            raise ConfigurationError(
+                "This pool belongs to another event loop. Create one pool per loop."
+            )
         elif self._process != os.getpid():
-            raise ConfigurationError("this pool belongs to the parent process; make one after fork")
+            raise ConfigurationError(
+                "This pool belongs to the parent process. Create it after the fork."
+            )
 
     def _watch(self, at: float) -> None:
-        """See to it that ``_expire`` runs at that time or before: one timer for everything."""
+        """Ensure that the shared timer calls ``_expire`` no later than loop time ``at``."""
         if at < self._timer_at and self._loop is not None:
             if self._timer is not None:
                 self._timer.cancel()

@@ -1,9 +1,8 @@
-"""One connection to a node: frames out, answers in, in order, and what a break means for whom.
+"""One pipelined connection to a node.
 
-A connection never decides what to send. It keeps the requests that were handed to it in the order
-in which it wrote them, gives each answer to the oldest, and checks that the answer echoes its
-correlation id. Whatever makes the order doubtful ends the connection, and with it everything that
-is still unanswered: better "nobody knows" than another request's answer.
+Each response is matched to the oldest pending request and must echo its correlation ID. Any
+mismatch closes the connection and leaves all pending requests with an unknown outcome, which is
+safer than returning another request's response.
 """
 
 from __future__ import annotations
@@ -23,28 +22,28 @@ from landed.log.protocol.frames import CLIENT_VERSIONS, in_version
 from landed.log.protocol.messages import NotUnderstood
 
 READ_BUFFER_BYTES: Final = 64 * 1024
-"""What one read takes at most; a larger answer takes several."""
+"""Maximum bytes per socket read."""
 
 
 class PoolConnectionState(Enum):
-    """There is no way back up."""
+    """A connection's state. Transitions only go forward."""
 
     OPEN = "open"
-    """It takes requests."""
+    """Accepts requests."""
     RETIRING = "retiring"
-    """It takes none, and goes as soon as nobody waits for an answer on it."""
+    """Accepts no requests, and closes once no caller is waiting for a response."""
     CLOSED = "closed"
 
 
 class PoolConnection(asyncio.BufferedProtocol):
-    """A connection as the pass in assign.py and its node see it.
+    """A pipelined connection to a node.
 
     Args:
-        loop: the loop it lives on.
-        limits: sizes that the wire keeps.
-        version: of the protocol, one of ``CLIENT_VERSIONS``.
-        on_settled: called when it has more room than before.
-        on_gone: called once, when its socket is gone.
+        loop: The event loop.
+        limits: Frame size limits.
+        version: The protocol version, one of ``CLIENT_VERSIONS``.
+        on_settled: Called when the connection gains capacity.
+        on_gone: Called once, after the socket is closed.
     """
 
     kind: Sharing | None
@@ -72,7 +71,7 @@ class PoolConnection(asyncio.BufferedProtocol):
         self._outgoing: list[bytes] = []
         self.state = PoolConnectionState.OPEN
         self.reason = ""
-        """Why it is on its way out; empty while it is open."""
+        """The reason for closing. Empty while the connection is open."""
         self.is_open = True
         self.is_writable = True
         self.kind = None
@@ -83,10 +82,10 @@ class PoolConnection(asyncio.BufferedProtocol):
         self.carried = 0
         """Requests sent over it so far."""
 
-    # --- out ----------------------------------------------------------------------------------
+    # --- Sending ---
 
     def send(self, exchange: PendingRequest, now: float) -> None:
-        """Take a request. From here on it counts as handed over, come what may (rule P1)."""
+        """Queue a request for ``flush``. From now on it counts as sent (rule P1)."""
         assert self.is_open
         exchange.sent_over = self
         exchange.due = min(now + exchange.answer_s, exchange.give_up_at)
@@ -99,36 +98,35 @@ class PoolConnection(asyncio.BufferedProtocol):
         self.carried += 1
 
     def flush(self) -> None:
-        """Write everything taken in this turn of the loop, in one call."""
+        """Write all queued requests to the transport in one call."""
         assert self._transport is not None
         frames, self._outgoing = self._outgoing, []
         self._transport.write(frames[0] if len(frames) == 1 else b"".join(frames))
 
-    # --- ends ---------------------------------------------------------------------------------
+    # --- Closing ---
 
     def notice_end(self) -> None:
-        """Leave the open state if the transport died this turn and has yet to say so (rule P11)."""
+        """Mark the connection closed if its transport failed but has not reported it (rule P11)."""
         if self._transport is not None and self._transport.is_closing():
-            self._break("reset", "the connection died")
+            self._break("reset", "the connection was lost")
 
     def forsake(self, exchange: PendingRequest, reason: str) -> None:
-        """The caller stopped waiting for the answer to this request.
+        """Handle a caller that stopped waiting for its response.
 
-        If it has come already, all is well. If not, it will come later, so nothing more is sent
-        over this connection. Neighbours get their answers, in order and checked; if there are none
-        the socket is closed at once (rule P10).
+        If the response is still pending, the connection accepts no more requests. It closes as soon
+        as no other caller is waiting on it (rule P10).
         """
         if exchange in self._queue:
             self._retire(reason)
 
     def expire(self, now: float) -> float:
-        """End what was not answered in time; returns when to look again."""
+        """Fail requests that timed out. Return the next deadline in loop time."""
         next_due = math.inf
         is_late = False
         for exchange in self._queue:
             if exchange.is_awaited:
                 if exchange.due <= now:
-                    exchange.end(AnswerLost("timeout", "no whole answer in time"))
+                    exchange.end(AnswerLost("timeout", "no complete response arrived in time"))
                     is_late = True
                 else:
                     next_due = min(next_due, exchange.due)
@@ -137,24 +135,26 @@ class PoolConnection(asyncio.BufferedProtocol):
         return next_due
 
     def close(self, reason: str) -> None:
+        """Close an idle connection."""
         assert not self.unanswered
         self.abort(reason)
 
     def abort(self, reason: str) -> None:
-        """Close the socket now; whatever is unanswered stays so."""
-        self._break(reason, "the connection was closed here")
+        """Close the socket immediately. Pending requests have an unknown outcome."""
+        self._break(reason, "the client closed the connection")
 
-    # --- what the transport says ----------------------------------------------------------------
+    # --- Transport callbacks ---
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """The connection stands. The dial says so too: a loop may call it a turn later."""
+        """Store the transport. The connector also calls this, because the loop may call it late."""
         self._transport = cast("asyncio.Transport", transport)
 
     def get_buffer(self, _sizehint: int) -> memoryview:
-        """Lend the one buffer; the wire copies out of it before the next read."""
+        """Return the receive buffer. The decoder copies from it before the next read."""
         return self._view
 
     def buffer_updated(self, count: int) -> None:
+        """Decode the received bytes and complete the matching requests."""
         if self.state is PoolConnectionState.CLOSED:
             return
         self._wire.receive(self._view[:count])
@@ -167,27 +167,28 @@ class PoolConnection(asyncio.BufferedProtocol):
         self._on_settled(self)
 
     def eof_received(self) -> bool:
-        """The peer sends nothing more, so no answer either: the connection is of no use."""
-        self._break("eof", "the node closed the connection before a whole answer")
+        """Close the connection, because no more responses can arrive."""
+        self._break("eof", "the node closed the connection before sending a complete response")
         return False
 
     def connection_lost(self, error: Exception | None) -> None:
+        """Fail pending requests and report that the socket is closed."""
         if error is None:
-            self._break("eof", "the connection was closed before a whole answer")
+            self._break("eof", "the connection was closed before a complete response arrived")
         else:
             self._break("reset", str(error) or type(error).__name__)
         self._on_gone(self)
 
     def pause_writing(self) -> None:
-        """The peer takes bytes more slowly than they are sent: give it nothing more."""
+        """Stop accepting requests while the write buffer is full."""
         self.is_writable = False
 
     def resume_writing(self) -> None:
-        """The peer has caught up."""
+        """Accept requests again."""
         self.is_writable = True
         self._on_settled(self)
 
-    # --- in -----------------------------------------------------------------------------------
+    # --- Receiving ---
 
     def _take_answers(self) -> None:
         queue, next_answer = self._queue, self._wire.next_answer
@@ -198,18 +199,20 @@ class PoolConnection(asyncio.BufferedProtocol):
                 return
             is_farewell = type(answered.answer) is NotUnderstood
             if answered.correlation != exchange.correlation and not is_farewell:
-                raise RemoteProtocolError("the answer echoes another request's correlation id")
+                raise RemoteProtocolError("the response has another request's correlation ID")
             queue.popleft()
             self.unanswered -= 1
             self.unanswered_bytes -= exchange.size
             exchange.end(answered)
             if is_farewell:
-                self._break("protocol", "the node could not read a request sent before this one")
+                self._break(
+                    "protocol", "the node could not decode an earlier request on this connection"
+                )
                 return
         self.kind = None
         self.idle_since = self._loop.time()
         if self._wire.has_unread:
-            self._break("unsolicited", "bytes that nobody asked for")
+            self._break("unsolicited", "the node sent data without a request")
 
     def _retire(self, reason: str) -> None:
         if self.state is PoolConnectionState.OPEN:
@@ -218,7 +221,7 @@ class PoolConnection(asyncio.BufferedProtocol):
             self.abort(reason)
 
     def _break(self, reason: str, detail: str, *, culprit: bool = False) -> None:
-        """Close; what is unanswered has an unknown outcome."""
+        """Close the connection. Pending requests have an unknown outcome."""
         if self.state is PoolConnectionState.CLOSED:
             return
         self._leave_open(PoolConnectionState.CLOSED, reason)
@@ -239,6 +242,6 @@ class PoolConnection(asyncio.BufferedProtocol):
 
 
 def flush_all(connections: Sequence[PoolConnection]) -> None:
-    """Write what each of these connections was given, once a connection."""
+    """Flush each distinct connection once."""
     for connection in dict.fromkeys(connections):
         connection.flush()

@@ -1,4 +1,4 @@
-"""How a connection to a node begins: its name, TLS, who we are, and a version that both speak."""
+"""Connection setup: name resolution, TLS, authentication and version negotiation."""
 
 from __future__ import annotations
 
@@ -25,16 +25,7 @@ if TYPE_CHECKING:
 
 
 class Dialler:
-    """Opens connections to one address.
-
-    Args:
-        address: where the node listens.
-        options: of the pool.
-        limits: sizes for the wire.
-        loop: the loop everything runs on.
-        on_settled: for each connection, as are the next.
-        on_gone: see ``PoolConnection``.
-    """
+    """A factory for connections to one address. See ``PoolConnection`` for the callbacks."""
 
     def __init__(
         self,
@@ -57,15 +48,14 @@ class Dialler:
         self._key_pair = None if key is None else KeyPair(Path(key).read_bytes())
 
     async def connect(self) -> PoolConnection:
-        """Open a connection in the newest version that both sides speak.
+        """Open a connection with the newest protocol version that both sides support.
 
-        A node hangs up on a version that it does not know. This is found out with Identify, which
-        changes nothing, so no request is ever lost to it (rule P27). Nothing is remembered: the
-        next node at this address may be another release.
+        A node disconnects on an unknown version. The version is probed with ``Identify``, so no
+        request is lost (rule P27). It is not cached, because the node may be upgraded.
 
         Raises:
-            IdentityRefusedError: the node does not know the caller.
-            OSError: it cannot be reached, or speaks none of our versions.
+            IdentityRejectedError: The node rejected the credentials.
+            OSError: The node is unreachable or supports none of the client's versions.
         """
         flaws = []
         for version in CLIENT_VERSIONS:
@@ -78,10 +68,10 @@ class Dialler:
         raise OSError(f"the handshake failed: {'; '.join(dict.fromkeys(flaws))}")
 
     async def _identify(self, connection: PoolConnection, version: int) -> str | None:
-        """Say who we are before anything else. Returns what came instead of an answer, if so.
+        """Send ``Identify``. Return ``None`` on success, or a description of the failure.
 
         Raises:
-            IdentityRefusedError: it does not know the caller.
+            IdentityRejectedError: The node rejected the credentials.
         """
         told: asyncio.Future[RequestEnd] = self._loop.create_future()
         asking = Identify()
@@ -100,7 +90,7 @@ class Dialler:
         connection.flush()
         try:
             ended = await told
-        except asyncio.CancelledError:  # perhaps in the very turn in which the answer came
+        except asyncio.CancelledError:  # possibly just as the response arrived
             connection.abort("cancelled")
             raise
         connection.carried = 0
@@ -109,17 +99,21 @@ class Dialler:
         connection.abort("identity")
         if isinstance(ended, AnswerReceived) and isinstance(ended.answer, Failure):
             raise self._refused(ended.answer, asking)
-        return ended.detail if isinstance(ended, AnswerLost) else "it did not understand"
+        return (
+            ended.detail
+            if isinstance(ended, AnswerLost)
+            else "the node did not understand the request"
+        )
 
     def _refused(self, failure: Failure, asked: Identify) -> IdentityRejectedError:
         is_silent = asked.api_key is None and asked.public_key is None
-        said = "asks for a key" if is_silent else "does not know this key"
+        said = "requires a key" if is_silent else "rejected the key"
         detail = text_of(failure.fields, "detail")
-        what = detail or "set LANDED_API_KEY to what landed key printed"
+        what = detail or "set LANDED_API_KEY to a key from `landed log keygen`"
         return IdentityRejectedError(f"{self._address} {said} ({failure.code}): {what}")
 
     async def _open(self, version: int) -> PoolConnection:
-        """Try every address of the name, within the budget of the dial."""
+        """Try each resolved IP address, dividing the connect timeout among them."""
         loop = self._loop
 
         def make() -> PoolConnection:
@@ -139,7 +133,7 @@ class Dialler:
         found = await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM)
         addresses = list(dict.fromkeys(info[4][:2] for info in found))
         ends_at = loop.time() + self._options.connect_timeout_s
-        failure: OSError = OSError(f"the name {host!r} has no address")
+        failure: OSError = OSError(f"host {host!r} did not resolve to any address")
         for at, address in enumerate(addresses):
             share_s = (ends_at - loop.time()) / (len(addresses) - at)
             try:
@@ -161,7 +155,7 @@ class Dialler:
 def _tls_of(options: PoolOptions) -> SSLContext | None:
     if not options.tls:
         return None
-    from landed.shared.tls import client_context  # noqa: PLC0415  # takes longer to load than all the rest
+    from landed.shared.tls import client_context  # noqa: PLC0415  # ssl is slow to import
 
     ca, certificate, key = (
         None if name is None else Path(name)

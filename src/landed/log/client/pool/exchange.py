@@ -1,4 +1,4 @@
-"""One request and what became of it: the values that the pool's parts hand to each other."""
+"""A pending request and its possible results."""
 
 from __future__ import annotations
 
@@ -12,27 +12,27 @@ from landed.shared.errors import NotSentError
 
 
 class Sharing(Enum):
-    """What a request may share a connection with: answers come in order, so neighbours delay it."""
+    """The class of requests that can share a connection. Responses arrive in request order."""
 
     READ = "read"
     CHANGE = "change"
-    """Waits for a flush, as its neighbours do; a read behind it would wait for that flush too."""
+    """A write, trim or delete. These wait for a flush, which would delay reads behind them."""
     ALONE = "alone"
-    """May take long, be large, or end the connection: nobody else is on its connection."""
+    """A request that needs its own connection because it may be slow, large or close it."""
 
 
 class AnswerLost(NamedTuple):
-    """It was handed to a connection, and no trustworthy answer came back."""
+    """Result of a request that was sent but received no reliable response."""
 
     reason: str
     """timeout, eof, reset, protocol or closing."""
     detail: str
     is_culprit: bool = False
-    """With reason protocol: this very answer was at fault, not one before it."""
+    """For reason "protocol": whether this response was invalid, rather than an earlier one."""
 
 
 class RequestNotSent(NamedTuple):
-    """No byte of it was handed to a connection."""
+    """Result of a request that was never passed to a connection."""
 
     error: NotSentError
 
@@ -41,7 +41,7 @@ RequestEnd = AnswerReceived | AnswerLost | RequestNotSent
 
 
 class PendingRequest:
-    """One request: it waits at a node, is handed to exactly one connection, and ends."""
+    """A request that is queued at a node and then sent on at most one connection."""
 
     __slots__ = (
         "answer_s",
@@ -75,21 +75,24 @@ class PendingRequest:
         self.correlation = correlation
         self.future = future
         self.answer_s = answer_s
-        """Seconds from hand-over to the last byte of the answer."""
+        """Seconds allowed from sending to the last byte of the response."""
         self.give_up_at = give_up_at
-        """Loop time at which the whole call is over; infinity for no such limit."""
+        """Deadline of the whole call in loop time, or infinity."""
         self.due = min(wait_until, give_up_at)
-        """Loop time at which its waiting ends: first for a connection, then for an answer."""
+        """Deadline of the current wait, first for a connection and then for the response."""
         self.sent_over: object = None
-        """The connection it was handed to. Set before the transport sees a byte of it; from then on
-        nobody may say that it was not sent."""
+        """The connection used.
+
+        It is set before any byte is written, and from then on the request must not be reported as
+        not sent.
+        """
 
     def end(self, ended: RequestEnd) -> None:
-        """Say what became of it; a caller that stopped waiting is not told."""
+        """Set the result, unless the caller has stopped waiting."""
         if not self.future.done():
             self.future.set_result(ended)
 
     @property
     def is_awaited(self) -> bool:
-        """A caller still waits for its answer."""
+        """Whether the caller is still waiting for the result."""
         return not self.future.done()

@@ -1,4 +1,4 @@
-"""One node: its connections, its dials, and who waits. Exact slots, first come first served."""
+"""The connections and FIFO request queue of one node."""
 
 from __future__ import annotations
 
@@ -29,40 +29,41 @@ from landed.shared.errors import NotSentError
 from landed.shared.instrumentation import EventCallback
 
 AGE_JITTER: Final = 0.1
-"""Connections of one age are not all closed at once."""
+"""Relative jitter of the maximum age, so that connections do not all expire at once."""
 
 
 _ENDED_THERE: Final = frozenset({"eof", "reset", "unsolicited"})
 
 
 class NodeStats(NamedTuple):
-    """One node at a glance."""
+    """Connection statistics for one node."""
 
     idle: int
     busy: int
-    """Connections with unanswered requests, those on their way out included."""
+    """Connections with pending requests, including closing ones."""
     unanswered: int
     dialling: int
     waiting: int
     breaker: BreakerState
     dials: int
-    """Begun since the pool was made."""
+    """Connection attempts since the pool was created."""
     reuses: int
-    """Requests sent over a connection that had carried one before."""
+    """Requests sent on a previously used connection."""
     discards: dict[str, int]
     """Connections closed, by reason."""
 
 
 class Node:
-    """Carries requests to one address.
+    """The connections and request queue for one address.
 
     Args:
-        address: where it listens.
-        options: of the pool.
-        limits: sizes for the wire.
-        loop: the loop everything runs on.
-        watch: asks the pool to call ``expire`` at that loop time or earlier.
-        jitter: spreads the ages of connections.
+        address: The node's address.
+        options: The pool's options.
+        limits: Frame size limits.
+        loop: The event loop.
+        watch: Schedules a call to ``expire`` no later than the given loop time.
+        on_event: Receives instrumentation events.
+        jitter: Randomness for connection ages.
     """
 
     def __init__(
@@ -79,7 +80,7 @@ class Node:
         self.address = address
         self.name = str(address)
         self.has_extensions = False
-        """It once answered an extension message."""
+        """Whether the node has ever handled an extension request."""
         self._options = options
         self._limits = limits
         self._loop = loop
@@ -113,13 +114,12 @@ class Node:
         self._reuses = 0
         self._discards: Counter[str] = Counter()
 
-    # --- what the pool asks -------------------------------------------------------------------
+    # --- Called by the pool ---
 
     def submit(self, exchange: PendingRequest) -> None:
-        """Take a request; it is sent in the next turn of the loop at the earliest.
+        """Queue a request, to be sent in the next event loop iteration at the earliest.
 
-        In between, the end of an idle connection that is already known to the kernel becomes known
-        to its connection, so that nothing is sent into it.
+        The delay lets the loop notice idle connections that the peer has already closed.
         """
         if self._is_closed:
             exchange.end(RequestNotSent(PoolClosedError()))
@@ -129,17 +129,17 @@ class Node:
         self._schedule()
 
     def forsake(self, exchange: PendingRequest) -> None:
-        """The caller of a request is gone."""
+        """Handle a request whose caller was cancelled."""
         if exchange in self._waiting:
             self._drop(exchange)
-            self._schedule()  # it may have held up others
+            self._schedule()  # it may have blocked later requests
         elif isinstance(exchange.sent_over, PoolConnection):
             exchange.sent_over.forsake(exchange, "cancelled")
 
     def expire(self, now: float) -> float:
-        """End what has waited too long, close what was idle too long; returns when to look again."""
+        """Fail timed-out requests and close stale connections. Return the next deadline."""
         next_due = math.inf
-        # Looked at before one leaves and all behind it move up.
+        # Computed first, because removing a request shifts the queue.
         covered = set(islice(self._waiting, self._covered))
         for exchange in list(self._waiting):
             is_covered = exchange in covered
@@ -167,7 +167,7 @@ class Node:
         return next_due
 
     def begin_close(self) -> None:
-        """Refuse requests that wait and that come, stop dialling, close what is idle."""
+        """Reject queued and new requests, cancel connection attempts and close idle connections."""
         self._is_closed = True
         for exchange in self._waiting:
             exchange.end(RequestNotSent(PoolClosedError()))
@@ -180,21 +180,21 @@ class Node:
         self._tell_gone()
 
     def cut(self) -> None:
-        """Close every connection, also where answers are awaited."""
+        """Close all connections, including those with pending requests."""
         for connection in list(self._connections):
             connection.abort("closing")
 
     async def gone(self) -> None:
-        """Return once no connection and no dial is left."""
+        """Wait until all connections and connection attempts have ended."""
         await self._gone.wait()
 
     @property
     def is_quiet(self) -> bool:
-        """Nobody waits, nothing is dialled, no connection is left."""
+        """Whether the node has no queued requests, connections or connection attempts."""
         return not (self._waiting or self._dials or self._connections)
 
     def stats(self) -> NodeStats:
-        """Count what is there."""
+        """Return the current connection statistics."""
         busy = sum(1 for connection in self._connections if connection.unanswered)
         return NodeStats(
             idle=len(self._connections) - busy,
@@ -208,7 +208,7 @@ class Node:
             discards=dict(self._discards),
         )
 
-    # --- one turn -----------------------------------------------------------------------------
+    # --- Dispatch ---
 
     def _schedule(self) -> None:
         if self._waiting and not self._is_scheduled:
@@ -216,7 +216,7 @@ class Node:
             self._loop.call_soon(self._turn)
 
     def _turn(self) -> None:
-        """Decide, then act, without anything in between."""
+        """Assign and send queued requests without yielding to the event loop."""
         self._is_scheduled = False
         for connection in self._connections:
             connection.notice_end()
@@ -243,18 +243,23 @@ class Node:
         for _ in range(plan.dials):
             self._begin_dial()
         if plan.covered < self._covered:
-            self._watch(now)  # whose dial is gone may have waited long enough already
+            self._watch(now)  # a request that lost its dial may already be overdue
         self._covered = plan.covered
         if plan.refuses_rest:
             for exchange in list(self._awaited(now))[plan.covered :]:
                 del self._waiting[exchange]
-                exchange.end(RequestNotSent(CircuitOpenError(f"{self.name} failed a moment ago")))
+                exchange.end(
+                    RequestNotSent(
+                        CircuitOpenError(
+                            f"A recent connection attempt to {self.name} failed. Retry later."
+                        )
+                    )
+                )
 
     def _awaited(self, now: float) -> Iterator[PendingRequest]:
-        """Who waits, without those who are about to leave.
+        """Yield the queued requests that are neither cancelled nor past their deadline.
 
-        Some were cancelled in this very turn; some have no time left, and sending would only
-        turn "not sent" into "nobody knows" (rule P4).
+        Sending an expired request would only turn "not sent" into an unknown outcome (rule P4).
         """
         return (
             exchange
@@ -263,7 +268,7 @@ class Node:
         )
 
     def _drop(self, exchange: PendingRequest) -> None:
-        """Take a request out of the queue. A dial that no request is left to use is given up."""
+        """Remove a request from the queue, and cancel any connection attempt it leaves unused."""
         position = next(at for at, waiting in enumerate(self._waiting) if waiting is exchange)
         del self._waiting[exchange]
         if position < self._covered:
@@ -271,7 +276,7 @@ class Node:
             if len(self._dials) > len(self._waiting):
                 next(reversed(self._dials)).cancel()
 
-    # --- dials --------------------------------------------------------------------------------
+    # --- Connection attempts ---
 
     def _begin_dial(self) -> None:
         self._dials_begun += 1
@@ -288,7 +293,9 @@ class Node:
             text = str(refused)
             self._dial_failed(lambda: IdentityRejectedError(text))
         except TimeoutError:
-            text = f"{self.name} did not answer within {self._options.connect_timeout_s:g} s"
+            text = (
+                f"Connecting to {self.name} timed out after {self._options.connect_timeout_s:g} s."
+            )
             self._dial_failed(lambda: ConnectTimeoutError(text))
         except (OSError, UnicodeError) as failure:
             text = f"{self.name}: {failure}"
@@ -312,7 +319,7 @@ class Node:
         self._fail_waiters(error)
 
     def _fail_waiters(self, error: Callable[[], NotSentError]) -> None:
-        """Tell as many as one connection would have served why there is none, unless others stand."""
+        """Fail one pipeline's worth of queued requests, unless another connection is open."""
         if any(connection.is_open for connection in self._connections):
             return
         for exchange in list(self._waiting)[: self._terms.depth]:
@@ -327,10 +334,10 @@ class Node:
         if not dial.cancelled() and (bug := dial.exception()) is not None:
             raise bug
 
-    # --- connections --------------------------------------------------------------------------------
+    # --- Connections ---
 
     def _settled(self, connection: PoolConnection) -> None:
-        """A connection has more room than before."""
+        """Handle a connection that gained capacity."""
         if self._is_closed and connection.is_open and not connection.unanswered:
             connection.close("closing")
         elif not connection.unanswered:
@@ -338,14 +345,14 @@ class Node:
         self._schedule()
 
     def _connection_gone(self, connection: PoolConnection) -> None:
-        """Its socket is closed, so its slot is free."""
+        """Release the slot of a closed connection."""
         if connection not in self._connections:
-            return  # it never joined: the dial was given up while it connected
+            return  # the attempt was cancelled before the connection was added
         del self._connections[connection]
         self._discards[connection.reason] += 1
         self._on_event("pool.discarded", {"node": self.name, "reason": connection.reason})
         if not connection.carried and connection.reason in _ENDED_THERE:
-            # As good as refused. Without this, waiters would have it dialled on and on.
+            # Treat this as a failed attempt. Otherwise, the node would reconnect in a loop.
             text = f"{self.name} closed a new connection ({connection.reason})"
             self._fail_waiters(lambda: ConnectFailedError(text))
         self._schedule()
@@ -358,5 +365,5 @@ class Node:
 
 def _waited_error(name: str, *, is_covered: bool) -> NotSentError:
     if is_covered:
-        return ConnectTimeoutError(f"{name} could not be reached within the time of the call")
-    return PoolExhaustedError(f"no connection to {name} became free in time")
+        return ConnectTimeoutError(f"Could not connect to {name} before the call's deadline.")
+    return PoolExhaustedError(f"Timed out waiting for a free connection to {name}.")

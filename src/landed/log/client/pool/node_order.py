@@ -1,4 +1,4 @@
-"""Which node to ask next. Plain data: it knows addresses, not connections."""
+"""The order in which nodes are tried."""
 
 from __future__ import annotations
 
@@ -8,16 +8,16 @@ from typing import Final
 from landed.log.client.options import Address
 
 DISCOVERED_MAX: Final = 16
-"""Addresses learned from nodes, besides those configured."""
+"""Maximum addresses learned from redirects, in addition to the configured ones."""
 VISITS_MAX: Final = 2
-"""Times that one search asks one node: two that name each other come to an end (rule P19)."""
+"""Maximum attempts per node in one search, which ends redirect loops (rule P19)."""
 
 
 class AddressBook:
-    """The known addresses in order, and the best guess at the leader.
+    """The known node addresses and the presumed leader.
 
-    Two calls may learn different things at once. What one of them saw of a node changes the guess
-    only if that node, or what the call started from, is still the guess (rule P20).
+    Concurrent calls can report conflicting information. A report changes the presumed leader only
+    if that has not changed in the meantime (rule P20).
     """
 
     def __init__(self, configured: Sequence[Address]) -> None:
@@ -27,11 +27,11 @@ class AddressBook:
 
     @property
     def known(self) -> tuple[Address, ...]:
-        """Configured ones first, then those discovered, the oldest first."""
+        """The configured addresses, followed by the discovered ones from oldest to newest."""
         return (*self._configured, *self._discovered)
 
     def redirected(self, to: Address) -> None:
-        """A node named the leader."""
+        """Record a redirect to a new leader."""
         if to not in self.known:
             if len(self._discovered) == DISCOVERED_MAX:
                 self._discovered.pop(0)
@@ -39,36 +39,36 @@ class AddressBook:
         self.leader = to
 
     def confirmed(self, address: Address, *, guess: Address) -> None:
-        """A node accepted a change; ``guess`` was the leader when the call began."""
+        """Record that a node accepted a write. ``guess`` is the leader presumed by the call."""
         if self.leader == guess:
             self.leader = address
 
     def doubted(self, address: Address) -> None:
-        """A node cannot be reached, or is not the leader and knows no other: guess the next one."""
+        """Presume the next node to be the leader, because this one is unreachable or is not."""
         if self.leader == address:
             known = self.known
             self.leader = known[(known.index(address) + 1) % len(known)]
 
     def in_order(self) -> tuple[Address, ...]:
-        """The leader first, then the others in their stable order."""
+        """Return the presumed leader, followed by the other addresses."""
         return (self.leader, *(address for address in self.known if address != self.leader))
 
 
 class LeaderSearch:
-    """One search for the node that accepts a change: ``first``, then ``next`` and next."""
+    """One search for the leader. Try ``first``, then each result of ``next``."""
 
     __slots__ = ("_book", "_count", "_named", "_visits", "first")
 
     def __init__(self, book: AddressBook, first: Address) -> None:
         self._book = book
         self.first = first
-        """Who is asked first: the best guess at the leader."""
+        """The presumed leader."""
         self._visits: dict[Address, int] | None = None
         self._count = 1
         self._named: Address | None = None
 
     def next(self) -> Address | None:
-        """The node to ask now; None once every node that could be asked was asked."""
+        """Return the next node to try, or ``None`` if all were tried."""
         if self._visits is None:
             self._visits = {self.first: 1}
         visits = self._visits
@@ -84,6 +84,6 @@ class LeaderSearch:
         return address
 
     def redirected(self, to: Address) -> None:
-        """The node asked last named this one."""
+        """Record that the last node redirected to this address."""
         self._named = to
         self._book.redirected(to)

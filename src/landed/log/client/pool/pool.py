@@ -1,4 +1,4 @@
-"""``Pool``: a log on other machines. Sends a change for good once, and says what it knows of it."""
+"""The client for remote log servers."""
 
 from __future__ import annotations
 
@@ -19,20 +19,19 @@ from landed.shared.instrumentation import EventCallback, ignore_event
 
 
 class Pool(Log):
-    """A ``Log`` over connections to one or more nodes.
+    """A ``Log`` backed by a pool of connections to one or more nodes.
 
-    It belongs to the event loop and the process in which it is first used. It never makes up a
-    client id, a sequence or an event id, and never sends a change again after it may have been
-    received: what to do then is the caller's to decide.
+    The pool is bound to the event loop and process that first use it. It never generates client
+    IDs, sequences or event IDs, and never resends a write that may have been received.
 
-    A change under ``asyncio.timeout``, or cancelled otherwise, may have landed. Prefer
-    ``timeout_s``: the error then says in which phase the time ran out.
+    A cancelled write has an unknown outcome. Prefer ``timeout_s`` to ``asyncio.timeout``, because
+    its error states whether the request was sent.
 
     Args:
-        options: where the nodes are, and every bound.
-        jitter: draws waits, ages and the prefix of correlation ids.
-        note: takes facts: ``pool.dialled``, ``pool.dial_failed``, ``pool.discarded``,
-            ``pool.redirected``, ``pool.unknown``, ``pool.cut_off``.
+        options: Node addresses, limits and timeouts.
+        jitter: Randomness for delays, connection ages and correlation IDs.
+        on_event: Receives ``pool.dialled``, ``pool.dial_failed``, ``pool.discarded``,
+            ``pool.redirected``, ``pool.unknown`` and ``pool.cut_off`` events.
     """
 
     def __init__(
@@ -43,18 +42,18 @@ class Pool(Log):
 
     @property
     def options(self) -> PoolOptions:
-        """What it was made with."""
+        """The pool's options."""
         return self._cluster.options
 
     def for_decisions(self) -> Pool:
-        """The same pool for a caller that decides: strict reads, and no waiting for a busy node."""
+        """Return a view of this pool that reads only from the leader and never retries when busy."""
         strict = Pool.__new__(Pool)
         strict._cluster = self._cluster
         strict._policy = RequestPolicy(Consistency.LEADER_STRICT, 0)
         return strict
 
     async def ask(self, request: LogRequest, expected: type[T], timeout_s: float | None, /) -> T:
-        """Send a request, and again where that is safe. See ``routing.py``."""
+        """Send a request and return its response, retrying only when that is safe."""
         call = self._cluster.begin(self._policy, timeout_s)
         answer: object
         if isinstance(request, Mutation):
@@ -68,10 +67,9 @@ class Pool(Log):
         return answer
 
     def read_all(self, read: Read) -> AsyncIterator[Batch]:
-        """Every batch, page after page. See ``Log.read_all``.
+        """Iterate over all matching batches. See ``Log.read_all``.
 
-        A connection is used a page, not held between pages. Pages may be large, so they share
-        their connection with nothing.
+        Pages can be large, so each has exclusive use of a connection while it is fetched.
         """
         return batches_of(read, self._read_alone)
 
@@ -82,10 +80,10 @@ class Pool(Log):
         return page
 
     async def info(self, *, timeout_s: float | None = None) -> LogInfo:
-        """Which log this is.
+        """Return the log's identity and current feed position.
 
         Raises:
-            NoFeedError: the node is not one of this product's, so it cannot say.
+            NoFeedError: The server does not support Landed's protocol extensions.
         """
         call = self._cluster.begin(self._policy, timeout_s)
         found = await look(self._cluster, Probe(), Sharing.ALONE, call)
@@ -93,18 +91,16 @@ class Pool(Log):
         return LogInfo(*found)
 
     async def close(self, *, grace_s: float | None = None) -> None:
-        """Refuse new work, let what was sent finish, then cut it off. Idempotent.
+        """Reject new requests, wait for pending ones and close all connections. Idempotent.
 
         Args:
-            grace_s: how long to wait; ``close_grace_s`` of the options if None. A change that is
-                cut off is unknown to its caller.
+            grace_s: Seconds to wait. Defaults to ``close_grace_s``. Writes that are still pending
+                after that have an unknown outcome.
         """
         await self._cluster.close(self.options.close_grace_s if grace_s is None else grace_s)
 
-    # --- how it is doing ----------------------------------------------------------------------
-
     def stats(self) -> dict[str, NodeStats]:
-        """Every node that was ever asked, by address."""
+        """Return connection statistics for each node used, by address."""
         return self._cluster.stats()
 
     def __repr__(self) -> str:

@@ -1,8 +1,7 @@
-"""Which node a request goes to, and when it may go to another one.
+"""Routing of requests to nodes, with redirects and retries.
 
-A change is sent to another node only after "not sent" or a definite "not applied"; after
-"nobody knows" never, and there is no switch for it (rules P2, P3). A read changes
-nothing, so it may try the next node after a lost connection.
+A write is sent to another node only if it was not sent or was definitely rejected, never after an
+unknown outcome (rules P2, P3). A read can also be retried after a lost connection.
 """
 
 from __future__ import annotations
@@ -53,39 +52,39 @@ from landed.shared.errors import ConfigurationError, LandedError, NotSentError, 
 
 BUSY_FIRST_S: Final = 0.025
 BUSY_LAST_S: Final = 0.5
-"""Waits before a busy node is asked again: doubling, drawn between 0 and that."""
+"""Initial and maximum backoff for a busy node. Exponential, with full jitter."""
 SEARCH_FIRST_S: Final = 0.05
 SEARCH_LAST_S: Final = 1.0
-"""Waits between two searches for a leader: doubling, half of it drawn."""
+"""Initial and maximum backoff between leader searches. Exponential, with 50% jitter."""
 
-_CHANGE: Final = Sharing.CHANGE  # an enumeration's members are looked up slowly
+_CHANGE: Final = Sharing.CHANGE  # enum member lookup is slow
 _NO_USE_ELSEWHERE: Final = (PoolClosedError, PoolExhaustedError)
-"""The leader is there and we are at our own bounds; another node would not help."""
+"""Errors caused by the pool's own limits, which another node would not fix."""
 
 ChangeAnswer = Appended | Trimmed | Deleted
 _LEADERLESS: Final = (NotLeaderError, NotSentError, ConnectionLostError)
-"""How it shows that there is no leader at the moment."""
+"""Errors that can indicate that there is currently no leader."""
 _DONE: Final = (Appended, Trimmed, Deleted)
 ReadAnswer = Page | Details | FeedPage | ProbedLog | ListedAggregates
 _SEEN: Final = (Page, Details, FeedPage, ProbedLog, ListedAggregates)
 Question = Read | GetDetails | FeedRead | Probe | ListAggregates
 
 
-# --- changes ------------------------------------------------------------------------------------
+# --- Writes ---
 
 
 async def change(cluster: Cluster, request: Mutation, call: PoolCall) -> ChangeAnswer:
-    """Bring a change to the node that accepts it, handing it over for good at most once.
+    """Send a write, trim or delete to the leader, so that it is applied at most once.
 
     Raises:
-        NotSentError: no node took a byte of it, or each said that it is not the leader.
-        OutcomeUnknownError: handed over, and nobody knows. Never sent again.
-        RefusedError: a node's definite no.
+        NotSentError: No node received the request, or none was the leader.
+        OutcomeUnknownError: The request was sent but got no reliable response. It is not resent.
+        LogRejectedError: A node rejected the request.
     """
     first = cluster.book.leader
     ended = await cluster.exchange(first, request, _CHANGE, call)
     if type(ended) is AnswerReceived and isinstance(ended.answer, _DONE):
-        return ended.answer  # nearly always, so nothing else is done before it is looked at
+        return ended.answer  # fast path
     search = LeaderSearch(cluster.book, first)
     search_until = min(cluster.now() + cluster.options.leader_search_timeout_s, call.ends_at)
     wait_s = SEARCH_FIRST_S
@@ -107,7 +106,10 @@ async def change(cluster: Cluster, request: Mutation, call: PoolCall) -> ChangeA
 async def _go_on(
     cluster: Cluster, search: LeaderSearch, ended: RequestEnd, request: Mutation, call: PoolCall
 ) -> ChangeAnswer | None:
-    """Go on from the first node's answer to the next nodes (rule P18). None if nobody took it."""
+    """Handle the first node's result and try further nodes (rule P18).
+
+    Return ``None`` if no node accepted the request.
+    """
     address: Address | None = search.first
     while address is not None:
         outcome = await _waited_out(cluster, address, ended, request, call)
@@ -132,7 +134,7 @@ async def _go_on(
 def _redirected(
     cluster: Cluster, search: LeaderSearch, address: Address, told: NotLeaderError
 ) -> bool:
-    """Go where a node that is not the leader points to; False if it names none that can be reached."""
+    """Follow a redirect. Return ``False`` if it has no valid leader address."""
     leader = _reachable(cluster, told.leader_address)
     cluster.on_event("pool.redirected", {"from": str(address), "to": str(leader)})
     if leader is None:
@@ -145,9 +147,9 @@ def _redirected(
 async def _waited_out(
     cluster: Cluster, address: Address, ended: RequestEnd, request: Mutation, call: PoolCall
 ) -> ChangeAnswer | LandedError:
-    """What one node says of a change; a busy one is asked again.
+    """Return one node's response or error, retrying while the node is busy.
 
-    It did not accept the change, and another node would only redirect to it (rule P21).
+    Another node would only redirect to this one (rule P21).
     """
     wait_s = BUSY_FIRST_S
     retries = call.policy.busy_retries
@@ -171,7 +173,7 @@ async def _waited_out(
 
 
 def _judged(ended: RequestEnd, request: Mutation) -> ChangeAnswer | LandedError:
-    """What the end of an exchange says of a change: yes, no, not sent, or nobody knows."""
+    """Convert the result of an attempt to a successful response or an error."""
     if isinstance(ended, RequestNotSent):
         return ended.error
     if isinstance(ended, AnswerLost):
@@ -185,14 +187,14 @@ def _judged(ended: RequestEnd, request: Mutation) -> ChangeAnswer | LandedError:
 
 
 def _nobody_took_it(call: PoolCall) -> NotSentError:
-    """The error of a search that found no leader."""
+    """Return the error for a search that found no leader."""
     last = call.tried[-1][1]
     error: NotSentError
     if len(call.tried) == 1 and isinstance(last, NotSentError):
         return last
     if all(isinstance(why, PoolUnavailableError) for _address, why in call.tried):
         names = ", ".join(address for address, _why in call.tried)
-        error = PoolUnavailableError(f"every node failed a moment ago: {names}")
+        error = PoolUnavailableError(f"Recent connection attempts to all nodes failed: {names}")
     else:
         error = LeaderNotFoundError(call.tried)
     error.__cause__ = last
@@ -200,7 +202,7 @@ def _nobody_took_it(call: PoolCall) -> NotSentError:
 
 
 def _reachable(cluster: Cluster, advertised: str | None) -> Address | None:
-    """The address to dial for one that a node advertises; None if it cannot be one."""
+    """Translate and parse an advertised address. Return ``None`` if it is invalid."""
     if not advertised:
         return None
     translate = cluster.options.address_translator
@@ -210,23 +212,22 @@ def _reachable(cluster: Cluster, advertised: str | None) -> Address | None:
         return None
 
 
-# --- reads --------------------------------------------------------------------------------------
+# --- Reads ---
 
 
 async def look(
     cluster: Cluster, request: Question, kind: Sharing, call: PoolCall, *, wait_s: float = 0.0
 ) -> ReadAnswer:
-    """Ask the leader, and others only if it cannot be reached and the policy allows (rules P22, P23).
+    """Send a read to the leader, or to other nodes if the policy allows (rules P22, P23).
 
-    Where a node names another one as the leader, that one is asked. While there is none, it is looked for
-    as long as for a change (``leader_search_timeout_s``).
+    Follows redirects, and waits up to ``leader_search_timeout_s`` for a leader.
 
     Raises:
-        ReadTimeoutError: no whole answer in time; not asked elsewhere.
-        ConnectionLostError: the last node asked broke the connection.
-        RemoteProtocolError: an answer that cannot be trusted.
-        NotSentError: no node could be asked.
-        RefusedError: a node's answer.
+        ReadTimeoutError: The response timed out. The read is not tried on another node.
+        ConnectionLostError: The connection to the last node tried was lost.
+        RemoteProtocolError: The response was invalid.
+        NotSentError: No node could be reached.
+        LogRejectedError: A node rejected the request.
     """
     search_until = min(cluster.now() + cluster.options.leader_search_timeout_s, call.ends_at)
     pause_s = SEARCH_FIRST_S
@@ -248,7 +249,7 @@ async def look(
 async def _look_around(
     cluster: Cluster, request: Question, kind: Sharing, call: PoolCall, *, wait_s: float
 ) -> ReadAnswer | LandedError:
-    """Ask each node that may be asked, until one answers; else return what the last one said."""
+    """Try each permitted node. Return the first response, or the last error."""
     search = LeaderSearch(cluster.book, cluster.book.leader)
     address: Address | None = search.first
     last: LandedError | None = None
@@ -287,9 +288,10 @@ async def _asked(
     *,
     wait_s: float,
 ) -> RequestEnd:
-    """One question to one node. A node without extensions may hang up instead of saying so.
+    """Send a read to one node.
 
-    Hanging up twice in a row on an extension that it never answered counts as saying so.
+    A node without extensions may disconnect instead of returning an error. Two consecutive
+    disconnects count as "not understood" if the node has never handled an extension request.
     """
     ended = await cluster.exchange(address, request, kind, call, wait_s=wait_s)
     if operation_of(request) not in EXTENSIONS:
@@ -305,7 +307,7 @@ async def _asked(
 
 
 def _is_hung_up(ended: RequestEnd) -> bool:
-    # A socket that is closed before all its input was read sends a reset instead of an end.
+    # Closing a socket with unread input sends a reset instead of EOF.
     return isinstance(ended, AnswerLost) and ended.reason in ("eof", "reset")
 
 
