@@ -257,7 +257,7 @@ def _through_a_line(reads: list[bytes]) -> None:
     for read in reads:
         line.receive(memoryview(read))
         line.advance()
-        b"".join(line.take_answers())
+        b"".join(line.take_responses())
 
 
 def _through_a_socket(reads: list[bytes], answers: list[bytes]) -> float:

@@ -60,7 +60,7 @@ from landed.idempotency.once import (
 )
 from landed.shared.clock import SystemClock
 from landed.shared.errors import ConfigurationError
-from landed.shared.payload_keys import hold
+from landed.shared.payload_keys import set_encryption_keys
 from landed.views import check_routes, refuse_routed, view
 from landed.webhooks.records.names import record_release
 from landed.webhooks.source import Intake, OrderBy, Source
@@ -140,7 +140,7 @@ class Landed:
         retention: timedelta | None = None,
         worker_engine: Engine | AsyncEngine | None = None,
     ) -> None:
-        hold(encryption_keys)
+        set_encryption_keys(encryption_keys)
         if retention is not None and not _is_positive_duration(retention):
             raise ConfigurationError(
                 f"retention must be a positive timedelta, such as timedelta(days=30), not {retention!r}."

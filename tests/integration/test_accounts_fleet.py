@@ -213,5 +213,5 @@ def test_a_missing_extra_is_one_sentence():
     )
     assert ended.returncode == 2
     assert ended.stderr == (
-        'landed: this needs fastapi, which is not installed: pip install "landed[fastapi]"\n'
+        'landed: fastapi is required but not installed. Run: pip install "landed[fastapi]"\n'
     )

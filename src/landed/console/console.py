@@ -22,7 +22,7 @@ from landed.console.live import Live
 from landed.devices import DeviceQueues
 from landed.effects.database.session import transact
 from landed.effects.errors import ActionRejectedError
-from landed.shared.payload_keys import held
+from landed.shared.payload_keys import get_encryption_keys
 from landed.shared.static_files import PAGE_HEADERS, shared_files, static_file
 from landed.webhooks.operations.actions import Action
 from landed.webhooks.operations.explain import stories
@@ -193,7 +193,7 @@ class Console:
 
     async def _looked(self, who: str, at: Callable[[Connection], Collection[UUID]]) -> None:
         """Write down who reads which stories, where contents are encrypted: errors may quote them."""
-        if held().newest is None:
+        if get_encryption_keys().newest is None:
             return
         await asyncio.to_thread(self._runtime.prepare)
         runtime = self._runtime

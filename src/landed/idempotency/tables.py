@@ -20,7 +20,7 @@ from landed.effects.database.migrations import TableSet, check_version, migrate_
 from landed.effects.database.payload_type import PAYLOAD
 from landed.effects.database.schema import SCHEMA
 from landed.shared.fingerprint import digest_parts
-from landed.shared.payload_keys import held
+from landed.shared.payload_keys import get_encryption_keys
 
 metadata: Final = MetaData(SCHEMA)
 
@@ -63,7 +63,7 @@ def create_tables(conn: Connection) -> None:
     Raises:
         StorageForeignError: a newer version made them.
     """
-    held()  # a key that is none, or needs an extra, is told of now and not at a request
+    get_encryption_keys()  # a key that is none, or needs an extra, is told of now and not at a request
     migrate_within(conn, TABLES)
 
 
@@ -73,7 +73,7 @@ def check_tables(conn: Connection) -> None:
     Raises:
         StorageForeignError: the tables are not there, or of another version.
     """
-    held()
+    get_encryption_keys()
     check_version(conn, TABLES)
 
 

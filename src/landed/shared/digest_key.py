@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Final
 
 from landed.shared.errors import ConfigurationError
-from landed.shared.payload_keys import secret_given
+from landed.shared.payload_keys import read_secret
 
-ENVIRONMENT: Final = "LANDED_DIGEST_KEY"
+DIGEST_KEY_VARIABLE: Final = "LANDED_DIGEST_KEY"
 KEY_BYTES_MIN: Final = 16
 
 
@@ -22,8 +22,8 @@ def load_digest_key(given: bytes | None) -> bytes | None:
     """
     if given is not None:
         return _checked(given, "digest_key=")
-    text = secret_given(ENVIRONMENT)
-    return _checked(text.encode(), ENVIRONMENT) if text else None
+    text = read_secret(DIGEST_KEY_VARIABLE)
+    return _checked(text.encode(), DIGEST_KEY_VARIABLE) if text else None
 
 
 def _checked(key: bytes, where: str) -> bytes:

@@ -203,21 +203,21 @@ _HELD: Final[list[PayloadKeys]] = []
 """This process's keys, once configured."""
 
 
-def held() -> PayloadKeys:
+def get_encryption_keys() -> PayloadKeys:
     """Return this process's keys, which default to ``LANDED_ENCRYPTION_KEYS``."""
     if not _HELD:
-        _HELD.append(PayloadKeys(secret_given(ENVIRONMENT).split()))
+        _HELD.append(PayloadKeys(read_secret(ENVIRONMENT).split()))
     return _HELD[0]
 
 
-def hold(keys: Sequence[str] | None) -> None:
+def set_encryption_keys(keys: Sequence[str] | None) -> None:
     """Set this process's keys. ``None`` keeps them, or loads them from the environment.
 
     Raises:
         ConfigurationError: A key is malformed, or different keys are already set.
     """
     if keys is None:
-        held()
+        get_encryption_keys()
         return
     given = PayloadKeys([keys] if isinstance(keys, str) else keys)
     if _HELD and _HELD[0] != given and _HELD[0].newest is not None:
@@ -228,7 +228,7 @@ def hold(keys: Sequence[str] | None) -> None:
     _HELD[:] = [given]
 
 
-def secret_given(name: str) -> str:
+def read_secret(name: str) -> str:
     """Return the environment variable ``name``, or the contents of the file in ``<name>_FILE``.
 
     Returns an empty string if neither variable is set.

@@ -188,7 +188,7 @@ async def test_a_lost_key_loses_payloads_and_nothing_else(ledger_db: LedgerDb) -
         found = {entry["kind"]: entry for entry in entries(ledger_db)}
         assert set(found) == {"no_key", "conflict"}
         (name,) = payload_keys.PayloadKeys([ONE])._ciphers
-        assert f"Its key {name.hex()} is missing; add it to LANDED_ENCRYPTION_KEYS" in str(found)
+        assert f"Its key {name.hex()} is missing. Add it to LANDED_ENCRYPTION_KEYS" in str(found)
 
         hold(TWO, ONE)
         for _ in range(2):
@@ -515,9 +515,9 @@ async def test_an_encrypted_event_proves_what_became_of_an_effect(ledger_db: Led
 def test_the_program_gives_its_keys_where_it_names_its_database(ledger_db: LedgerDb) -> None:
     payload_keys._HELD.clear()
     Landed("tests", sessionmaker(ledger_db.engine), encryption_keys=[TWO, ONE])
-    assert payload_keys.held() == payload_keys.PayloadKeys([TWO, ONE])
+    assert payload_keys.get_encryption_keys() == payload_keys.PayloadKeys([TWO, ONE])
     Landed("tests", sessionmaker(ledger_db.engine), encryption_keys=[TWO, ONE])
-    with pytest.raises(ConfigurationError, match="one set of keys"):
+    with pytest.raises(ConfigurationError, match="different encryption keys"):
         Landed("tests", sessionmaker(ledger_db.engine), encryption_keys=[ONE])
 
 

@@ -175,7 +175,7 @@ async def test_servers_that_do_not_flush_are_refused(
 
 async def test_a_program_is_told_how_to_reach_a_log_on_jetstream() -> None:
     """Guards against an address that works in one command and gives a riddle in another."""
-    with pytest.raises(ConfigurationError, match="landed serve --engine 'nats://"):
+    with pytest.raises(ConfigurationError, match="landed log serve --engine 'nats://"):
         await connect("nats://a,b,c/orders?file=orders.db")
 
 

@@ -82,7 +82,7 @@ def test_a_log_in_use_is_copied_as_it_is_at_one_moment(tmp_path, capsys):
     assert run(capsys, "backup", path, copy) == (
         2,
         "",
-        f"landed: {copy} is there already: name another file\n",
+        f"landed: {copy} already exists. Choose another file.\n",
     )
     assert {"log.db", "log.db.lock", "copy.db"} == {each.name for each in tmp_path.iterdir()}
     with opened(copy) as log:

@@ -19,7 +19,7 @@ from landed.shared.payload_keys import (
     PayloadKeys,
     PayloadUnreadableError,
     UnreadablePayload,
-    hold,
+    set_encryption_keys,
 )
 
 ONE, TWO = (base64.b64encode(bytes([n]) * 32).decode() for n in (251, 2))
@@ -72,7 +72,7 @@ def test_a_file_without_a_key_is_refused_when_the_program_starts(
     (tmp_path / "keys").write_bytes(content)
     monkeypatch.setenv(f"{payload_keys.ENVIRONMENT}_FILE", str(tmp_path / "keys"))
     with pytest.raises(ConfigurationError, match="_FILE"):
-        hold(None)
+        set_encryption_keys(None)
 
 
 @pytest.mark.parametrize("prepare", [create_tables, check_tables])
@@ -96,12 +96,12 @@ def test_what_is_no_key_is_refused_with_how_to_make_one(
     for wrong in ("short", "ä", base64.b64encode(bytes(31)).decode()):
         monkeypatch.setenv(payload_keys.ENVIRONMENT, f"{ONE} {wrong}")
         with pytest.raises(ConfigurationError, match="openssl rand -base64 32"):
-            hold(None)
+            set_encryption_keys(None)
     monkeypatch.delenv(payload_keys.ENVIRONMENT)
     (tmp_path / "keys").write_text(f"{TWO}\n{ONE}\n")
     monkeypatch.setenv(f"{payload_keys.ENVIRONMENT}_FILE", str(tmp_path / "keys"))
-    hold(None)
+    set_encryption_keys(None)
     url_safe = ONE.translate(str.maketrans("+/", "-_"))
-    assert payload_keys.held() == PayloadKeys([TWO, url_safe])
+    assert payload_keys.get_encryption_keys() == PayloadKeys([TWO, url_safe])
     with pytest.raises(ConfigurationError, match="one set of keys"):
-        hold([ONE])
+        set_encryption_keys([ONE])

@@ -405,7 +405,7 @@ async def _watch_files(
     def reload_callers() -> None:
         if access is not None:
             access.reload()
-            server.end_unknown()
+            server.close_revoked()
 
     def reload_certificate() -> None:
         if tls is not None and security.certificate and security.key:

@@ -86,9 +86,9 @@ def _encrypt(engine: Engine) -> Answer:
     from landed.effects.database.rewriting import protect_stored
     from landed.effects.database.session import overwrite_erased, ping
     from landed.shared.errors import ConfigurationError
-    from landed.shared.payload_keys import ENVIRONMENT, held
+    from landed.shared.payload_keys import ENVIRONMENT, get_encryption_keys
 
-    newest = held().newest
+    newest = get_encryption_keys().newest
     if newest is None:
         raise ConfigurationError(f"there is no key: set {ENVIRONMENT} as the program has it")
     written = 0
@@ -179,14 +179,18 @@ def keys_needed(engine: Engine) -> Counter[str]:
 def sentences(counts: Counter[str]) -> list[str]:
     """Say so for people."""
     from landed.effects.database.rewriting import PLAIN
-    from landed.shared.payload_keys import held
+    from landed.shared.payload_keys import get_encryption_keys
 
     told = []
     for name, count in sorted(counts.items()):
         if name == PLAIN:
             told.append(f"{count:,} contents are readable: landed admin encrypt")
         else:
-            missing = "" if held().has(name) else ", which is missing here: they stay as they are"
+            missing = (
+                ""
+                if get_encryption_keys().has(name)
+                else ", which is missing here: they stay as they are"
+            )
             told.append(f"{count:,} contents need key {name}{missing}")
     return told
 

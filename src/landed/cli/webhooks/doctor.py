@@ -85,7 +85,7 @@ def _database(db: OpenedDatabase, open_s: float) -> Answer:
     from landed.effects.database import migrations
     from landed.effects.database.session import check_durability
     from landed.shared.errors import ConfigurationError
-    from landed.shared.payload_keys import held
+    from landed.shared.payload_keys import get_encryption_keys
     from landed.webhooks.operations import invariants
     from landed.webhooks.todo import Todo
 

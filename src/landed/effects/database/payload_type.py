@@ -7,7 +7,7 @@ from typing import Final
 from sqlalchemy import ColumnElement, Dialect, LargeBinary, Text, func, literal
 from sqlalchemy.types import TypeDecorator
 
-from landed.shared.payload_keys import MARK, StoredPayload, held
+from landed.shared.payload_keys import MARK, StoredPayload, get_encryption_keys
 
 
 class Payload(TypeDecorator[StoredPayload]):
@@ -17,10 +17,10 @@ class Payload(TypeDecorator[StoredPayload]):
     cache_ok = True
 
     def process_bind_param(self, value: StoredPayload | None, dialect: Dialect) -> bytes | None:  # noqa: ARG002
-        return None if value is None else held().protect(value)
+        return None if value is None else get_encryption_keys().protect(value)
 
     def process_result_value(self, value: bytes | None, dialect: Dialect) -> StoredPayload | None:  # noqa: ARG002
-        return None if value is None else held().read(value)
+        return None if value is None else get_encryption_keys().read(value)
 
 
 class PayloadText(TypeDecorator[str]):
@@ -30,10 +30,10 @@ class PayloadText(TypeDecorator[str]):
     cache_ok = True
 
     def process_bind_param(self, value: str | None, dialect: Dialect) -> str | None:  # noqa: ARG002
-        return None if value is None else held().protect_text(value)
+        return None if value is None else get_encryption_keys().protect_text(value)
 
     def process_result_value(self, value: str | None, dialect: Dialect) -> str | None:  # noqa: ARG002
-        return None if value is None else held().read_text(value)
+        return None if value is None else get_encryption_keys().read_text(value)
 
 
 PAYLOAD: Final = Payload()

@@ -34,7 +34,7 @@ from landed.shared.payload_keys import (
     MARK,
     NAME_BYTES,
     TEXT_MARK,
-    held,
+    get_encryption_keys,
     key_named,
     text_beginning,
 )
@@ -117,7 +117,7 @@ def _columns(metadata: MetaData) -> Iterator[tuple[Table, Sequence[Column[Any]]]
 
 def _beginning(column: Column[Any]) -> tuple[ColumnElement[Any], Any]:
     """The part of a stored value that says which key it needs, and what stands there for the newest."""
-    newest = held().newest or b""
+    newest = get_encryption_keys().newest or b""
     if isinstance(column.type, PayloadText):
         part = func.substr(type_coerce(column, Text), 1, len(text_beginning(newest)), type_=Text)
         return part, literal(text_beginning(newest), Text)

@@ -48,7 +48,7 @@ from landed.effects.database.session import (
     AppConnection,
     is_postgres,
 )
-from landed.shared.payload_keys import held
+from landed.shared.payload_keys import get_encryption_keys
 
 ID: Final = Id()
 TEXT: Final = Text()
@@ -228,7 +228,9 @@ def _stored(values: list[Any], kind: TypeEngine[Any]) -> list[Any]:
     """What the type of a column does where SQLAlchemy binds each value by itself."""
     if kind is not PAYLOAD and kind is not PAYLOAD_TEXT:
         return values
-    protect = held().protect if kind is PAYLOAD else held().protect_text
+    protect = (
+        get_encryption_keys().protect if kind is PAYLOAD else get_encryption_keys().protect_text
+    )
     return [None if value is None else protect(value) for value in values]
 
 

@@ -9,7 +9,7 @@ from landed.log.client.log import Log, LogInfo, LogRequest, T
 from landed.log.client.validation import check_values
 from landed.log.errors import PoolClosedError, ReadTimeoutError
 from landed.log.protocol.codes import error_of
-from landed.log.protocol.messages import ListAggregates, WireAnswer, operation_of
+from landed.log.protocol.messages import ListAggregates, WireResponse, operation_of
 from landed.log.rules import LogResponse, Mutation, Request
 from landed.log.storage.ask import submit_request
 from landed.log.storage.interface import Engine
@@ -32,7 +32,7 @@ class EmbeddedLog(Log):
 
     async def info(self, *, timeout_s: float | None = None) -> LogInfo:  # noqa: ARG002
         """Return the log's identity and position. Never blocks, so ``timeout_s`` has no effect."""
-        self._refuse_if_closed()
+        self._raise_if_closed()
         identity = self._engine.identity
         return LogInfo(identity.log_id, identity.restore_epoch, self._engine.position)
 
@@ -52,11 +52,11 @@ class EmbeddedLog(Log):
         Raises:
             OutcomeUnknownError, ReadTimeoutError: The request timed out.
         """
-        self._refuse_if_closed()
-        self._check_home()
-        answer: WireAnswer
+        self._raise_if_closed()
+        self._check_owner()
+        answer: WireResponse
         if isinstance(request, ListAggregates):
-            listed: asyncio.Future[WireAnswer] = asyncio.get_running_loop().create_future()
+            listed: asyncio.Future[WireResponse] = asyncio.get_running_loop().create_future()
             list_page(request, self._engine, listed.set_result)
             answer = await asyncio.shield(listed)
         else:
@@ -72,14 +72,14 @@ class EmbeddedLog(Log):
             return await future
         # A timer instead of asyncio.wait: that costs a third of a whole write in memory.
         timer = asyncio.get_running_loop().call_later(
-            timeout_s, _give_up, future, request, timeout_s
+            timeout_s, _expire_request, future, request, timeout_s
         )
         try:
             return await future
         finally:
             timer.cancel()
 
-    def _check_home(self) -> None:
+    def _check_owner(self) -> None:
         """Raise ``ConfigurationError`` in another event loop or process, where a call would hang."""
         loop = asyncio.get_running_loop()
         if self._loop is None:
@@ -93,12 +93,14 @@ class EmbeddedLog(Log):
                 "This log belongs to the parent process. Use `landed log serve` to share a log."
             )
 
-    def _refuse_if_closed(self) -> None:
+    def _raise_if_closed(self) -> None:
         if self._is_closed:
             raise PoolClosedError("The log is closed.")
 
 
-def _give_up(future: asyncio.Future[LogResponse], request: Request, timeout_s: float) -> None:
+def _expire_request(
+    future: asyncio.Future[LogResponse], request: Request, timeout_s: float
+) -> None:
     if future.done():
         return
     if isinstance(request, Mutation):

@@ -21,11 +21,11 @@ from landed.log.rules import Batch, FeedEntry, FeedKind, Read, ReadFilters
 from landed.shared.errors import NotSentError
 from landed.shared.ids import AggregateKey
 
-LOOK_S: Final = 5.0
+POLL_S: Final = 5.0
 """Seconds without feed entries before the log is read directly, in case the feed is broken."""
 SILENT_S: Final = 15.0
 """Seconds of failed reads before the error is raised to the caller."""
-PAUSE_S: Final = 0.5
+RETRY_DELAY_S: Final = 0.5
 
 
 class _AbsentError(AggregateMissingError):
@@ -50,7 +50,7 @@ class Watch:
         self._after = after
         self._last: Batch | None = None
         self._now = asyncio.get_running_loop().time
-        self._heard_at = self._now()
+        self._last_success_at = self._now()
 
     async def batches(self, follower: FeedFollower) -> AsyncIterator[Batch]:
         """Yield every batch after version ``after``, indefinitely."""
@@ -58,27 +58,31 @@ class Watch:
             while True:
                 entries = reader.take()
                 try:
-                    async for batch in self._news(entries):
+                    async for batch in self._new_batches(entries):
                         self._after, self._last = batch.version, batch
                         yield batch
-                        self._heard_at = self._now()  # do not count the consumer's time
+                        self._last_success_at = self._now()  # do not count the consumer's time
                 except _PASSING as error:
                     is_over = isinstance(error, PoolClosedError)
-                    if is_over or self._now() - self._heard_at > SILENT_S:
+                    if is_over or self._now() - self._last_success_at > SILENT_S:
                         raise
                     reader.miss()
-                    await asyncio.sleep(PAUSE_S)
+                    await asyncio.sleep(RETRY_DELAY_S)
                     continue
                 with suppress(TimeoutError):
-                    async with asyncio.timeout(LOOK_S):
+                    async with asyncio.timeout(POLL_S):
                         await reader.arrived.wait()
                     continue
                 reader.miss()
 
-    async def _news(self, entries: list[FeedEntry] | None) -> AsyncIterator[Batch]:
+    async def _new_batches(self, entries: list[FeedEntry] | None) -> AsyncIterator[Batch]:
         """Yield batches from the feed entries, and read the log if they have a gap."""
         for entry in entries or ():
-            if entry.kind is FeedKind.DELETED and self._after and not await self._goes_on():
+            if (
+                entry.kind is FeedKind.DELETED
+                and self._after
+                and not await self._history_continues()
+            ):
                 raise AggregateMissingError(f"Aggregate {self._key} was deleted.")
             if entry.batch is not None and entry.version == self._after + 1:
                 yield entry.batch
@@ -88,9 +92,9 @@ class Watch:
         if entries is None:
             async for batch in self._missed():
                 yield batch
-        self._heard_at = self._now()
+        self._last_success_at = self._now()
 
-    async def _goes_on(self) -> bool:
+    async def _history_continues(self) -> bool:
         """Return whether the last yielded batch still exists, which means a delete entry is old."""
         if self._last is None:
             return False
@@ -107,22 +111,22 @@ class Watch:
             TrimmedError: Unread versions were trimmed.
             AggregateMissingError: The aggregate was deleted or never had that version.
         """
-        told = self._after
-        is_there, is_another = not told, False
+        last_version = self._after
+        is_there, is_another = not last_version, False
         try:
-            async for batch in self._read_all(Read(self._key, ReadFilters(max(told, 1)))):
-                if batch.version <= told:
+            async for batch in self._read_all(Read(self._key, ReadFilters(max(last_version, 1)))):
+                if batch.version <= last_version:
                     is_there = True
                     is_another = self._last not in (None, batch)
                 elif not is_another:
                     yield batch
         except AggregateMissingError:
-            if not told:
+            if not last_version:
                 return
         except TrimmedError as trimmed:
-            if trimmed.first_version != told + 1:
+            if trimmed.first_version != last_version + 1:
                 raise
-            async for batch in self._read_all(Read(self._key, ReadFilters(told + 1))):
+            async for batch in self._read_all(Read(self._key, ReadFilters(last_version + 1))):
                 yield batch
             return
         if is_another:
@@ -131,5 +135,5 @@ class Watch:
             )
         if not is_there:
             raise _AbsentError(
-                f"Aggregate {self._key} has no version {told}. It may have been deleted."
+                f"Aggregate {self._key} has no version {last_version}. It may have been deleted."
             )

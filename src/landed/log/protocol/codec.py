@@ -25,8 +25,8 @@ from landed.log.protocol.messages import (
     ListTypes,
     Operation,
     ProbedLog,
-    WireAnswer,
     WireRequest,
+    WireResponse,
 )
 from landed.log.protocol.msgpack_reader import Cursor, MalformedBodyError
 from landed.log.protocol.packing import Correlation, Decoded
@@ -54,8 +54,8 @@ class _Reader:
         try:
             raw = self._fast(body)
         except msgspec.DecodeError:
-            return self.read_by_hand(body)
-        return raw if _encode(raw) == body else self.read_by_hand(body)
+            return self.read_fallback(body)
+        return raw if _encode(raw) == body else self.read_fallback(body)
 
     def read_canonical(self, body: bytes) -> Any:
         """Decode a canonically encoded body. Return ``None`` for any other."""
@@ -65,7 +65,7 @@ class _Reader:
             return None
         return raw if _encode(raw) == body else None
 
-    def read_by_hand(self, body: bytes) -> Any:
+    def read_fallback(self, body: bytes) -> Any:
         """Decode a body with the fallback decoder."""
         return self._read(Cursor(body))
 
@@ -169,9 +169,9 @@ encode_appended: Final[Callable[[tuple[Correlation, int]], bytes]] = _encode
 """Encode the response to a single-event write from its correlation ID and version."""
 
 
-class _AnswerForm(NamedTuple):
+class _ResponseForm(NamedTuple):
     reader: _Reader
-    build: Callable[..., WireAnswer]
+    build: Callable[..., WireResponse]
 
 
 _WRITE: Final = _request_form(fields.WRITE_REQUEST, packing.write_request)
@@ -195,28 +195,29 @@ _REQUESTS: Final = {
 REQUEST_READERS: Final = {operation: form.read for operation, form in _REQUESTS.items()}
 """The request decoder for each operation."""
 
-_ANSWERS: Final = {
-    Operation.DETAILS: _AnswerForm(_Reader(fields.DETAILS_ANSWER), lambda _, *f: Details(*f)),
-    Operation.READ: _AnswerForm(_Reader(fields.READ_ANSWER), packing.page),
-    Operation.WRITE: _AnswerForm(_Reader(fields.WRITE_ANSWER), packing.appended),
-    Operation.TRIM: _AnswerForm(_Reader(fields.TRIM_ANSWER), lambda _: Trimmed()),
-    Operation.DELETE: _AnswerForm(_Reader(fields.DELETE_ANSWER), lambda _: Deleted()),
-    Operation.IDENTIFY: _AnswerForm(_Reader(fields.IDENTIFY_ANSWER), packing.identified),
-    Operation.LIST_ORGS: _AnswerForm(
-        _Reader(fields.LIST_ORGS_ANSWER), lambda _, rows, cursor: ListedOrgs(tuple(rows), cursor)
+_RESPONSES: Final = {
+    Operation.DETAILS: _ResponseForm(_Reader(fields.DETAILS_RESPONSE), lambda _, *f: Details(*f)),
+    Operation.READ: _ResponseForm(_Reader(fields.READ_RESPONSE), packing.page),
+    Operation.WRITE: _ResponseForm(_Reader(fields.WRITE_RESPONSE), packing.appended),
+    Operation.TRIM: _ResponseForm(_Reader(fields.TRIM_RESPONSE), lambda _: Trimmed()),
+    Operation.DELETE: _ResponseForm(_Reader(fields.DELETE_RESPONSE), lambda _: Deleted()),
+    Operation.IDENTIFY: _ResponseForm(_Reader(fields.IDENTIFY_RESPONSE), packing.identified),
+    Operation.LIST_ORGS: _ResponseForm(
+        _Reader(fields.LIST_ORGS_RESPONSE), lambda _, rows, cursor: ListedOrgs(tuple(rows), cursor)
     ),
-    Operation.LIST_TYPES: _AnswerForm(
-        _Reader(fields.LIST_TYPES_ANSWER), lambda _, rows, cursor: ListedTypes(tuple(rows), cursor)
+    Operation.LIST_TYPES: _ResponseForm(
+        _Reader(fields.LIST_TYPES_RESPONSE),
+        lambda _, rows, cursor: ListedTypes(tuple(rows), cursor),
     ),
-    Operation.LIST_AGGREGATES: _AnswerForm(
-        _Reader(fields.LIST_AGGREGATES_ANSWER), packing.listed_aggregates
+    Operation.LIST_AGGREGATES: _ResponseForm(
+        _Reader(fields.LIST_AGGREGATES_RESPONSE), packing.listed_aggregates
     ),
-    Operation.FEED: _AnswerForm(_Reader(fields.FEED_ANSWER), packing.feed_page),
-    Operation.PROBE: _AnswerForm(_Reader(fields.PROBE_ANSWER), lambda _, *f: ProbedLog(*f)),
+    Operation.FEED: _ResponseForm(_Reader(fields.FEED_RESPONSE), packing.feed_page),
+    Operation.PROBE: _ResponseForm(_Reader(fields.PROBE_RESPONSE), lambda _, *f: ProbedLog(*f)),
 }
 
-_ERROR: Final = _Reader(fields.ERROR_ANSWER)
-_CONFLICT: Final = _Reader(fields.CONFLICT_ANSWER)
+_ERROR: Final = _Reader(fields.ERROR_RESPONSE)
+_CONFLICT: Final = _Reader(fields.CONFLICT_RESPONSE)
 _PROTOCOL_ERROR: Final = _Reader(fields.PROTOCOL_ERROR)
 
 PROTOCOL_ERROR_BODY: Final = _encode(())
@@ -288,18 +289,18 @@ def _name_at(value: Any, path: str) -> str:
     return name
 
 
-def decode_answer(operation: Operation, body: bytes) -> tuple[WireAnswer, Correlation]:
+def decode_response(operation: Operation, body: bytes) -> tuple[WireResponse, Correlation]:
     """Decode the body of a success response.
 
     Raises:
         MalformedBodyError: The body is invalid.
     """
-    form = _ANSWERS[operation]
+    form = _RESPONSES[operation]
     raw = form.reader.read(body)
     return form.build(*raw), raw[0]
 
 
-def encode_answer(answer: WireAnswer | Failure, correlation: Correlation) -> bytes | None:
+def encode_response(answer: WireResponse | Failure, correlation: Correlation) -> bytes | None:
     """Encode the body of a success response. Return ``None`` for any other response."""
     layout = packing.ELEMENTS.get(type(answer))
     return None if layout is None else _encode(layout(answer, correlation))

@@ -28,7 +28,7 @@ from landed.log.protocol.messages import (
     Failure,
     NotUnderstood,
     Operation,
-    WireAnswer,
+    WireResponse,
 )
 from landed.log.protocol.refusals import failure_of, number_of, text_of
 from landed.log.rules import VersionConflict
@@ -62,7 +62,7 @@ class Code(NamedTuple):
     error: _MakeError
 
 
-def error_of(operation: Operation, answer: WireAnswer | Failure | NotUnderstood) -> LandedError:
+def error_of(operation: Operation, answer: WireResponse | Failure | NotUnderstood) -> LandedError:
     """Return the exception for an error response.
 
     A write has an unknown outcome unless the code proves a rejection. That includes unlisted codes

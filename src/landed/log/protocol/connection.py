@@ -18,8 +18,6 @@ from landed.log.limits import AGGREGATES_MAX, EVENTS_MAX, Limits
 from landed.log.protocol import codec
 from landed.log.protocol.compression import decompressor
 from landed.log.protocol.frames import (
-    ANSWER_TYPES,
-    ANSWERS_VARIABLE,
     CLIENT_VERSIONS,
     CONFLICT_TYPES,
     ERROR_TYPE,
@@ -28,6 +26,8 @@ from landed.log.protocol.frames import (
     HEADER_SIZE,
     PROTOCOL_ERROR_TYPE,
     REQUESTS_FIXED,
+    RESPONSE_TYPES,
+    RESPONSES_VARIABLE,
     VERSION,
     FrameBuffer,
     Header,
@@ -38,12 +38,12 @@ from landed.log.protocol.messages import (
     Identified,
     NotUnderstood,
     Operation,
-    WireAnswer,
     WireRequest,
+    WireResponse,
     operation_of,
 )
 from landed.log.protocol.msgpack_reader import MalformedBodyError
-from landed.log.protocol.refusals import answer_of, failure_from, failure_of, text_for
+from landed.log.protocol.refusals import failure_from, failure_of, rejection_of, text_for
 from landed.log.protocol.versions import OURS, VERSIONS, ProtocolVersion
 from landed.log.rules import Appended, Unknown, VersionConflict, Write
 from landed.log.rules.writes import PlainWrite
@@ -203,12 +203,12 @@ class ServerConnection:
         number, type, length, plain_length, compression = header
         version = self._version
         if number != version.number:
-            if not self._may_speak(number):
+            if not self._switch_version(number):
                 return self._violated(f"protocol version {number}", None)
             version = self._version
         known = version.requests.get(type)
         if known is None:
-            return self._refuse(header)
+            return self._reject(header)
         operation, read, is_fixed = known
         # Inlined equivalent of ``Header.flaw``, for speed.
         if (
@@ -216,7 +216,7 @@ class ServerConnection:
             or length != plain_length
             or length > (FIXED_BODY_MAX if is_fixed else self.request_max)
         ):
-            return self._refuse(header)
+            return self._reject(header)
         body = self._buffer.take(length)
         if body is None:
             return NEED_DATA
@@ -234,13 +234,15 @@ class ServerConnection:
             return self._violated(f"{operation.name}: {error}", version.not_understood)
         return _new(Received, (request, correlation, operation, HEADER_SIZE + length, version))
 
-    def answer(self, received: Received | ReceivedPlain, answer: WireAnswer | Failure) -> bytes:
+    def answer(self, received: Received | ReceivedPlain, answer: WireResponse | Failure) -> bytes:
         """Return the response frame for a request. Responses must be sent in request order."""
         correlation, operation, version = received.correlation, received.operation, received.version
         if type(received) is ReceivedPlain and type(answer) is Appended:
             told = codec.encode_appended((correlation, answer.versions[0]))
-            return HEADER.pack(version.number, ANSWER_TYPES[_WRITE], len(told), len(told), 0) + told
-        body = version.encode_answer(answer, correlation)
+            return (
+                HEADER.pack(version.number, RESPONSE_TYPES[_WRITE], len(told), len(told), 0) + told
+            )
+        body = version.encode_response(answer, correlation)
         if body is None:
             if version.encode_conflict is not None and isinstance(answer, VersionConflict):
                 body = version.encode_conflict(answer, correlation)
@@ -252,9 +254,9 @@ class ServerConnection:
             detail = f"the response has {len(body)} bytes, which exceeds max_frame_size"
             unreadable = failure_of(operation, Unknown(detail))
             return _error_frame(unreadable, correlation, version)
-        return frame(ANSWER_TYPES[operation], body, version=version.number)
+        return frame(RESPONSE_TYPES[operation], body, version=version.number)
 
-    def _may_speak(self, number: int) -> bool:
+    def _switch_version(self, number: int) -> bool:
         """Switch to another protocol version. Return ``False`` if that is not allowed."""
         version = VERSIONS.get(number)
         if version is None:
@@ -270,7 +272,7 @@ class ServerConnection:
     def _body_max(self, type: int) -> int:
         return FIXED_BODY_MAX if type in REQUESTS_FIXED else self.request_max
 
-    def _refuse(self, header: Header) -> ProtocolViolation:
+    def _reject(self, header: Header) -> ProtocolViolation:
         """Return the violation for an invalid header or unknown message type."""
         flaw = header.flaw(body_max=self._body_max(header.type))
         arrived = len(self._buffer) - HEADER_SIZE
@@ -300,10 +302,10 @@ def _error_frame(failure: Failure, correlation: bytes | None, version: ProtocolV
     return frame(ERROR_TYPE, body, version=version.number)
 
 
-class AnswerReceived(NamedTuple):
+class ResponseReceived(NamedTuple):
     """A decoded response."""
 
-    answer: WireAnswer | Failure | NotUnderstood
+    answer: WireResponse | Failure | NotUnderstood
     correlation: bytes | None
     """The echoed correlation ID, which the caller must check (rule P8).
 
@@ -372,7 +374,7 @@ class ClientConnection:
         if self._state is not _BROKEN:
             self._buffer.receive(data)
 
-    def next_answer(self, operation: Operation) -> AnswerReceived | Literal[NeedData.NEED_DATA]:
+    def next_response(self, operation: Operation) -> ResponseReceived | Literal[NeedData.NEED_DATA]:
         """Return the next response, which must be for ``operation``.
 
         Raises:
@@ -385,7 +387,7 @@ class ClientConnection:
         if header is None:
             return NEED_DATA
         version, type, length, plain_length, compression = header
-        is_success = type == ANSWER_TYPES[operation]
+        is_success = type == RESPONSE_TYPES[operation]
         # Skip ``_flaw_of`` for the common case, for speed.
         if (
             not is_success
@@ -402,39 +404,39 @@ class ClientConnection:
             if compression and self._decompress is not None:
                 body = self._decompress(body, plain_length)
             if is_success:
-                answered = _new(AnswerReceived, codec.decode_answer(operation, body))
+                answered = _new(ResponseReceived, codec.decode_response(operation, body))
                 if operation is _IDENTIFY:
                     self._identified(answered.answer)
                 return answered
-            return self._answered(type, body, operation)
+            return self._decode_failure(type, body, operation)
         except MalformedBodyError as error:
             raise self._broken(f"invalid response to {operation.name}: {error}") from None
 
-    def _identified(self, answer: WireAnswer | Failure | NotUnderstood) -> None:
+    def _identified(self, answer: WireResponse | Failure | NotUnderstood) -> None:
         """Enable decompression if the node sent a dictionary."""
         if isinstance(answer, Identified) and answer.dictionary is not None:
             self._decompress = decompressor(answer.dictionary)
 
-    def _answered(self, type: int, body: bytes, operation: Operation) -> AnswerReceived:
+    def _decode_failure(self, type: int, body: bytes, operation: Operation) -> ResponseReceived:
         """Decode a conflict, error or ProtocolError response."""
         if type == CONFLICT_TYPES.get(operation):
-            return AnswerReceived(*codec.decode_conflict(body))
+            return ResponseReceived(*codec.decode_conflict(body))
         if type == ERROR_TYPE:
             code, text, correlation = codec.decode_error(body)
-            return AnswerReceived(answer_of(operation, failure_from(code, text)), correlation)
+            return ResponseReceived(rejection_of(operation, failure_from(code, text)), correlation)
         codec.check_protocol_error(body)
         self._broken("the node could not decode a request and is closing the connection")
-        return AnswerReceived(NotUnderstood(), None)
+        return ResponseReceived(NotUnderstood(), None)
 
     def _flaw_of(self, header: Header, operation: Operation) -> str | None:
         if header.version != self._version:
             return f"the response uses unexpected protocol version {header.version}"
-        known = {ANSWER_TYPES[operation], ERROR_TYPE, PROTOCOL_ERROR_TYPE}
+        known = {RESPONSE_TYPES[operation], ERROR_TYPE, PROTOCOL_ERROR_TYPE}
         if self._version > VERSION:
             known.add(CONFLICT_TYPES.get(operation, ERROR_TYPE))
         if header.type not in known:
             return f"unexpected message type {header.type} in response to {operation.name}"
-        is_variable = header.type in ANSWERS_VARIABLE
+        is_variable = header.type in RESPONSES_VARIABLE
         body_max = self._limits.max_frame_size if is_variable else FIXED_BODY_MAX
         may_compress = is_variable and self._decompress is not None
         return header.flaw(body_max=body_max, may_compress=may_compress)

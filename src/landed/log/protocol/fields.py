@@ -278,7 +278,7 @@ PROBE_REQUEST: Final = struct("ProbeRequest", CORRELATION)
 
 # --- Responses ---
 
-DETAILS_ANSWER: Final = struct(
+DETAILS_RESPONSE: Final = struct(
     "AggregateDetailsResponse",
     CORRELATION,
     ("min_aggregate_version", U64),
@@ -292,32 +292,32 @@ DETAILS_ANSWER: Final = struct(
     ("last_user_id", maybe(ID)),
 )
 
-READ_ANSWER: Final = struct(
+READ_RESPONSE: Final = struct(
     "ReadResponse",
     CORRELATION,
     ("event_batches", list_of(BATCH)),
     ("next_aggregate_version", maybe(U64)),
 )
 
-WRITE_ANSWER: Final = struct("WriteResponse", CORRELATION, ("max_aggregate_version", maybe(U64)))
+WRITE_RESPONSE: Final = struct("WriteResponse", CORRELATION, ("max_aggregate_version", maybe(U64)))
 
-TRIM_ANSWER: Final = struct("TrimStartResponse", CORRELATION)
+TRIM_RESPONSE: Final = struct("TrimStartResponse", CORRELATION)
 
-DELETE_ANSWER: Final = struct("DeleteResponse", CORRELATION)
+DELETE_RESPONSE: Final = struct("DeleteResponse", CORRELATION)
 
 PROTOCOL_ERROR: Final = struct("ProtocolErrorResponse")
 
-ERROR_ANSWER: Final = struct(
+ERROR_RESPONSE: Final = struct(
     "ErrorResponse", CORRELATION, ("error_code", U32), ("error_message", TEXT)
 )
 
-CONFLICT_ANSWER: Final = struct(
+CONFLICT_RESPONSE: Final = struct(
     "ConflictResponse",
     CORRELATION,
     ("conflicts", list_of(struct("Conflict", ("key", KEY), ("expected", U64), ("current", U64)))),
 )
 
-IDENTIFY_ANSWER: Final = struct(
+IDENTIFY_RESPONSE: Final = struct(
     "IdentifyResponse",
     CORRELATION,
     ("client_id", maybe(ID)),
@@ -338,12 +338,12 @@ _WATCH_EVENT: Final = struct(
     ("to_aggregate_version", maybe(U64)),
     ("keep_from_aggregate_version", maybe(U64)),
 )
-WATCH_ANSWER: Final = struct("WatchResponse", ("events", list_of(_WATCH_EVENT)))
-LIST_ORGS_ANSWER: Final = struct(
+WATCH_RESPONSE: Final = struct("WatchResponse", ("events", list_of(_WATCH_EVENT)))
+LIST_ORGS_RESPONSE: Final = struct(
     "ListOrgsResponse", CORRELATION, ("orgs", list_of(struct("OrgItem", ("org_id", ID)))), _NEXT
 )
 _TYPE_ITEM: Final = struct("TypeItem", ("org_id", ID), ("aggregate_type_id", ID))
-LIST_TYPES_ANSWER: Final = struct(
+LIST_TYPES_RESPONSE: Final = struct(
     "ListAggregateTypesResponse", CORRELATION, ("aggregate_types", list_of(_TYPE_ITEM)), _NEXT
 )
 _STATISTICS: Final = (
@@ -367,7 +367,7 @@ LISTED_AGGREGATE: Final = struct(
     ("aggregate_id", _ID_BYTES),
     *[(name, U64) for name in _STATISTICS],
 )
-LIST_AGGREGATES_ANSWER: Final = struct(
+LIST_AGGREGATES_RESPONSE: Final = struct(
     "ListAggregatesResponse", CORRELATION, ("aggregates", list_of(LISTED_AGGREGATE)), _NEXT
 )
 
@@ -380,7 +380,7 @@ FEED_ENTRY: Final = struct(
     ("batch", maybe(BATCH)),
 )
 
-FEED_ANSWER: Final = struct(
+FEED_RESPONSE: Final = struct(
     "FeedResponse",
     CORRELATION,
     ("entries", list_of(FEED_ENTRY)),
@@ -388,6 +388,6 @@ FEED_ANSWER: Final = struct(
     ("is_at_end", BOOL),
 )
 
-PROBE_ANSWER: Final = struct(
+PROBE_RESPONSE: Final = struct(
     "ProbeResponse", CORRELATION, ("log_id", ID), ("restore_epoch", U64), ("position", U64)
 )

@@ -187,7 +187,7 @@ _REQUESTS: Final = {
     ),
     Operation.IDENTIFY: (struct(CORRELATION, *[maybe(TEXT)] * 5), packing.identify_request),
 }
-_ANSWERS: Final[dict[type, Form]] = {
+_RESPONSES: Final[dict[type, Form]] = {
     Details: struct(CORRELATION, U64, U64, U64, FLAG, FLAG, FLAG, U64, ID, maybe(ID)),
     Page: struct(CORRELATION, list_of(BATCH), maybe(U64)),
     Appended: struct(CORRELATION, maybe(U64)),
@@ -216,9 +216,9 @@ REQUEST_READERS: Final = {operation: _reader(*found) for operation, found in _RE
 """The request decoder for each operation."""
 
 
-def encode_answer(answer: Any, correlation: bytes | None) -> bytes | None:
+def encode_response(answer: Any, correlation: bytes | None) -> bytes | None:
     """Encode the body of a success response. Return ``None`` for any other response."""
-    form = _ANSWERS.get(type(answer))
+    form = _RESPONSES.get(type(answer))
     if form is None:
         return None
     return _written(form, packing.ELEMENTS[type(answer)](answer, correlation))

@@ -28,7 +28,7 @@ ERROR_TYPE: Final = 7
 REQUESTS_FIXED: Final = frozenset({1, 2, 4, 5, 6, 7, 8, 9, 14, 1000, 1001})
 """Request types whose body is limited to ``FIXED_BODY_MAX``."""
 
-ANSWER_TYPES: Final = {
+RESPONSE_TYPES: Final = {
     Operation.DETAILS: 1,
     Operation.READ: 2,
     Operation.WRITE: 3,
@@ -47,7 +47,7 @@ ANSWER_TYPES: Final = {
 CONFLICT_TYPES: Final = {Operation.WRITE: 13, Operation.DELETE: 14}
 """The message type of a version conflict, from version 4 on."""
 
-ANSWERS_VARIABLE: Final = frozenset({2, 8, 9, 10, 11, 13, 14, 16, 1000})
+RESPONSES_VARIABLE: Final = frozenset({2, 8, 9, 10, 11, 13, 14, 16, 1000})
 """Response types that may be larger than ``FIXED_BODY_MAX``."""
 
 

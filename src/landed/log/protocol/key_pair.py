@@ -78,7 +78,7 @@ def client_id_of(public: bytes) -> ClientId:
     return ClientId(UUID(bytes=sha256(public).digest()[15::-1]))
 
 
-def proven(asked: Identify, now_ms: int) -> bytes | Failure:
+def verify_proof(asked: Identify, now_ms: int) -> bytes | Failure:
     """Verify an RSA proof. Return the DER-encoded public key, or a ``Failure``."""
     if import_optional("cryptography") is None:
         return Failure(WRONG_SIGNATURE, {"detail": install_hint("cryptography")})

@@ -218,7 +218,7 @@ class NotUnderstood(NamedTuple):
 ListRequest = ListOrgs | ListTypes | ListAggregates
 Listed = ListedOrgs | ListedTypes | ListedAggregates
 WireRequest = Request | Identify | Probe | ListOrgs | ListTypes | ListAggregates | WatchChanges
-WireAnswer = (
+WireResponse = (
     LogResponse | Identified | ProbedLog | ListedOrgs | ListedTypes | ListedAggregates | Changes
 )
 

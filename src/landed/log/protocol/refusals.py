@@ -10,7 +10,7 @@ from typing import Any, Final, cast
 
 import msgspec
 
-from landed.log.protocol.messages import Failure, Operation, WireAnswer
+from landed.log.protocol.messages import Failure, Operation, WireResponse
 from landed.log.rules import (
     AggregateClosed,
     AggregateMissing,
@@ -142,7 +142,7 @@ def text_of(fields: Fields, name: str) -> str | None:
     return value if isinstance(value, str) else None
 
 
-def failure_of(operation: Operation, answer: WireAnswer) -> Failure:
+def failure_of(operation: Operation, answer: WireResponse) -> Failure:
     """Convert a rejection to an error code and detail fields, omitting unknown values.
 
     Raises:
@@ -164,7 +164,7 @@ def failure_of(operation: Operation, answer: WireAnswer) -> Failure:
     return Failure(code, fields)
 
 
-def answer_of(operation: Operation, failure: Failure) -> Rejection | Unknown | Failure:
+def rejection_of(operation: Operation, failure: Failure) -> Rejection | Unknown | Failure:
     """Convert an error response to its rejection type, or return it unchanged if it has none."""
     kind = VALUES[operation].get(failure.code)
     if kind is None:

@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 
 from landed.log.protocol import codec, fixed_width
 from landed.log.protocol.frames import PROTOCOL_ERROR_TYPE, REQUESTS_FIXED, VERSION, frame
-from landed.log.protocol.messages import EXTENSIONS, Failure, Operation, WireAnswer
+from landed.log.protocol.messages import EXTENSIONS, Failure, Operation, WireResponse
 from landed.log.protocol.packing import Correlation, Decoded
 from landed.log.rules import VersionConflict
 
@@ -26,7 +26,7 @@ class ProtocolVersion(NamedTuple):
     number: int
     requests: Mapping[int, RequestForm]
     """By message type."""
-    encode_answer: Callable[[WireAnswer | Failure, Correlation], bytes | None]
+    encode_response: Callable[[WireResponse | Failure, Correlation], bytes | None]
     encode_error: Callable[[int, str, Correlation], bytes]
     encode_conflict: Callable[[VersionConflict, Correlation], bytes] | None
     """``None`` if this version reports conflicts as ordinary errors."""
@@ -48,7 +48,7 @@ def _in_msgpack(number: int, *, is_new: bool) -> ProtocolVersion:
             operation.value: (operation, read, operation in REQUESTS_FIXED)
             for operation, read in codec.REQUEST_READERS.items()
         },
-        codec.encode_answer,
+        codec.encode_response,
         codec.encode_error,
         codec.encode_conflict if is_new else None,
         0,
@@ -64,7 +64,7 @@ def _in_fixed_width(number: int, *, is_new: bool) -> ProtocolVersion:
             for operation, read in fixed_width.REQUEST_READERS.items()
             if operation not in EXTENSIONS
         },
-        fixed_width.encode_answer,
+        fixed_width.encode_response,
         fixed_width.encode_error,
         fixed_width.encode_conflict if is_new else None,
         8,

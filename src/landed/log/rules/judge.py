@@ -68,20 +68,20 @@ def validate_write(
         now_ms: The server timestamp, in milliseconds since the Unix epoch.
         seq_jump_max: Maximum distance above the highest sequence, or 0 for no limit.
     """
-    refusal = _check_form(write)
-    if refusal is not None:
-        return refusal
+    rejection = _check_form(write)
+    if rejection is not None:
+        return rejection
     changes = []
     for part in write.parts:
         head = state.head(part.key)
         lowest, highest = _sequences(part.events)
-        refusal = _check_existence(part, head)
-        if refusal is None:
+        rejection = _check_existence(part, head)
+        if rejection is None:
             key, taken, in_flight = part.key, None, None
             if part.enforce_sequence:
                 taken = state.highest_seq(key, write.client_id)
                 in_flight = state.in_flight(key, write.client_id)
-            refusal = check_version_and_sequence(
+            rejection = check_version_and_sequence(
                 key,
                 part.expected_version,
                 head.version,
@@ -91,8 +91,8 @@ def validate_write(
                 in_flight,
                 seq_jump_max,
             )
-        if refusal is not None:
-            return _with_others(refusal, write.parts, state)
+        if rejection is not None:
+            return _with_others(rejection, write.parts, state)
         if part.events:
             changes.append(AggregateChange(part.key, _appended(head, part, write, now_ms), highest))
     return tuple(changes)
@@ -190,17 +190,17 @@ def validate_trim(trim: Trim, state: KnownState, *, now_ms: int) -> AdmittedChan
 
 
 def _with_others(
-    refusal: Rejection, parts: tuple[Part, ...] | tuple[DeletePart, ...], state: KnownState
+    rejection: Rejection, parts: tuple[Part, ...] | tuple[DeletePart, ...], state: KnownState
 ) -> Rejection:
     """Add the conflicts of all other parts, so the writer catches up in one step (rule M10)."""
-    if not isinstance(refusal, VersionConflict) or len(parts) == 1:
-        return refusal
+    if not isinstance(rejection, VersionConflict) or len(parts) == 1:
+        return rejection
     others = [
         (part.key, part.expected_version, state.head(part.key).version)
         for part in parts
-        if part.expected_version is not None and part.key != refusal.key
+        if part.expected_version is not None and part.key != rejection.key
     ]
-    return refusal._replace(others=tuple(other for other in others if other[1] != other[2]))
+    return rejection._replace(others=tuple(other for other in others if other[1] != other[2]))
 
 
 def _check_form(write: Write) -> Rejection | None:

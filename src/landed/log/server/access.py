@@ -77,7 +77,7 @@ class Caller(NamedTuple):
     has_proven_id: bool = False
     """Whether ``client_id`` comes from a key pair presented with an API key, not from the file."""
 
-    def refusal_of(self, request: Any) -> Failure | None:
+    def check_permission(self, request: Any) -> Failure | None:
         """Return the rejection if the caller may not make this request, or ``None``."""
         if isinstance(request, (PlainWrite, Write, Trim, Delete)):
             if not self.may_write:
@@ -107,7 +107,7 @@ class Caller(NamedTuple):
         return None
 
     @property
-    def told(self) -> Identified:
+    def identified(self) -> Identified:
         """The response to the caller's ``Identify`` request."""
         level = AccessLevel.READ_WRITE if self.may_write else AccessLevel.READ_ONLY
         return Identified(self.client_id, level)

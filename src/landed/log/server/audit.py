@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from landed.log.protocol.messages import Failure, WireAnswer
+from landed.log.protocol.messages import Failure, WireResponse
 from landed.log.rules import Delete, Deleted, Trim, Trimmed, Write
 from landed.shared.instrumentation import EventCallback
 
@@ -12,7 +12,7 @@ _NAMED_MAX: Final = 3
 """Maximum aggregate keys listed in one event."""
 
 
-def record(on_event: EventCallback, who: str, request: Any, answer: WireAnswer | Failure) -> None:
+def record(on_event: EventCallback, who: str, request: Any, answer: WireResponse | Failure) -> None:
     """Emit an audit event for a rejection, delete or trim.
 
     Args:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from landed.log.protocol.key_pair import client_id_of, proven
+from landed.log.protocol.key_pair import client_id_of, verify_proof
 from landed.log.protocol.messages import (
     Failure,
     Identified,
@@ -12,7 +12,7 @@ from landed.log.protocol.messages import (
     ListRequest,
     Probe,
     ProbedLog,
-    WireAnswer,
+    WireResponse,
 )
 from landed.log.rules import Request
 from landed.log.server.access import now_ms
@@ -24,21 +24,21 @@ def _identified(asked: Identify) -> Identified | Failure:
     """Handle ``Identify`` on a server without access control, verifying any RSA proof."""
     if None in (asked.public_key, asked.nonce, asked.signature):
         return Identified()
-    public = proven(asked, now_ms())
+    public = verify_proof(asked, now_ms())
     return public if isinstance(public, Failure) else Identified(client_id_of(public))
 
 
 def dispatch(
     request: Request | Identify | Probe | ListRequest,
     engine: Engine,
-    done: Callable[[WireAnswer | Failure], None],
+    done: Callable[[WireResponse | Failure], None],
 ) -> None:
     """Start a request. ``done`` receives the response, immediately or later."""
     if isinstance(request, Identify):
         done(_identified(request))
     elif isinstance(request, Probe):
-        if (refusal := engine.not_leader) is not None:
-            done(refusal)
+        if (rejection := engine.not_leader) is not None:
+            done(rejection)
             return
         identity = engine.identity
         done(ProbedLog(identity.log_id, identity.restore_epoch, engine.position))

@@ -75,7 +75,7 @@ class Handshakes:
                 continue
             network = network_of(address)
             self._make_room(network)
-            task = loop.create_task(self._greet(connection, network))
+            task = loop.create_task(self._handshake(connection, network))
             self._under_way[task] = network
             self._of_network[network][task] = None
             task.add_done_callback(self._forget)
@@ -104,7 +104,7 @@ class Handshakes:
             if not same:
                 del self._of_network[network]
 
-    async def _greet(self, connection: socket.socket, network: str) -> None:
+    async def _handshake(self, connection: socket.socket, network: str) -> None:
         loop = asyncio.get_running_loop()
         limit_s = self._limits.handshake_timeout_s
         try:

@@ -19,7 +19,7 @@ from landed.shared.errors import ListenFailedError
 from landed.shared.instrumentation import EventCallback, ignore_event
 from landed.shared.listening import ACCEPTED_AT_ONCE, bind, bind_unix, raise_backlog
 
-STOOD_STILL_S: Final = 1.0
+SUSPENDED_S: Final = 1.0
 """A sweep that is this late indicates that the process or machine was suspended."""
 _SWEEP_MAX_S: Final = 0.5
 _SWEEP_MIN_S: Final = 0.02
@@ -48,7 +48,7 @@ class Server:
             self._loop,
             access=access,
             on_first=self._start_sweeping,
-            on_empty=self._nobody_left,
+            on_empty=self._on_empty,
             on_engine_stopped=self._engine_stopped,
         )
         self._tls = tls
@@ -127,11 +127,11 @@ class Server:
             return await self._loop.create_unix_server(session, sock=unix, backlog=ACCEPTED_AT_ONCE)
         return await self._loop.create_server(session, host, port, backlog=ACCEPTED_AT_ONCE)
 
-    def end_unknown(self) -> None:
+    def close_revoked(self) -> None:
         """Gracefully close the connections of callers whose permissions have changed."""
         access = self._shared.access
         for session in list(self._shared.sessions):
-            if access and session.caller and not access.still_knows(session.caller):
+            if access and session.caller and not access.is_current(session.caller):
                 session.finish()
 
     async def wait_stopped(self) -> None:
@@ -178,7 +178,7 @@ class Server:
     def _sweep(self) -> None:
         now = self._loop.time() - self._stood_still_s
         late_s = now - self._shared.now - self._sweep_s
-        if late_s > STOOD_STILL_S:
+        if late_s > SUSPENDED_S:
             # Do not count the suspension as idle time, because client input is still unread.
             self._stood_still_s += late_s
             now -= late_s
@@ -189,7 +189,7 @@ class Server:
         if self._shared.sessions:
             self._sweeper = self._loop.call_later(self._sweep_s, self._sweep)
 
-    def _nobody_left(self) -> None:
+    def _on_empty(self) -> None:
         self._empty.set()
 
     def _engine_stopped(self) -> None:

@@ -29,7 +29,7 @@ from landed.log.protocol.messages import (
     Identify,
     Operation,
     WatchChanges,
-    WireAnswer,
+    WireResponse,
 )
 from landed.log.rules import Busy, FeedPage, FeedRead, Misrouted, Unknown, Write
 from landed.log.server.access import UNKNOWN_CALLER, Access, Caller
@@ -40,7 +40,7 @@ from landed.log.server.shares import Share
 from landed.log.server.watches import LATENCY_MAX_MS, Watcher
 
 _WRITE: Final = Operation.WRITE
-STRANGER_BYTES_MAX: Final = 16 * 1024
+UNAUTHENTICATED_BYTES_MAX: Final = 16 * 1024
 """Maximum request body before authentication. Large enough to get a clear rejection."""
 LATENCY_TOO_HIGH: Final = 8001
 WEIGHED_BYTES: Final = 1024
@@ -65,9 +65,9 @@ class PipelinedRequest(Struct, eq=False):
 
     pipeline: RequestPipeline
     received: Received | ReceivedPlain
-    answer: WireAnswer | Failure | None = None
+    answer: WireResponse | Failure | None = None
 
-    def done(self, answer: WireAnswer | Failure) -> None:
+    def done(self, answer: WireResponse | Failure) -> None:
         """Set the response. Later calls, such as from an interrupted feed request, are ignored."""
         if self.answer is None:
             self.answer = answer
@@ -75,7 +75,7 @@ class PipelinedRequest(Struct, eq=False):
             line.running -= 1
             line.is_alone = False
             if type(answer) is Unknown:
-                line.in_doubt()
+                line.on_unknown_outcome()
             if line.exchanges[0] is self:
                 line.on_ready()
 
@@ -102,7 +102,7 @@ class RequestPipeline:
         "owed_s",
         "running",
         "share",
-        "unmade",
+        "undecoded",
         "violation",
         "watched",
         "watcher",
@@ -124,7 +124,7 @@ class RequestPipeline:
     """Estimated processing time not yet charged to ``share``."""
     share: Share | None
     """The caller's time budget. ``None`` until it authenticates or sends a large request."""
-    unmade: int
+    undecoded: int
     """Bytes received but not yet decoded."""
     watcher: Watcher | None
     """The subscription created by the ``watched`` request.
@@ -141,7 +141,7 @@ class RequestPipeline:
         self.on_ready = on_ready
         self._wire = ServerConnection(shared.limits)
         if shared.access is not None:
-            self._wire.request_max = min(STRANGER_BYTES_MAX, shared.limits.max_request_size)
+            self._wire.request_max = min(UNAUTHENTICATED_BYTES_MAX, shared.limits.max_request_size)
         self.address = ""
         self.exchanges = deque()
         self._held: Received | None = None  # waits for earlier requests
@@ -152,7 +152,7 @@ class RequestPipeline:
         self.caller = None
         self.owed_s = 0.0
         self.share = None
-        self.unmade = 0
+        self.undecoded = 0
         self.is_detached = False
         self.watcher = None
 
@@ -169,7 +169,7 @@ class RequestPipeline:
     @property
     def may_advance(self) -> bool:
         """Whether there is received input that has not been started."""
-        return self.unmade > 0 or self._held is not None
+        return self.undecoded > 0 or self._held is not None
 
     def know(self, caller: Caller) -> None:
         """Set the authenticated caller and allow full-size requests."""
@@ -180,7 +180,7 @@ class RequestPipeline:
 
     def receive(self, data: memoryview) -> None:
         """Buffer a copy of received bytes."""
-        self.unmade += len(data)
+        self.undecoded += len(data)
         self._shared.admission.arrived(len(data))
         self._wire.receive(data)
 
@@ -188,7 +188,7 @@ class RequestPipeline:
         """Start every request that can start now. Return the number of requests decoded."""
         taken = 0
         if self.watcher is not None:
-            if self.unmade:
+            if self.undecoded:
                 self._violated(
                     ProtocolViolation("a watching client must not send requests", None, 0)
                 )
@@ -201,7 +201,7 @@ class RequestPipeline:
                 self._start(held)
                 continue
             room = self._requests_max - len(self.exchanges)
-            if room <= 0 or not self.unmade:
+            if room <= 0 or not self.undecoded:
                 break
             count = self._take_plain_writes(room) or self._take_one()
             if not count:
@@ -219,14 +219,14 @@ class RequestPipeline:
         writes = self._wire.plain_writes(room, WEIGHED_BYTES)
         shared.counters.requests[_WRITE] += len(writes)
         for received in writes:
-            self.unmade -= received.size
+            self.undecoded -= received.size
             shared.admission.started(received.size)
             exchange = self._begin(received)
             if caller is not None:
                 self.owed_s += REQUEST_S
-                if (refusal := caller.refusal_of(received.request)) is not None:
-                    record(shared.on_event, caller.name, received.request.as_write(), refusal)
-                    exchange.done(refusal)
+                if (rejection := caller.check_permission(received.request)) is not None:
+                    record(shared.on_event, caller.name, received.request.as_write(), rejection)
+                    exchange.done(rejection)
                     continue
             shared.engine.submit_plain(received.request, exchange.done)
         return len(writes)
@@ -239,7 +239,7 @@ class RequestPipeline:
         if isinstance(received, ProtocolViolation):
             self._violated(received)
             return 0
-        self.unmade -= received.size
+        self.undecoded -= received.size
         shared.admission.started(received.size)
         shared.counters.requests[received.operation] += 1
         cost_s = _cost_s(received) if received.size > WEIGHED_BYTES else 0.0
@@ -247,7 +247,7 @@ class RequestPipeline:
             self.owed_s += REQUEST_S + cost_s
         elif cost_s > LIGHT_S:
             self.owed_s += cost_s
-        if shared.access is not None and (told := self._told(shared.access, received)):
+        if shared.access is not None and (told := self._authorize(shared.access, received)):
             self._begin(received).done(told)
         elif isinstance(received.request, Write):
             exchange = self._begin(received)
@@ -266,12 +266,12 @@ class RequestPipeline:
         self.running += 1
         return exchange
 
-    def in_doubt(self) -> None:
+    def on_unknown_outcome(self) -> None:
         """After an unknown outcome, notify the server if the engine has stopped."""
         if self._shared.engine.is_stopped:
             self._shared.on_engine_stopped()
 
-    def take_answers(self) -> list[bytes]:
+    def take_responses(self) -> list[bytes]:
         """Return the response frames that are ready to send, in order."""
         exchanges, is_detached, frame_of = self.exchanges, self.is_detached, self._wire.answer
         frames: list[bytes] = []
@@ -304,11 +304,11 @@ class RequestPipeline:
             self.watcher = None
             self.is_alone = False
         self._wire.discard()  # free the memory now instead of waiting for the garbage collector
-        unmade, self.unmade = self.unmade, 0
-        if unmade:
-            self._shared.admission.dropped(unmade)
+        undecoded, self.undecoded = self.undecoded, 0
+        if undecoded:
+            self._shared.admission.dropped(undecoded)
 
-    def _told(self, access: Access, received: Received) -> Identified | Failure | None:
+    def _authorize(self, access: Access, received: Received) -> Identified | Failure | None:
         """Authenticate or authorize a request. Return its response, or ``None`` to execute it.
 
         An unauthenticated client gets an error response and is then disconnected.
@@ -318,12 +318,12 @@ class RequestPipeline:
             found = self.caller or access.by_key(request)
             if isinstance(found, Caller):
                 self.know(found)
-                return found.told
+                return found.identified
         elif self.caller is not None:
-            refusal = self.caller.refusal_of(request)
-            if refusal is not None:
-                record(self._shared.on_event, self.caller.name, request, refusal)
-            return refusal
+            rejection = self.caller.check_permission(request)
+            if rejection is not None:
+                record(self._shared.on_event, self.caller.name, request, rejection)
+            return rejection
         else:
             detail = "set LANDED_API_KEY, or use a client certificate listed in the callers file"
             found = Failure(UNKNOWN_CALLER, {"detail": detail})
@@ -345,7 +345,7 @@ class RequestPipeline:
         if isinstance(request, WatchChanges):
             self._watch(exchange, request)
             return
-        done: Callable[[WireAnswer | Failure], None] = exchange.done
+        done: Callable[[WireResponse | Failure], None] = exchange.done
         if operation in MUTATIONS:
             done = partial(self._removed, exchange)
         elif not isinstance(request, FeedRead):  # a feed request mostly waits, so it is not charged
@@ -374,7 +374,7 @@ class RequestPipeline:
 
     def _weighed(
         self, exchange: PipelinedRequest, owed_s: float
-    ) -> Callable[[WireAnswer | Failure], None]:
+    ) -> Callable[[WireResponse | Failure], None]:
         """Return a callback that charges the request's elapsed time beyond the estimate ``owed_s``.
 
         The cost of a read cannot be estimated from the size of the request or the response.
@@ -384,13 +384,13 @@ class RequestPipeline:
         time = self._shared.time
         paid_until = time() + owed_s
 
-        def done(answer: WireAnswer | Failure) -> None:
+        def done(answer: WireResponse | Failure) -> None:
             self.owed_s += max(0.0, time() - paid_until)
             exchange.done(answer)
 
         return done
 
-    def _removed(self, exchange: PipelinedRequest, answer: WireAnswer | Failure) -> None:
+    def _removed(self, exchange: PipelinedRequest, answer: WireResponse | Failure) -> None:
         who = self.address if self.caller is None else self.caller.name
         record(self._shared.on_event, who, exchange.received.request, answer)
         exchange.done(answer)

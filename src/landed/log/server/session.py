@@ -90,7 +90,7 @@ class Session(asyncio.BufferedProtocol):
         if self._phase is not _OPEN:
             return  # discard the input until the drain timeout
         shared.counters.received_bytes += nbytes
-        if not line.unmade:
+        if not line.undecoded:
             self._since = shared.now
         try:
             line.receive(shared.buffer[:nbytes])
@@ -98,7 +98,7 @@ class Session(asyncio.BufferedProtocol):
         except Exception as error:  # noqa: BLE001  # a failure must affect only this session
             self._fail(error)
         else:
-            if line.unmade:
+            if line.undecoded:
                 self._pause_if_needed()
 
     def eof_received(self) -> bool:
@@ -147,7 +147,7 @@ class Session(asyncio.BufferedProtocol):
         self._is_flush_scheduled = False
         try:
             line = self._pipeline
-            frames = line.take_answers()
+            frames = line.take_responses()
             if frames:
                 self._send(frames)
             if line.may_advance:
@@ -272,9 +272,9 @@ class Session(asyncio.BufferedProtocol):
 
     def _pause_if_needed(self) -> None:
         line = self._pipeline
-        if self._is_paused or self._phase is not _OPEN or not line.unmade:
+        if self._is_paused or self._phase is not _OPEN or not line.undecoded:
             return
-        is_full = line.unmade > READ_AHEAD_BYTES and (line.is_blocked or self._is_choked)
+        is_full = line.undecoded > READ_AHEAD_BYTES and (line.is_blocked or self._is_choked)
         self._is_crowded = self._shared.admission.must_wait(self)
         if (is_full or self._is_crowded) and self._transport is not None:
             self._is_paused = True
@@ -306,7 +306,7 @@ class Session(asyncio.BufferedProtocol):
             transport.pause_reading()
         share.wait(self)
 
-    def take_turn(self) -> None:
+    def resume(self) -> None:
         """Resume a throttled connection."""
         self._is_resting = False
         if self._phase is not _OPEN or self._is_choked:
@@ -322,7 +322,7 @@ class Session(asyncio.BufferedProtocol):
         is_held = self._is_crowded or self._is_resting
         if not self._is_paused or is_held or self._transport is None:
             return
-        if self._pipeline.unmade > READ_AHEAD_BYTES and (
+        if self._pipeline.undecoded > READ_AHEAD_BYTES and (
             self._pipeline.is_blocked or self._is_choked
         ):
             return
@@ -336,11 +336,11 @@ class Session(asyncio.BufferedProtocol):
         elif not self._pipeline.is_settled or self._is_choked:
             return
         elif self._phase is SessionPhase.FINISHING:
-            self._say_goodbye()
+            self._half_close()
         elif self._phase is SessionPhase.GONE:
             self._forget()
 
-    def _say_goodbye(self) -> None:
+    def _half_close(self) -> None:
         """Close the write side and keep reading for a while.
 
         Closing with unread input sends a reset, which can discard responses (wire spec 2.1).
@@ -365,8 +365,8 @@ class Session(asyncio.BufferedProtocol):
 
     def _drop_idle(self) -> None:
         self._shared.counters.dropped_idle += 1
-        if self._pipeline.unmade:
-            self._shared.on_event("server.request_unfinished", {"bytes": self._pipeline.unmade})
+        if self._pipeline.undecoded:
+            self._shared.on_event("server.request_unfinished", {"bytes": self._pipeline.undecoded})
         if self._transport is not None:
             self._transport.close()
 

@@ -19,17 +19,17 @@ ALONE_S: Final = 1.0
 _NEVER: Final = float("-inf")
 
 
-class Served(Protocol):
+class Throttled(Protocol):
     """A connection that can be throttled."""
 
-    def take_turn(self) -> None:
+    def resume(self) -> None:
         """Resume processing requests."""
 
     def finish(self) -> None:
         """Close the connection gracefully."""
 
 
-class _Rivals:
+class _Contention:
     """A detector of contention between shares."""
 
     def __init__(self) -> None:
@@ -49,7 +49,7 @@ class Shares:
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
-        self._callers, self._organisations = _Rivals(), _Rivals()
+        self._callers, self._organisations = _Contention(), _Contention()
         self._shares: dict[object, Share] = {}
 
     def of(self, caller: Caller) -> Share:
@@ -82,24 +82,24 @@ class Share:
     def __init__(
         self,
         loop: asyncio.AbstractEventLoop,
-        rivals: _Rivals | None = None,
+        rivals: _Contention | None = None,
         above: Share | None = None,
     ) -> None:
         self._loop = loop
         self._rivals = rivals
         self._above = above
         self._free_at = _NEVER
-        self._waiting: dict[Served, None] = {}
+        self._waiting: dict[Throttled, None] = {}
         self._timer: asyncio.TimerHandle | None = None
-        self.connections: dict[Served, None] = {}
+        self.connections: dict[Throttled, None] = {}
 
-    def join(self, connection: Served) -> None:
+    def join(self, connection: Throttled) -> None:
         """Add a connection to this share and its parent."""
         self.connections[connection] = None
         if self._above is not None:
             self._above.join(connection)
 
-    def leave(self, connection: Served) -> None:
+    def leave(self, connection: Throttled) -> None:
         """Remove a connection from this share and its parent."""
         self.connections.pop(connection, None)
         if self._above is not None:
@@ -115,8 +115,8 @@ class Share:
         """Return whether a new request must wait."""
         return bool(self._waiting) or self._waits_s() > AHEAD_S
 
-    def wait(self, connection: Served) -> None:
-        """Queue a connection. Its ``take_turn`` is called when the budget allows."""
+    def wait(self, connection: Throttled) -> None:
+        """Queue a connection. Its ``resume`` is called when the budget allows."""
         self._waiting[connection] = None
         if self._timer is None:
             self._timer = self._loop.call_later(max(0.0, self._waits_s()), self._next)
@@ -131,7 +131,7 @@ class Share:
         if self._waits_s() <= AHEAD_S:
             connection = next(iter(self._waiting))
             del self._waiting[connection]
-            connection.take_turn()  # it may rejoin the queue
+            connection.resume()  # it may rejoin the queue
         self._timer = None
         if self._waiting:
             self._timer = self._loop.call_later(max(0.0, self._waits_s()), self._next)

@@ -16,7 +16,7 @@ from landed.shared.ids import AggregateKey
 
 KEEP_ALIVE_S: Final = 5.0
 """Interval between keep-alives. Clients may treat a longer silence as a dead connection."""
-LOOK_S: Final = 0.5
+POLL_S: Final = 0.5
 """Interval between checks for due keep-alives."""
 LATENCY_MAX_MS: Final = 2_000
 WAIT_MS: Final = 10_000
@@ -98,11 +98,11 @@ class Watcher:
         """Return the changes that are due, an empty keep-alive, or ``None``."""
         if not self._is_due:
             return None
-        self._is_due, self.told_at = False, self._loop.time()
+        self._is_due, self.notified_at = False, self._loop.time()
         changes = Changes(tuple(self._pending.values()))
         if self._pending:
             self._pending.clear()
-            self._news_at = self.told_at
+            self._news_at = self.notified_at
         return changes
 
     def speak(self) -> None:
@@ -247,16 +247,16 @@ class Watches:
     def _keep_alive(self) -> None:
         silent_since = self._loop.time() - KEEP_ALIVE_S
         for watcher in tuple(self._all):
-            if watcher.told_at <= silent_since:
+            if watcher.notified_at <= silent_since:
                 watcher.speak()
-        self._looking = self._loop.call_later(LOOK_S, self._keep_alive) if self._all else None
+        self._looking = self._loop.call_later(POLL_S, self._keep_alive) if self._all else None
 
     def _ask(self) -> None:
         if self._all and not self._is_asking:
             self._is_asking = True
-            self._engine.submit(FeedRead(self._after, wait_ms=WAIT_MS), self._came)
+            self._engine.submit(FeedRead(self._after, wait_ms=WAIT_MS), self._on_feed_page)
 
-    def _came(self, answer: LogResponse) -> None:
+    def _on_feed_page(self, answer: LogResponse) -> None:
         self._is_asking = False
         if not isinstance(answer, FeedPage):
             self._loop.call_later(PAUSE_S, self._ask)

@@ -10,7 +10,7 @@ from sqlalchemy import Connection, RowMapping, select
 
 from landed.effects.database.session import AppConnection
 from landed.effects.database.tables import actions, effects, payloads, quarantine
-from landed.shared.payload_keys import StoredPayload, held, readable
+from landed.shared.payload_keys import StoredPayload, get_encryption_keys, readable
 from landed.webhooks.operations.actions import Action, Facts, perform
 
 REVEAL: Final = "payload.reveal"

@@ -28,8 +28,8 @@ from landed.log.protocol.messages import (
     Identify,
     Probe,
     ProbedLog,
-    WireAnswer,
     WireRequest,
+    WireResponse,
 )
 from landed.log.rules import (
     Appended,
@@ -80,7 +80,7 @@ def value_of(page: Page) -> bytes:
     return page.batches[0].events[0].value
 
 
-def honest(request: WireRequest) -> WireAnswer:
+def honest(request: WireRequest) -> WireResponse:
     """An answer that belongs to this request and to no other."""
     match request:
         case Write():
@@ -223,11 +223,11 @@ class HostileNode:
 # --- steps ----------------------------------------------------------------------------------------
 
 
-def _whole(line: Line, received: Received, answer: WireAnswer | Failure | None = None) -> bytes:
+def _whole(line: Line, received: Received, answer: WireResponse | Failure | None = None) -> bytes:
     return line.wire.answer(received, honest(received.request) if answer is None else answer)
 
 
-def reply(answer: WireAnswer | Failure | None = None) -> Step:
+def reply(answer: WireResponse | Failure | None = None) -> Step:
     return lambda line, received: line.send(_whole(line, received, answer))
 
 

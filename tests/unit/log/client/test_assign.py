@@ -25,21 +25,21 @@ class FakeConnection:
     is_open: bool = True
     is_writable: bool = True
     kind: Sharing | None = None
-    unanswered: int = 0
-    unanswered_bytes: int = 0
+    pending: int = 0
+    pending_bytes: int = 0
     idle_since: float = NOW - 1
     ends_at: float = math.inf
 
 
 def some_connection(rng):
-    unanswered = rng.randint(0, 5)
-    kind = rng.choice(list(Sharing)) if unanswered else None
+    pending = rng.randint(0, 5)
+    kind = rng.choice(list(Sharing)) if pending else None
     return FakeConnection(
         is_open=rng.random() < 0.8,
         is_writable=rng.random() < 0.8,
         kind=kind,
-        unanswered=1 if kind is Sharing.ALONE else unanswered,
-        unanswered_bytes=10 * unanswered,
+        pending=1 if kind is Sharing.ALONE else pending,
+        pending_bytes=10 * pending,
         idle_since=NOW - rng.choice([0.5, 1.0, 2.0, IDLE_S, 60.0]),
         ends_at=rng.choice([math.inf, math.inf, NOW - 1, NOW + 1]),
     )
@@ -91,8 +91,8 @@ class Given:
     def __init__(self, plan, connection):
         self.new = [waiter for waiter, to in plan.sends if to is connection]
         self.kinds = {waiter.kind for waiter in self.new} | ({connection.kind} - {None})
-        self.count = connection.unanswered + len(self.new)
-        self.bytes_before_last = connection.unanswered_bytes + sum(w.size for w in self.new[:-1])
+        self.count = connection.pending + len(self.new)
+        self.bytes_before_last = connection.pending_bytes + sum(w.size for w in self.new[:-1])
 
 
 @explored
@@ -166,7 +166,7 @@ def test_the_idle_connection_used_last_is_taken_and_stale_ones_are_closed(world)
         for connection in world["connections"]
         if connection.is_open
         and connection.is_writable
-        and not connection.unanswered
+        and not connection.pending
         and connection not in plan.closes
     ]
     used = [connection.idle_since for connection in idle if Given(plan, connection).new]
@@ -184,7 +184,7 @@ def test_what_is_left_waiting_waits_for_something_or_is_refused(world):
         connection.is_open and connection not in plan.closes and connection.ends_at > NOW
         for connection in world["connections"]
     )
-    if plan.refuses_rest:
+    if plan.rejects_rest:
         assert is_beyond
         assert not has_connections
         assert world["breaker"] is not BreakerState.CLOSED
@@ -213,12 +213,12 @@ def plan_for(kinds, held, **changes):
 
 
 def test_the_fullest_connection_of_the_same_kind_is_preferred():
-    emptier, fuller = (FakeConnection(kind=Sharing.READ, unanswered=n) for n in (1, 3))
+    emptier, fuller = (FakeConnection(kind=Sharing.READ, pending=n) for n in (1, 3))
     assert plan_for([Sharing.READ], [emptier, fuller]).sends[0][1] is fuller
 
 
 def test_another_kind_is_dialled_for_while_there_is_a_slot_and_joins_in_when_there_is_none():
-    reading = FakeConnection(kind=Sharing.READ, unanswered=1)
+    reading = FakeConnection(kind=Sharing.READ, pending=1)
     assert plan_for([Sharing.CHANGE], [reading]).dials == 1
     changing = plan_for([Sharing.CHANGE], [reading], terms=TERMS._replace(cap=1))
     assert (changing.dials, [connection for _waiter, connection in changing.sends]) == (
@@ -235,6 +235,6 @@ def test_one_dial_covers_as_many_as_one_connection_will_carry():
 
 
 def test_what_must_be_alone_is_not_overtaken_for_ever():
-    reading = FakeConnection(kind=Sharing.READ, unanswered=1)
+    reading = FakeConnection(kind=Sharing.READ, pending=1)
     plan = plan_for([Sharing.ALONE, Sharing.READ], [reading], terms=TERMS._replace(cap=1))
-    assert (plan.sends, plan.dials, plan.refuses_rest) == ([], 0, False)
+    assert (plan.sends, plan.dials, plan.rejects_rest) == ([], 0, False)

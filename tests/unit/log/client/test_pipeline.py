@@ -44,7 +44,7 @@ async def test_what_is_asked_in_one_turn_goes_out_in_one_write_and_comes_back_in
         tasks = started(pool.read(read(n)) for n in range(1, 17))
         await until(lambda: len(node.held) == 16)
         assert len({frame.at for frame in node.frames}) == 1
-        assert (len(node.lines), stats(pool).unanswered) == (1, 16)
+        assert (len(node.lines), stats(pool).pending) == (1, 16)
         for _ in tasks:
             release(node)
         pages = await asyncio.gather(*tasks)
@@ -187,7 +187,7 @@ async def test_a_node_that_takes_no_bytes_is_given_no_more():
         await asyncio.sleep(1.0)
         more = started(pool.write(write(n, value=b"x" * 100_000)) for n in range(20))
         await asyncio.sleep(1.0)
-        assert (stats(pool).unanswered, stats(pool).waiting) == (20, 20)
+        assert (stats(pool).pending, stats(pool).waiting) == (20, 20)
         node.lines[0].transport.resume_reading()
         assert await asyncio.gather(*tasks, *more) == [Appended((1,))] * 40
         assert len(node.lines) == 1

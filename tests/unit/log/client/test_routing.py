@@ -261,7 +261,7 @@ def test_a_walk_ends_whatever_the_nodes_say():
             if rng.random() < 0.7:
                 walk.redirected(parse_address(f"n{rng.randint(0, 5)}:1"))
             else:
-                book.doubted(address)
+                book.demote(address)
             address = walk.next()
         assert max(visits.count(address) for address in visits) <= VISITS_MAX
         assert len(visits) <= 2 * len(book.known) + 1
@@ -301,9 +301,9 @@ def test_a_late_success_does_not_overrule_what_was_learned_since():
     book.redirected(b)
     book.confirmed(a, guess=a)
     assert book.leader == b
-    book.doubted(a)
+    book.demote(a)
     assert book.leader == b
-    book.doubted(b)
+    book.demote(b)
     assert book.leader == a
 
 

@@ -150,7 +150,7 @@ async def check_health(pool, node):
     for _ in held:
         release(node)
     await asyncio.gather(*held)
-    assert (stats(pool).idle, stats(pool).unanswered) == (4, 0)
+    assert (stats(pool).idle, stats(pool).pending) == (4, 0)
 
 
 @pytest.mark.parametrize("depth", [1, 8])

@@ -30,12 +30,12 @@ relaxed = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
 
 
 def reader(operation: Operation, *, is_request: bool):
-    forms = codec._REQUESTS if is_request else codec._ANSWERS
+    forms = codec._REQUESTS if is_request else codec._RESPONSES
     return forms[operation].reader
 
 
-def read_by_hand(operation: Operation, body: bytes, *, is_request: bool):
-    return reader(operation, is_request=is_request).read_by_hand(body)
+def read_fallback(operation: Operation, body: bytes, *, is_request: bool):
+    return reader(operation, is_request=is_request).read_fallback(body)
 
 
 def write(*events: Event, key: AggregateKey = KEY) -> Write:
@@ -57,8 +57,8 @@ def test_every_request_comes_back_as_it_was_sent(sent, correlation):
 @given(any_success, correlations)
 def test_every_success_comes_back_as_it_was_sent(sent, correlation):
     operation, answer = sent
-    body = codec.encode_answer(answer, correlation)
-    assert codec.decode_answer(operation, body) == (answer, correlation)
+    body = codec.encode_response(answer, correlation)
+    assert codec.decode_response(operation, body) == (answer, correlation)
 
 
 @relaxed
@@ -93,17 +93,17 @@ def test_both_ways_read_the_same_request(sent, correlation):
     body = codec.encode_request(request, correlation)
     fast = reader(operation, is_request=True).read_canonical(body)
     assert fast is not None
-    assert read_by_hand(operation, body, is_request=True) == fast
+    assert read_fallback(operation, body, is_request=True) == fast
 
 
 @relaxed
 @given(any_success, correlations)
 def test_both_ways_read_the_same_answer(sent, correlation):
     operation, answer = sent
-    body = codec.encode_answer(answer, correlation)
+    body = codec.encode_response(answer, correlation)
     fast = reader(operation, is_request=False).read_canonical(body)
     assert fast is not None
-    assert read_by_hand(operation, body, is_request=False) == fast
+    assert read_fallback(operation, body, is_request=False) == fast
 
 
 @relaxed
@@ -113,7 +113,7 @@ def test_every_form_that_must_or_should_be_accepted_means_the_same(known, data):
     tree = loose.parse(body)
     written = loose.write(tree, lambda forms: data.draw(st.sampled_from(forms)))
     trailing = data.draw(st.binary(max_size=3))
-    decode = codec.decode_request if is_request else codec.decode_answer
+    decode = codec.decode_request if is_request else codec.decode_response
     assert decode(operation, written + trailing) == decode(operation, body)
 
 
@@ -136,7 +136,7 @@ def test_a_spoiled_body_is_refused_or_both_ways_read_the_same(known, data):
 
 
 @relaxed
-@given(st.booleans(), st.sampled_from([*codec._ANSWERS]), st.binary(max_size=200))
+@given(st.booleans(), st.sampled_from([*codec._RESPONSES]), st.binary(max_size=200))
 def test_random_bytes_are_refused_or_both_ways_read_the_same(is_request, operation, body):
     agree(is_request, operation, body)
 
@@ -144,8 +144,8 @@ def test_random_bytes_are_refused_or_both_ways_read_the_same(is_request, operati
 def agree(is_request: bool, operation: Operation, body: bytes) -> None:
     fast = reader(operation, is_request=is_request).read_canonical(body)
     if fast is not None:
-        assert read_by_hand(operation, body, is_request=is_request) == fast
-    decode = codec.decode_request if is_request else codec.decode_answer
+        assert read_fallback(operation, body, is_request=is_request) == fast
+    decode = codec.decode_request if is_request else codec.decode_response
     try:
         decode(operation, body)
     except MalformedBodyError:
@@ -254,7 +254,7 @@ def test_a_128_bit_number_is_never_bin16_or_bin32(path, header):
 @pytest.mark.parametrize(("is_request", "operation", "body"), BODIES)
 def test_a_struct_with_an_element_too_many_is_refused(is_request, operation, body):
     tree = loose.parse(body)
-    decode = codec.decode_request if is_request else codec.decode_answer
+    decode = codec.decode_request if is_request else codec.decode_response
     with pytest.raises(MalformedBodyError):
         decode(operation, loose.write(Node("array", [*tree.value, Node("nil", None)])))
 
@@ -262,7 +262,7 @@ def test_a_struct_with_an_element_too_many_is_refused(is_request, operation, bod
 @pytest.mark.parametrize(("is_request", "operation", "body"), BODIES)
 def test_a_struct_with_an_element_too_few_is_refused(is_request, operation, body):
     tree = loose.parse(body)
-    decode = codec.decode_request if is_request else codec.decode_answer
+    decode = codec.decode_request if is_request else codec.decode_response
     missing_allowed = {(True, Operation.IDENTIFY): 1, (False, Operation.IDENTIFY): 2}
     allowed = missing_allowed.get((is_request, operation), 0)
     for dropped in range(1, len(tree.value) + 1):
@@ -313,7 +313,7 @@ def test_an_aggregate_named_in_two_forms_is_named_twice():
 
 def test_an_access_level_that_does_not_exist_is_refused():
     with pytest.raises(MalformedBodyError, match="access level 3"):
-        codec.decode_answer(Operation.IDENTIFY, bytes.fromhex("95c0c003c0c0"))
+        codec.decode_response(Operation.IDENTIFY, bytes.fromhex("95c0c003c0c0"))
 
 
 @pytest.mark.parametrize("code", [b"\xcf\x00\x00\x00\x01\x00\x00\x07\xd3", b"\xff"])
@@ -408,7 +408,7 @@ def test_a_page_that_only_claims_to_be_long_costs_nothing():
     try:
         for body in (b"\x93\xc0\xdd" + HUGE, b"\x93\xc0\x91\x95\x01" + b"\xc4\x10" + b"x" * 16):
             with pytest.raises(MalformedBodyError):
-                codec.decode_answer(Operation.READ, body + b"\xc0\x01\xdd" + HUGE)
+                codec.decode_response(Operation.READ, body + b"\xc0\x01\xdd" + HUGE)
         _, peak = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()

@@ -15,10 +15,10 @@ from landed.log.protocol.codes import TABLE, CodeClass, error_of
 from landed.log.protocol.messages import MUTATIONS, Failure, NotUnderstood, Operation
 from landed.log.protocol.refusals import (
     JUMP_ALLOWED_BY,
-    answer_of,
     failure_from,
     failure_of,
     number_of,
+    rejection_of,
     text_for,
 )
 from landed.log.rules import (
@@ -158,7 +158,7 @@ CLASSES = {
 def test_a_refusal_has_its_number_and_comes_back(operation, refusal, code, fields):
     failure = failure_of(operation, refusal)
     assert (failure.code, dict(failure.fields)) == (code, fields)
-    assert answer_of(operation, failure) == refusal
+    assert rejection_of(operation, failure) == refusal
 
 
 @pytest.mark.parametrize(("operation", "refusal", "code", "fields"), SPOKEN)
@@ -190,8 +190,8 @@ def test_a_success_raises_nothing():
 
 def test_a_number_that_we_do_not_send_keeps_its_number():
     for code in (2007, 2012, 2027, 3006, 10003, 4242):
-        assert answer_of(WRITE, Failure(code)) == Failure(code)
-    assert error_of(WRITE, answer_of(WRITE, Failure(2012))).code == 2012
+        assert rejection_of(WRITE, Failure(code)) == Failure(code)
+    assert error_of(WRITE, rejection_of(WRITE, Failure(2012))).code == 2012
     assert error_of(WRITE, Failure(2027, {"leader_address": "a:1"})).leader_address == "a:1"
 
 
@@ -297,10 +297,10 @@ def test_text_that_is_no_json_never_hides_the_code():
 
 
 def test_a_number_that_the_node_did_not_say_is_none_and_never_zero():
-    taken = answer_of(WRITE, failure_from(2002, "{}"))
+    taken = rejection_of(WRITE, failure_from(2002, "{}"))
     assert taken == SequenceTaken(None, None, None)
     assert error_of(WRITE, taken).highest_seq is None
-    conflict = error_of(WRITE, answer_of(WRITE, failure_from(2003, "not json")))
+    conflict = error_of(WRITE, rejection_of(WRITE, failure_from(2003, "not json")))
     assert (conflict.expected, conflict.actual) == (None, None)
 
 
@@ -310,9 +310,9 @@ def test_a_field_that_is_no_number_is_none(value):
         ("last_client_seq", "attempted_client_seq", "minimum_available", "num_shards"), value
     )
     assert number_of(fields, "last_client_seq") is None
-    assert answer_of(WRITE, Failure(2002, fields)) == SequenceTaken(None, None, None)
-    assert answer_of(READ, Failure(1000, fields)) == BelowFirstVersion(None, None)
-    assert answer_of(WRITE, Failure(9001, fields)) == Misrouted(False, None, "")
+    assert rejection_of(WRITE, Failure(2002, fields)) == SequenceTaken(None, None, None)
+    assert rejection_of(READ, Failure(1000, fields)) == BelowFirstVersion(None, None)
+    assert rejection_of(WRITE, Failure(9001, fields)) == Misrouted(False, None, "")
 
 
 @pytest.mark.parametrize("value", [0, 1, 2**53 + 1, 2**64 - 1])
@@ -322,7 +322,7 @@ def test_a_number_comes_through_whole(value):
 
 
 def test_an_empty_leader_address_is_none():
-    assert answer_of(WRITE, failure_from(2011, '{"leader_address":""}')) == NotLeader(None)
+    assert rejection_of(WRITE, failure_from(2011, '{"leader_address":""}')) == NotLeader(None)
     assert error_of(WRITE, Failure(2011, {"leader_address": ""})).leader_address is None
 
 

@@ -117,14 +117,14 @@ def test_a_request_cut_anywhere_is_the_same_request(vector):
 
 @pytest.mark.parametrize("vector", successes("canonical"), ids=repr)
 def test_an_answer_cut_anywhere_is_the_same_answer(vector):
-    whole = client_after(vector.frame).next_answer(vector.operation)
+    whole = client_after(vector.frame).next_response(vector.operation)
     for cut in range(len(vector.frame) + 1):
         client = client_after(vector.frame[:cut])
         if cut < len(vector.frame):
-            assert client.next_answer(vector.operation) is NEED_DATA
+            assert client.next_response(vector.operation) is NEED_DATA
             assert client.has_unread is (cut > 0)
         client.receive(vector.frame[cut:])
-        assert client.next_answer(vector.operation) == whole
+        assert client.next_response(vector.operation) == whole
         assert not client.has_unread
 
 
@@ -410,10 +410,10 @@ def test_a_spoiled_answer_raises_nothing_but_the_protocols_error(vector, data):
         spoiled[data.draw(st.integers(0, len(spoiled) - 1))] = data.draw(st.integers(0, 255))
     client = client_after(bytes(spoiled))
     try:
-        client.next_answer(data.draw(st.sampled_from(Operation)))
+        client.next_response(data.draw(st.sampled_from(Operation)))
     except RemoteProtocolError:
         with pytest.raises(RemoteProtocolError):
-            client.next_answer(Operation.WRITE)
+            client.next_response(Operation.WRITE)
 
 
 # --- answers --------------------------------------------------------------------------------------
@@ -423,18 +423,18 @@ def test_an_answer_echoes_the_correlation_id_or_its_absence():
     for correlation in (CORRELATION, None):
         for answer in (Appended((5,)), VersionConflict(KEY, 1, 2), Unknown("disk"), Failure(10004)):
             frame = ServerConnection(LIMITS).answer(received(Operation.WRITE, correlation), answer)
-            assert client_after(frame).next_answer(Operation.WRITE).correlation == correlation
+            assert client_after(frame).next_response(Operation.WRITE).correlation == correlation
 
 
 def test_the_aggregate_at_fault_does_not_travel():
     frame = ServerConnection(LIMITS).answer(received(Operation.WRITE), VersionConflict(KEY, 1, 2))
-    answered = client_after(frame).next_answer(Operation.WRITE)
+    answered = client_after(frame).next_response(Operation.WRITE)
     assert answered.answer == VersionConflict(None, 1, 2)
 
 
 def test_a_write_of_several_parts_is_not_told_its_versions():
     frame = ServerConnection(LIMITS).answer(received(Operation.WRITE), Appended((5, 9)))
-    assert client_after(frame).next_answer(Operation.WRITE).answer == Appended(())
+    assert client_after(frame).next_response(Operation.WRITE).answer == Appended(())
 
 
 def test_an_answer_that_no_client_takes_becomes_an_error_instead_of_silence():
@@ -442,7 +442,7 @@ def test_an_answer_that_no_client_takes_becomes_an_error_instead_of_silence():
     small = Limits(max_frame_size=1000)
     batch = Batch(1, UUID(int=1), None, 0, (Event(1, 1, None, 0, 1, 0, b"x" * 1000),))
     frame = ServerConnection(small).answer(received(Operation.READ), Page((batch,), None))
-    answered = client_after(frame, limits=small).next_answer(Operation.READ)
+    answered = client_after(frame, limits=small).next_response(Operation.READ)
     assert isinstance(answered.answer, Unknown)
     assert answered.correlation == CORRELATION
 
@@ -455,9 +455,9 @@ def test_a_success_of_another_operation_is_a_bug_not_an_answer():
 @pytest.mark.parametrize("operation", Operation)
 def test_a_protocol_error_says_not_understood_whatever_was_asked(operation):
     client = client_after(PROTOCOL_ERROR + b"more")
-    assert client.next_answer(operation) == (NotUnderstood(), None)
+    assert client.next_response(operation) == (NotUnderstood(), None)
     with pytest.raises(RemoteProtocolError, match="closes the connection"):
-        client.next_answer(operation)
+        client.next_response(operation)
     with pytest.raises(LocalProtocolError):
         client.request(write(), None)
 
@@ -480,38 +480,38 @@ def test_a_protocol_error_says_not_understood_whatever_was_asked(operation):
 def test_an_answer_that_cannot_be_trusted_is_known_by_its_header(head, reason):
     client = client_after(head)
     with pytest.raises(RemoteProtocolError, match=reason):
-        client.next_answer(Operation.WRITE)
+        client.next_response(Operation.WRITE)
     client.receive(frame_of(write()))
     assert not client.has_unread
     with pytest.raises(RemoteProtocolError, match=reason):
-        client.next_answer(Operation.WRITE)
+        client.next_response(Operation.WRITE)
 
 
 def test_an_answer_larger_than_the_limit_is_not_waited_for():
     head = header(type=2, length=LIMITS.max_frame_size + 1)
     with pytest.raises(RemoteProtocolError, match="are allowed"):
-        client_after(head).next_answer(Operation.READ)
+        client_after(head).next_response(Operation.READ)
     at_the_limit = header(type=2, length=LIMITS.max_frame_size)
-    assert client_after(at_the_limit).next_answer(Operation.READ) is NEED_DATA
+    assert client_after(at_the_limit).next_response(Operation.READ) is NEED_DATA
 
 
 def test_a_read_answer_to_a_write_is_not_trusted():
     page = ServerConnection(LIMITS).answer(received(Operation.READ), Page((), None))
     with pytest.raises(RemoteProtocolError, match="message type 2 in answer to WRITE"):
-        client_after(page).next_answer(Operation.WRITE)
+        client_after(page).next_response(Operation.WRITE)
 
 
 def test_a_second_answer_is_left_over_and_seen():
     frame = ServerConnection(LIMITS).answer(received(Operation.READ), Page((), None))
     client = client_after(frame + frame)
-    assert client.next_answer(Operation.READ).answer == Page((), None)
+    assert client.next_response(Operation.READ).answer == Page((), None)
     assert client.has_unread
 
 
 def test_an_undecodable_answer_is_not_trusted():
     client = client_after(header(type=3, length=2) + b"\x91\xc0")
     with pytest.raises(RemoteProtocolError, match="WriteResponse has 2 fields, not 1"):
-        client.next_answer(Operation.WRITE)
+        client.next_response(Operation.WRITE)
 
 
 # --- sizes of requests ----------------------------------------------------------------------------
@@ -592,7 +592,7 @@ def test_nothing_prints_a_secret():
 
 def test_identify_without_authentication_is_answered_by_an_empty_identified():
     frame = ServerConnection(LIMITS).answer(received(Operation.IDENTIFY), Identified())
-    assert client_after(frame).next_answer(Operation.IDENTIFY).answer == Identified()
+    assert client_after(frame).next_response(Operation.IDENTIFY).answer == Identified()
     assert frame[HEADER_SIZE:].endswith(b"\xc0\xc0\xc0\xc0")
 
 

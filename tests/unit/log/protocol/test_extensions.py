@@ -32,7 +32,7 @@ FEED_ANSWER_BODY = (
     + "95 cd012d" + KEY_HEX + "00 05 c0"
     + "cd012d c3"
 )  # fmt: skip
-PROBE_ANSWER = "03000000 e9030000 18000000 18000000 0094 c0 c410" + "ab" * 16 + "02 cd012d"
+PROBE_RESPONSE = "03000000 e9030000 18000000 18000000 0094 c0 c410" + "ab" * 16 + "02 cd012d"
 
 FEED_PAGE = FeedPage(
     entries=(
@@ -85,16 +85,16 @@ def test_a_feed_answer_is_these_bytes():
     assert ServerConnection(LIMITS).answer(received, FEED_PAGE) == data
     client = ClientConnection(LIMITS)
     client.receive(data)
-    assert client.next_answer(Operation.FEED) == (FEED_PAGE, CORRELATION)
+    assert client.next_response(Operation.FEED) == (FEED_PAGE, CORRELATION)
 
 
 def test_a_probe_answer_is_these_bytes():
-    data = bytes.fromhex(PROBE_ANSWER)
+    data = bytes.fromhex(PROBE_RESPONSE)
     received = Received(None, None, Operation.PROBE, 0)
     assert ServerConnection(LIMITS).answer(received, FACTS) == data
     client = ClientConnection(LIMITS)
     client.receive(data)
-    assert client.next_answer(Operation.PROBE) == (FACTS, None)
+    assert client.next_response(Operation.PROBE) == (FACTS, None)
 
 
 @pytest.mark.parametrize(
@@ -109,4 +109,4 @@ def test_a_feed_entry_that_contradicts_itself_is_not_trusted(entry, why):
     client = ClientConnection(LIMITS)
     client.receive(frame(1000, "94 c0 91" + entry + "01 c3"))
     with pytest.raises(RemoteProtocolError, match=why):
-        client.next_answer(Operation.FEED)
+        client.next_response(Operation.FEED)

@@ -12,7 +12,7 @@ from landed.log.protocol.key_pair import (
     WRONG_SIGNATURE,
     WRONG_TIME,
     client_id_of,
-    proven,
+    verify_proof,
 )
 from landed.log.protocol.messages import Failure
 from tests.unit.log.protocol.vectors import named
@@ -23,7 +23,7 @@ SIGNED_MS = int(PROOF.nonce)
 
 def test_a_key_pair_proves_the_client_id_that_belongs_to_it():
     """Guards against a client that has another id on another server."""
-    public = proven(PROOF, SIGNED_MS)
+    public = verify_proof(PROOF, SIGNED_MS)
     assert client_id_of(public) == named("res_identify_no_dict").value.client_id
 
 
@@ -41,7 +41,7 @@ def test_a_key_pair_proves_the_client_id_that_belongs_to_it():
     ],
 )
 def test_a_proof_that_is_old_or_changed_proves_nothing(changes, after_ms, code):
-    assert proven(PROOF._replace(**changes), SIGNED_MS + after_ms).code == code
+    assert verify_proof(PROOF._replace(**changes), SIGNED_MS + after_ms).code == code
 
 
 @pytest.mark.parametrize("bits", [2048, 2056])
@@ -59,4 +59,4 @@ def test_a_key_that_takes_long_to_check_proves_nothing(bits):
         public_key=base64.b64encode(key.public_key().public_bytes(*form)).decode(),
         signature=base64.b64encode(signature).decode(),
     )
-    assert proven(proof, SIGNED_MS) == Failure(WRONG_SIGNATURE)
+    assert verify_proof(proof, SIGNED_MS) == Failure(WRONG_SIGNATURE)

@@ -13,7 +13,7 @@ from landed.log.protocol.connection import (
     ServerConnection,
 )
 from landed.log.protocol.messages import Failure, NotUnderstood, Operation
-from landed.log.protocol.refusals import answer_of, failure_from
+from landed.log.protocol.refusals import failure_from, rejection_of
 from tests.unit.log.protocol.vectors import Vector, named, requests, section, successes
 
 LIMITS = Limits()
@@ -29,7 +29,7 @@ def taken_by_a_server(frame: bytes):
 def taken_by_a_client(frame: bytes, operation: Operation):
     client = ClientConnection(LIMITS)
     client.receive(frame)
-    return client.next_answer(operation)
+    return client.next_response(operation)
 
 
 @pytest.mark.parametrize("vector", requests("canonical"), ids=repr)
@@ -64,7 +64,7 @@ def test_an_error_frame_is_read_with_its_code_and_written_byte_for_byte(vector: 
     code, text = vector.decoded["error_code"], vector.decoded["error_message"]
     failure = failure_from(code, text)
     answered = taken_by_a_client(vector.frame, Operation.WRITE)
-    assert answered == (answer_of(Operation.WRITE, failure), vector.correlation)
+    assert answered == (rejection_of(Operation.WRITE, failure), vector.correlation)
     received = Received(None, vector.correlation, Operation.WRITE, 0)
     assert ServerConnection(LIMITS).answer(received, Failure(code, {}, text)) == vector.frame
     if failure.fields:
@@ -102,7 +102,7 @@ def test_an_answer_that_must_be_rejected_is_not_trusted():
         client = ClientConnection(LIMITS)
         client.receive(named(name).frame)
         with pytest.raises(Exception, match="expected") as caught:
-            client.next_answer(operation)
+            client.next_response(operation)
         assert type(caught.value).__name__ == "RemoteProtocolError"
 
 
@@ -125,7 +125,7 @@ def test_a_version_2_answer_is_not_trusted():
     client = ClientConnection(LIMITS)
     client.receive(named("v2_res_write_single").frame)
     with pytest.raises(Exception, match="version 2"):
-        client.next_answer(Operation.WRITE)
+        client.next_response(Operation.WRITE)
 
 
 def test_nothing_is_taken_of_an_empty_stream():

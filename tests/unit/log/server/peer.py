@@ -56,7 +56,7 @@ class Peer:
         self.reader = reader
         self.writer = writer
         self.wire = ClientConnection(limits)
-        self._asked: deque[tuple[Operation, bytes]] = deque()
+        self._send_read: deque[tuple[Operation, bytes]] = deque()
         self._number = 0
 
     def frames(self, requests: Iterable[WireRequest]) -> bytes:
@@ -66,7 +66,7 @@ class Peer:
             self._number += 1
             correlation = self._number.to_bytes(16)
             parts.append(self.wire.request(request, correlation))
-            self._asked.append((operation_of(request), correlation))
+            self._send_read.append((operation_of(request), correlation))
         return b"".join(parts)
 
     async def send(self, *requests: WireRequest) -> None:
@@ -79,8 +79,8 @@ class Peer:
 
     async def answer(self):
         """The answer to the oldest request that has none yet."""
-        operation, correlation = self._asked.popleft()
-        while (answered := self.wire.next_answer(operation)) is NEED_DATA:
+        operation, correlation = self._send_read.popleft()
+        while (answered := self.wire.next_response(operation)) is NEED_DATA:
             data = await self.reader.read(65_536)
             if not data:
                 raise EOFError("the server closed without an answer")

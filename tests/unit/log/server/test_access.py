@@ -109,7 +109,7 @@ async def test_a_caller_of_one_organisation_watches_and_is_refused_the_feed_once
 def test_the_proof_of_a_key_that_nobody_has_is_not_checked(tmp_path, monkeypatch):
     """Guards against strangers who keep a server busy with signatures."""
     access = Access(callers(tmp_path))
-    monkeypatch.setattr("landed.log.server.access.proven", None)
+    monkeypatch.setattr("landed.log.server.access.verify_proof", None)
     stranger = base64.b64encode(b"a public key").decode()
     assert access.by_key(Identify(stranger, "1", stranger)) == Failure(KEY_UNKNOWN)
 
@@ -199,7 +199,7 @@ async def test_a_withdrawn_key_ends_its_connections(tmp_path):
             await log.write(write(1, 1))
             callers(tmp_path, key=hashed(b"another"))
             access.reload()
-            scene.server.end_unknown()
+            scene.server.close_revoked()
             await until(lambda: not scene.server.connections)
             with pytest.raises(IdentityRejectedError):
                 await log.write(write(1, 2))

@@ -13,7 +13,7 @@ from landed.log.protocol.frames import HEADER, HEADER_SIZE
 from landed.log.protocol.messages import Change, ChangeKind, Changes, Operation, WatchChanges
 from landed.log.protocol.versions import VERSIONS
 from landed.log.rules import Busy, Delete, DeletePart, Trim
-from landed.log.server.watches import KEEP_ALIVE_S, LOOK_S
+from landed.log.server.watches import KEEP_ALIVE_S, POLL_S
 from landed.shared.ids import AggregateKey, ClientId
 from tests.unit.log.client.node import now
 from tests.unit.log.server.harness import running, until
@@ -58,7 +58,7 @@ async def test_a_watcher_is_told_what_changed_and_that_it_is_heard() -> None:
         assert await heard(peer) == frame()
         began = now()
         assert await heard(peer) == frame()
-        assert now() - began == pytest.approx(KEEP_ALIVE_S, abs=LOOK_S + 0.1)
+        assert now() - began == pytest.approx(KEEP_ALIVE_S, abs=POLL_S + 0.1)
         await writer.ask(write(2, 1))
         await writer.ask(write(1, 2))
         assert await heard(peer) == frame(Change(key(1), ChangeKind.WRITTEN, 2, 2))

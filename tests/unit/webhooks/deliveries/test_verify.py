@@ -208,7 +208,7 @@ def test_secrets_work_as_their_producers_issue_them():
 
 def test_a_secret_that_is_no_base64_behind_its_prefix_is_refused_in_one_sentence():
     """Guards against a secret that was cut or changed while it was pasted."""
-    with pytest.raises(ConfigurationError, match="is no base64; paste it as issued"):
+    with pytest.raises(ConfigurationError, match="is not valid base64 after"):
         standard_scheme(secret=b"whsec_a secret with spaces in it")
 
 

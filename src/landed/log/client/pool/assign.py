@@ -55,8 +55,8 @@ class AssignableConnection(Protocol):
     """Whether the transport's write buffer has room."""
     kind: Sharing | None
     """The kind of its pending requests, or ``None`` if idle."""
-    unanswered: int
-    unanswered_bytes: int
+    pending: int
+    pending_bytes: int
     idle_since: float
     ends_at: float
     """Loop time at which the connection reaches its maximum age, or infinity."""
@@ -88,13 +88,13 @@ class Assignment(NamedTuple, Generic[W, C]):
     """Number of connection attempts to start."""
     covered: int
     """Number of requests at the front of the remaining queue that have a dial in progress."""
-    refuses_rest: bool
+    rejects_rest: bool
     """Whether to reject requests beyond ``covered``, because no connection is left or allowed."""
 
 
 def is_stale(connection: AssignableConnection, now: float, idle_s: float) -> bool:
     """Return whether a connection is idle and past its idle timeout or maximum age."""
-    return connection.unanswered == 0 and (
+    return connection.pending == 0 and (
         now >= connection.idle_since + idle_s or now >= connection.ends_at
     )
 
@@ -149,8 +149,8 @@ def assign(
             break
         candidate.give(waiter)
         sends.append((waiter, candidate.connection))
-    refuses_rest = is_blocked and not candidates and breaker is not BreakerState.CLOSED
-    return Assignment(sends, closes, dials.begun, dials.covered, refuses_rest)
+    rejects_rest = is_blocked and not candidates and breaker is not BreakerState.CLOSED
+    return Assignment(sends, closes, dials.begun, dials.covered, rejects_rest)
 
 
 class _Candidate(Generic[C]):
@@ -161,8 +161,8 @@ class _Candidate(Generic[C]):
     def __init__(self, connection: C) -> None:
         self.connection = connection
         self.kind = connection.kind
-        self.count = connection.unanswered
-        self.bytes = connection.unanswered_bytes
+        self.count = connection.pending
+        self.bytes = connection.pending_bytes
 
     def has_room(self, terms: PoolLimits) -> bool:
         return (

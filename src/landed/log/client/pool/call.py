@@ -35,7 +35,7 @@ class PoolCall:
         self.tried: list[tuple[str, LandedError]] = []
         """Nodes that did not accept the write, with their errors."""
 
-    def blame(self, error: E) -> E:
+    def annotate(self, error: E) -> E:
         """Set ``attempts`` and ``served_by`` on the error and return it (rule P7)."""
         error.attempts = self.attempts
         error.served_by = self.served_by

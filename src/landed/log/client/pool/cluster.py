@@ -55,7 +55,7 @@ class Cluster:
             PoolExhaustedError: The timeout is not positive.
             ConfigurationError: Called from another event loop or a forked child (rule P17).
         """
-        self._check_home()
+        self._check_owner()
         if self.is_closed:
             raise PoolClosedError
         if timeout_s is None:
@@ -101,7 +101,7 @@ class Cluster:
             correlation,
             self._loop.create_future(),
             wait_until=self._loop.time() + self.options.acquire_timeout_s,
-            answer_s=self.options.request_timeout_s + wait_s,
+            response_timeout_s=self.options.request_timeout_s + wait_s,
             give_up_at=call.ends_at,
         )
         node = self.node(address)
@@ -110,7 +110,7 @@ class Cluster:
             return await exchange.future
         except asyncio.CancelledError:
             if exchange.future.cancelled():
-                node.forsake(exchange)
+                node.abandon(exchange)
             raise
         finally:
             if exchange.sent_over is not None:
@@ -155,7 +155,7 @@ class Cluster:
     async def close(self, grace_s: float) -> None:
         """Reject new requests, wait ``grace_s`` for pending ones, then abort them (rule P16)."""
         if self._loop is not None:
-            self._check_home()
+            self._check_owner()
         self.is_closed = True
         nodes = list(self._nodes.values())
         for node in nodes:
@@ -176,7 +176,7 @@ class Cluster:
 
     # --- Ownership and timer ---
 
-    def _check_home(self) -> None:
+    def _check_owner(self) -> None:
         loop = asyncio.get_running_loop()
         if self._loop is None:
             self._loop = loop

@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from enum import Enum
 from typing import Final, cast
 
-from landed.log.client.pool.exchange import AnswerLost, PendingRequest, Sharing
+from landed.log.client.pool.exchange import PendingRequest, ResponseLost, Sharing
 from landed.log.errors import RemoteProtocolError
 from landed.log.limits import Limits
 from landed.log.protocol.connection import NEED_DATA, ClientConnection
@@ -75,8 +75,8 @@ class PoolConnection(asyncio.BufferedProtocol):
         self.is_open = True
         self.is_writable = True
         self.kind = None
-        self.unanswered = 0
-        self.unanswered_bytes = 0
+        self.pending = 0
+        self.pending_bytes = 0
         self.idle_since = loop.time()
         self.ends_at = math.inf
         self.carried = 0
@@ -88,13 +88,13 @@ class PoolConnection(asyncio.BufferedProtocol):
         """Queue a request for ``flush``. From now on it counts as sent (rule P1)."""
         assert self.is_open
         exchange.sent_over = self
-        exchange.due = min(now + exchange.answer_s, exchange.give_up_at)
+        exchange.due = min(now + exchange.response_timeout_s, exchange.give_up_at)
         self._queue.append(exchange)
         frame = exchange.frame
         self._outgoing.append(frame if self._older is None else in_version(frame, self._older))
         self.kind = exchange.kind
-        self.unanswered += 1
-        self.unanswered_bytes += exchange.size
+        self.pending += 1
+        self.pending_bytes += exchange.size
         self.carried += 1
 
     def flush(self) -> None:
@@ -110,7 +110,7 @@ class PoolConnection(asyncio.BufferedProtocol):
         if self._transport is not None and self._transport.is_closing():
             self._break("reset", "the connection was lost")
 
-    def forsake(self, exchange: PendingRequest, reason: str) -> None:
+    def abandon(self, exchange: PendingRequest, reason: str) -> None:
         """Handle a caller that stopped waiting for its response.
 
         If the response is still pending, the connection accepts no more requests. It closes as soon
@@ -126,7 +126,7 @@ class PoolConnection(asyncio.BufferedProtocol):
         for exchange in self._queue:
             if exchange.is_awaited:
                 if exchange.due <= now:
-                    exchange.end(AnswerLost("timeout", "no complete response arrived in time"))
+                    exchange.end(ResponseLost("timeout", "no complete response arrived in time"))
                     is_late = True
                 else:
                     next_due = min(next_due, exchange.due)
@@ -136,7 +136,7 @@ class PoolConnection(asyncio.BufferedProtocol):
 
     def close(self, reason: str) -> None:
         """Close an idle connection."""
-        assert not self.unanswered
+        assert not self.pending
         self.abort(reason)
 
     def abort(self, reason: str) -> None:
@@ -159,7 +159,7 @@ class PoolConnection(asyncio.BufferedProtocol):
             return
         self._wire.receive(self._view[:count])
         try:
-            self._take_answers()
+            self._take_responses()
         except RemoteProtocolError as error:
             self._break("protocol", str(error), culprit=True)
         if self.state is PoolConnectionState.RETIRING:
@@ -190,19 +190,19 @@ class PoolConnection(asyncio.BufferedProtocol):
 
     # --- Receiving ---
 
-    def _take_answers(self) -> None:
-        queue, next_answer = self._queue, self._wire.next_answer
+    def _take_responses(self) -> None:
+        queue, next_response = self._queue, self._wire.next_response
         while queue:
             exchange = queue[0]
-            answered = next_answer(exchange.operation)
+            answered = next_response(exchange.operation)
             if answered is NEED_DATA:
                 return
             is_farewell = type(answered.answer) is NotUnderstood
             if answered.correlation != exchange.correlation and not is_farewell:
                 raise RemoteProtocolError("the response has another request's correlation ID")
             queue.popleft()
-            self.unanswered -= 1
-            self.unanswered_bytes -= exchange.size
+            self.pending -= 1
+            self.pending_bytes -= exchange.size
             exchange.end(answered)
             if is_farewell:
                 self._break(
@@ -227,7 +227,7 @@ class PoolConnection(asyncio.BufferedProtocol):
         self._leave_open(PoolConnectionState.CLOSED, reason)
         broken, self._queue = self._queue, deque()
         for exchange in broken:
-            exchange.end(AnswerLost(reason, detail, is_culprit=culprit))
+            exchange.end(ResponseLost(reason, detail, is_culprit=culprit))
             culprit = False
         if self._transport is not None:
             self._transport.abort()
@@ -238,7 +238,7 @@ class PoolConnection(asyncio.BufferedProtocol):
         self.reason = self.reason or reason
 
     def __repr__(self) -> str:
-        return f"<Connection {self.state.value} {self.reason} {self.unanswered} unanswered>"
+        return f"<Connection {self.state.value} {self.reason} {self.pending} unanswered>"
 
 
 def flush_all(connections: Sequence[PoolConnection]) -> None:

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING
 
 from landed.log.client.options import Address, PoolOptions
 from landed.log.client.pool.connection import PoolConnection
-from landed.log.client.pool.exchange import AnswerLost, PendingRequest, RequestEnd, Sharing
+from landed.log.client.pool.exchange import PendingRequest, RequestEnd, ResponseLost, Sharing
 from landed.log.errors import IdentityRejectedError
 from landed.log.limits import Limits
-from landed.log.protocol.connection import AnswerReceived, ClientConnection
+from landed.log.protocol.connection import ClientConnection, ResponseReceived
 from landed.log.protocol.frames import CLIENT_VERSIONS
 from landed.log.protocol.key_pair import KeyPair
 from landed.log.protocol.messages import Failure, Identified, Identify, Operation
@@ -83,7 +83,7 @@ class Dialler:
         asked = PendingRequest(
             *(Operation.IDENTIFY, Sharing.ALONE, frame, None, told),
             wait_until=ends_at,
-            answer_s=self._options.connect_timeout_s,
+            response_timeout_s=self._options.connect_timeout_s,
             give_up_at=ends_at,
         )
         connection.send(asked, self._loop.time())
@@ -94,18 +94,18 @@ class Dialler:
             connection.abort("cancelled")
             raise
         connection.carried = 0
-        if isinstance(ended, AnswerReceived) and isinstance(ended.answer, Identified):
+        if isinstance(ended, ResponseReceived) and isinstance(ended.answer, Identified):
             return None
         connection.abort("identity")
-        if isinstance(ended, AnswerReceived) and isinstance(ended.answer, Failure):
-            raise self._refused(ended.answer, asking)
+        if isinstance(ended, ResponseReceived) and isinstance(ended.answer, Failure):
+            raise self._identity_error(ended.answer, asking)
         return (
             ended.detail
-            if isinstance(ended, AnswerLost)
+            if isinstance(ended, ResponseLost)
             else "the node did not understand the request"
         )
 
-    def _refused(self, failure: Failure, asked: Identify) -> IdentityRejectedError:
+    def _identity_error(self, failure: Failure, asked: Identify) -> IdentityRejectedError:
         is_silent = asked.api_key is None and asked.public_key is None
         said = "requires a key" if is_silent else "rejected the key"
         detail = text_of(failure.fields, "detail")

@@ -6,7 +6,7 @@ import asyncio
 from enum import Enum
 from typing import NamedTuple
 
-from landed.log.protocol.connection import AnswerReceived
+from landed.log.protocol.connection import ResponseReceived
 from landed.log.protocol.messages import Operation
 from landed.shared.errors import NotSentError
 
@@ -21,7 +21,7 @@ class Sharing(Enum):
     """A request that needs its own connection because it may be slow, large or close it."""
 
 
-class AnswerLost(NamedTuple):
+class ResponseLost(NamedTuple):
     """Result of a request that was sent but received no reliable response."""
 
     reason: str
@@ -37,14 +37,13 @@ class RequestNotSent(NamedTuple):
     error: NotSentError
 
 
-RequestEnd = AnswerReceived | AnswerLost | RequestNotSent
+RequestEnd = ResponseReceived | ResponseLost | RequestNotSent
 
 
 class PendingRequest:
     """A request that is queued at a node and then sent on at most one connection."""
 
     __slots__ = (
-        "answer_s",
         "correlation",
         "due",
         "frame",
@@ -52,6 +51,7 @@ class PendingRequest:
         "give_up_at",
         "kind",
         "operation",
+        "response_timeout_s",
         "sent_over",
         "size",
     )
@@ -65,7 +65,7 @@ class PendingRequest:
         future: asyncio.Future[RequestEnd],
         *,
         wait_until: float,
-        answer_s: float,
+        response_timeout_s: float,
         give_up_at: float,
     ) -> None:
         self.operation = operation
@@ -74,7 +74,7 @@ class PendingRequest:
         self.size = len(frame)
         self.correlation = correlation
         self.future = future
-        self.answer_s = answer_s
+        self.response_timeout_s = response_timeout_s
         """Seconds allowed from sending to the last byte of the response."""
         self.give_up_at = give_up_at
         """Deadline of the whole call in loop time, or infinity."""

@@ -41,7 +41,7 @@ class NodeStats(NamedTuple):
     idle: int
     busy: int
     """Connections with pending requests, including closing ones."""
-    unanswered: int
+    pending: int
     dialling: int
     waiting: int
     breaker: BreakerState
@@ -128,13 +128,13 @@ class Node:
         self._watch(exchange.due)
         self._schedule()
 
-    def forsake(self, exchange: PendingRequest) -> None:
+    def abandon(self, exchange: PendingRequest) -> None:
         """Handle a request whose caller was cancelled."""
         if exchange in self._waiting:
             self._drop(exchange)
             self._schedule()  # it may have blocked later requests
         elif isinstance(exchange.sent_over, PoolConnection):
-            exchange.sent_over.forsake(exchange, "cancelled")
+            exchange.sent_over.abandon(exchange, "cancelled")
 
     def expire(self, now: float) -> float:
         """Fail timed-out requests and close stale connections. Return the next deadline."""
@@ -175,9 +175,9 @@ class Node:
         for dial in self._dials:
             dial.cancel()
         for connection in list(self._connections):
-            if not connection.unanswered:
+            if not connection.pending:
                 connection.close("closing")
-        self._tell_gone()
+        self._notify_if_closed()
 
     def cut(self) -> None:
         """Close all connections, including those with pending requests."""
@@ -195,11 +195,11 @@ class Node:
 
     def stats(self) -> NodeStats:
         """Return the current connection statistics."""
-        busy = sum(1 for connection in self._connections if connection.unanswered)
+        busy = sum(1 for connection in self._connections if connection.pending)
         return NodeStats(
             idle=len(self._connections) - busy,
             busy=busy,
-            unanswered=sum(connection.unanswered for connection in self._connections),
+            pending=sum(connection.pending for connection in self._connections),
             dialling=len(self._dials),
             waiting=len(self._waiting),
             breaker=self._breaker.state(self._loop.time()),
@@ -245,7 +245,7 @@ class Node:
         if plan.covered < self._covered:
             self._watch(now)  # a request that lost its dial may already be overdue
         self._covered = plan.covered
-        if plan.refuses_rest:
+        if plan.rejects_rest:
             for exchange in list(self._awaited(now))[plan.covered :]:
                 del self._waiting[exchange]
                 exchange.end(
@@ -330,7 +330,7 @@ class Node:
     def _dial_over(self, dial: asyncio.Task[None]) -> None:
         del self._dials[dial]
         self._schedule()
-        self._tell_gone()
+        self._notify_if_closed()
         if not dial.cancelled() and (bug := dial.exception()) is not None:
             raise bug
 
@@ -338,9 +338,9 @@ class Node:
 
     def _settled(self, connection: PoolConnection) -> None:
         """Handle a connection that gained capacity."""
-        if self._is_closed and connection.is_open and not connection.unanswered:
+        if self._is_closed and connection.is_open and not connection.pending:
             connection.close("closing")
-        elif not connection.unanswered:
+        elif not connection.pending:
             self._watch(connection.idle_since + self._terms.idle_s)
         self._schedule()
 
@@ -356,9 +356,9 @@ class Node:
             text = f"{self.name} closed a new connection ({connection.reason})"
             self._fail_waiters(lambda: ConnectFailedError(text))
         self._schedule()
-        self._tell_gone()
+        self._notify_if_closed()
 
-    def _tell_gone(self) -> None:
+    def _notify_if_closed(self) -> None:
         if self._is_closed and not self._connections and not self._dials:
             self._gone.set()
 

@@ -43,7 +43,7 @@ class AddressBook:
         if self.leader == guess:
             self.leader = address
 
-    def doubted(self, address: Address) -> None:
+    def demote(self, address: Address) -> None:
         """Presume the next node to be the leader, because this one is unreachable or is not."""
         if self.leader == address:
             known = self.known

@@ -12,7 +12,7 @@ from landed.log.client.pool.call import RequestPolicy
 from landed.log.client.pool.cluster import Cluster
 from landed.log.client.pool.exchange import Sharing
 from landed.log.client.pool.node import NodeStats
-from landed.log.client.pool.routing import change, look
+from landed.log.client.pool.routing import send_mutation, send_read
 from landed.log.protocol.messages import Probe, ProbedLog
 from landed.log.rules import Batch, FeedRead, Mutation, Page, Read
 from landed.shared.instrumentation import EventCallback, ignore_event
@@ -57,12 +57,12 @@ class Pool(Log):
         call = self._cluster.begin(self._policy, timeout_s)
         answer: object
         if isinstance(request, Mutation):
-            answer = await change(self._cluster, request, call)
+            answer = await send_mutation(self._cluster, request, call)
         else:
             kind, wait_s = Sharing.READ, 0.0
             if isinstance(request, FeedRead):
                 kind, wait_s = Sharing.ALONE, request.wait_ms / 1000
-            answer = await look(self._cluster, request, kind, call, wait_s=wait_s)
+            answer = await send_read(self._cluster, request, kind, call, wait_s=wait_s)
         assert isinstance(answer, expected)
         return answer
 
@@ -75,7 +75,7 @@ class Pool(Log):
 
     async def _read_alone(self, read: Read) -> Page:
         call = self._cluster.begin(self._policy, None)
-        page = await look(self._cluster, read, Sharing.ALONE, call)
+        page = await send_read(self._cluster, read, Sharing.ALONE, call)
         assert isinstance(page, Page)
         return page
 
@@ -86,7 +86,7 @@ class Pool(Log):
             NoFeedError: The server does not support Landed's protocol extensions.
         """
         call = self._cluster.begin(self._policy, timeout_s)
-        found = await look(self._cluster, Probe(), Sharing.ALONE, call)
+        found = await send_read(self._cluster, Probe(), Sharing.ALONE, call)
         assert isinstance(found, ProbedLog)
         return LogInfo(*found)
 
@@ -105,7 +105,7 @@ class Pool(Log):
 
     def __repr__(self) -> str:
         nodes = "; ".join(
-            f"{name}: {node.idle} idle, {node.busy} busy, {node.unanswered} unanswered, "
+            f"{name}: {node.idle} idle, {node.busy} busy, {node.pending} unanswered, "
             f"{node.dialling} dialling, {node.waiting} waiting, breaker {node.breaker.value}"
             for name, node in self.stats().items()
         )

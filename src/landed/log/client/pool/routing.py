@@ -12,7 +12,7 @@ from typing import Final
 from landed.log.client.options import Address, Consistency, parse_address
 from landed.log.client.pool.call import PoolCall
 from landed.log.client.pool.cluster import Cluster
-from landed.log.client.pool.exchange import AnswerLost, RequestEnd, RequestNotSent, Sharing
+from landed.log.client.pool.exchange import RequestEnd, RequestNotSent, ResponseLost, Sharing
 from landed.log.client.pool.node_order import LeaderSearch
 from landed.log.errors import (
     BusyError,
@@ -26,7 +26,7 @@ from landed.log.errors import (
     RemoteProtocolError,
 )
 from landed.log.protocol.codes import error_of
-from landed.log.protocol.connection import AnswerReceived
+from landed.log.protocol.connection import ResponseReceived
 from landed.log.protocol.messages import (
     EXTENSIONS,
     ListAggregates,
@@ -61,19 +61,19 @@ _CHANGE: Final = Sharing.CHANGE  # enum member lookup is slow
 _NO_USE_ELSEWHERE: Final = (PoolClosedError, PoolExhaustedError)
 """Errors caused by the pool's own limits, which another node would not fix."""
 
-ChangeAnswer = Appended | Trimmed | Deleted
+MutationResponse = Appended | Trimmed | Deleted
 _LEADERLESS: Final = (NotLeaderError, NotSentError, ConnectionLostError)
 """Errors that can indicate that there is currently no leader."""
 _DONE: Final = (Appended, Trimmed, Deleted)
-ReadAnswer = Page | Details | FeedPage | ProbedLog | ListedAggregates
+ReadResponse = Page | Details | FeedPage | ProbedLog | ListedAggregates
 _SEEN: Final = (Page, Details, FeedPage, ProbedLog, ListedAggregates)
-Question = Read | GetDetails | FeedRead | Probe | ListAggregates
+ReadRequest = Read | GetDetails | FeedRead | Probe | ListAggregates
 
 
 # --- Writes ---
 
 
-async def change(cluster: Cluster, request: Mutation, call: PoolCall) -> ChangeAnswer:
+async def send_mutation(cluster: Cluster, request: Mutation, call: PoolCall) -> MutationResponse:
     """Send a write, trim or delete to the leader, so that it is applied at most once.
 
     Raises:
@@ -83,43 +83,43 @@ async def change(cluster: Cluster, request: Mutation, call: PoolCall) -> ChangeA
     """
     first = cluster.book.leader
     ended = await cluster.exchange(first, request, _CHANGE, call)
-    if type(ended) is AnswerReceived and isinstance(ended.answer, _DONE):
+    if type(ended) is ResponseReceived and isinstance(ended.answer, _DONE):
         return ended.answer  # fast path
     search = LeaderSearch(cluster.book, first)
     search_until = min(cluster.now() + cluster.options.leader_search_timeout_s, call.ends_at)
     wait_s = SEARCH_FIRST_S
-    done = await _go_on(cluster, search, ended, request, call)
+    done = await _try_nodes(cluster, search, ended, request, call)
     while done is None:
         left_s = search_until - cluster.now()
         if left_s > 0:
             await asyncio.sleep(min(left_s, wait_s * (0.5 + 0.5 * cluster.jitter.random())))
         if left_s <= 0 or cluster.now() >= call.ends_at:
-            raise _nobody_took_it(call)
+            raise _no_leader_error(call)
         wait_s = min(2 * wait_s, SEARCH_LAST_S)
         call.tried.clear()
         search = LeaderSearch(cluster.book, cluster.book.leader)
         ended = await cluster.exchange(search.first, request, Sharing.CHANGE, call)
-        done = await _go_on(cluster, search, ended, request, call)
+        done = await _try_nodes(cluster, search, ended, request, call)
     return done
 
 
-async def _go_on(
+async def _try_nodes(
     cluster: Cluster, search: LeaderSearch, ended: RequestEnd, request: Mutation, call: PoolCall
-) -> ChangeAnswer | None:
+) -> MutationResponse | None:
     """Handle the first node's result and try further nodes (rule P18).
 
     Return ``None`` if no node accepted the request.
     """
     address: Address | None = search.first
     while address is not None:
-        outcome = await _waited_out(cluster, address, ended, request, call)
+        outcome = await _retry_while_busy(cluster, address, ended, request, call)
         if not isinstance(outcome, LandedError):
             cluster.book.confirmed(address, guess=call.guess)
             return outcome
         if isinstance(outcome, NotLeaderError):
             _redirected(cluster, search, address, outcome)
         elif isinstance(outcome, NotSentError) and not isinstance(outcome, _NO_USE_ELSEWHERE):
-            cluster.book.doubted(address)
+            cluster.book.demote(address)
         else:
             raise outcome
         call.tried.append((str(address), outcome))
@@ -132,21 +132,21 @@ async def _go_on(
 
 
 def _redirected(
-    cluster: Cluster, search: LeaderSearch, address: Address, told: NotLeaderError
+    cluster: Cluster, search: LeaderSearch, address: Address, error: NotLeaderError
 ) -> bool:
     """Follow a redirect. Return ``False`` if it has no valid leader address."""
-    leader = _reachable(cluster, told.leader_address)
+    leader = _reachable(cluster, error.leader_address)
     cluster.on_event("pool.redirected", {"from": str(address), "to": str(leader)})
     if leader is None:
-        cluster.book.doubted(address)
+        cluster.book.demote(address)
         return False
     search.redirected(leader)
     return True
 
 
-async def _waited_out(
+async def _retry_while_busy(
     cluster: Cluster, address: Address, ended: RequestEnd, request: Mutation, call: PoolCall
-) -> ChangeAnswer | LandedError:
+) -> MutationResponse | LandedError:
     """Return one node's response or error, retrying while the node is busy.
 
     Another node would only redirect to this one (rule P21).
@@ -154,10 +154,10 @@ async def _waited_out(
     wait_s = BUSY_FIRST_S
     retries = call.policy.busy_retries
     while True:
-        outcome = _judged(ended, request)
+        outcome = _classify_result(ended, request)
         if not isinstance(outcome, LandedError):
             return outcome
-        call.blame(outcome)
+        call.annotate(outcome)
         if isinstance(outcome, OutcomeUnknownError):
             cluster.on_event("pool.unknown", {"node": str(address), "reason": outcome.reason})
         if not isinstance(outcome, BusyError):
@@ -172,11 +172,11 @@ async def _waited_out(
         ended = await cluster.exchange(address, request, Sharing.CHANGE, call)
 
 
-def _judged(ended: RequestEnd, request: Mutation) -> ChangeAnswer | LandedError:
+def _classify_result(ended: RequestEnd, request: Mutation) -> MutationResponse | LandedError:
     """Convert the result of an attempt to a successful response or an error."""
     if isinstance(ended, RequestNotSent):
         return ended.error
-    if isinstance(ended, AnswerLost):
+    if isinstance(ended, ResponseLost):
         error = OutcomeUnknownError(ended.reason, detail=ended.detail)
         if ended.is_culprit:
             error.__cause__ = RemoteProtocolError(ended.detail)
@@ -186,7 +186,7 @@ def _judged(ended: RequestEnd, request: Mutation) -> ChangeAnswer | LandedError:
     return error_of(operation_of(request), ended.answer)
 
 
-def _nobody_took_it(call: PoolCall) -> NotSentError:
+def _no_leader_error(call: PoolCall) -> NotSentError:
     """Return the error for a search that found no leader."""
     last = call.tried[-1][1]
     error: NotSentError
@@ -198,7 +198,7 @@ def _nobody_took_it(call: PoolCall) -> NotSentError:
     else:
         error = LeaderNotFoundError(call.tried)
     error.__cause__ = last
-    return call.blame(error)
+    return call.annotate(error)
 
 
 def _reachable(cluster: Cluster, advertised: str | None) -> Address | None:
@@ -215,9 +215,9 @@ def _reachable(cluster: Cluster, advertised: str | None) -> Address | None:
 # --- Reads ---
 
 
-async def look(
-    cluster: Cluster, request: Question, kind: Sharing, call: PoolCall, *, wait_s: float = 0.0
-) -> ReadAnswer:
+async def send_read(
+    cluster: Cluster, request: ReadRequest, kind: Sharing, call: PoolCall, *, wait_s: float = 0.0
+) -> ReadResponse:
     """Send a read to the leader, or to other nodes if the policy allows (rules P22, P23).
 
     Follows redirects, and waits up to ``leader_search_timeout_s`` for a leader.
@@ -232,7 +232,7 @@ async def look(
     search_until = min(cluster.now() + cluster.options.leader_search_timeout_s, call.ends_at)
     pause_s = SEARCH_FIRST_S
     while True:
-        found = await _look_around(cluster, request, kind, call, wait_s=wait_s)
+        found = await _try_read_nodes(cluster, request, kind, call, wait_s=wait_s)
         if not isinstance(found, LandedError):
             return found
         left_s = search_until - cluster.now()
@@ -246,30 +246,30 @@ async def look(
         pause_s = min(2 * pause_s, SEARCH_LAST_S)
 
 
-async def _look_around(
-    cluster: Cluster, request: Question, kind: Sharing, call: PoolCall, *, wait_s: float
-) -> ReadAnswer | LandedError:
+async def _try_read_nodes(
+    cluster: Cluster, request: ReadRequest, kind: Sharing, call: PoolCall, *, wait_s: float
+) -> ReadResponse | LandedError:
     """Try each permitted node. Return the first response, or the last error."""
     search = LeaderSearch(cluster.book, cluster.book.leader)
     address: Address | None = search.first
     last: LandedError | None = None
     while address is not None and (last is None or cluster.now() < call.ends_at):
-        ended = await _asked(cluster, address, request, kind, call, wait_s=wait_s)
+        ended = await _send_read(cluster, address, request, kind, call, wait_s=wait_s)
         is_named = False
-        if isinstance(ended, AnswerReceived):
+        if isinstance(ended, ResponseReceived):
             if isinstance(ended.answer, _SEEN):
                 return ended.answer
-            last = call.blame(error_of(operation_of(request), ended.answer))
+            last = call.annotate(error_of(operation_of(request), ended.answer))
             if not isinstance(last, NotLeaderError):
                 return last
             is_named = _redirected(cluster, search, address, last)
         elif isinstance(ended, RequestNotSent):
-            last = call.blame(ended.error)
+            last = call.annotate(ended.error)
             if isinstance(last, _NO_USE_ELSEWHERE):
                 return last
-            cluster.book.doubted(address)
+            cluster.book.demote(address)
         else:
-            last = call.blame(_read_error(ended))
+            last = call.annotate(_read_error(ended))
             if not isinstance(last, ConnectionLostError):
                 return last
         if call.policy.consistency is Consistency.LEADER_STRICT and not is_named:
@@ -279,10 +279,10 @@ async def _look_around(
     return last
 
 
-async def _asked(
+async def _send_read(
     cluster: Cluster,
     address: Address,
-    request: Question,
+    request: ReadRequest,
     kind: Sharing,
     call: PoolCall,
     *,
@@ -300,18 +300,18 @@ async def _asked(
     if _is_hung_up(ended) and not node.has_extensions:
         ended = await cluster.exchange(address, request, kind, call, wait_s=wait_s)
         if _is_hung_up(ended):
-            return AnswerReceived(NotUnderstood(), None)
-    if isinstance(ended, AnswerReceived) and isinstance(ended.answer, FeedPage | ProbedLog):
+            return ResponseReceived(NotUnderstood(), None)
+    if isinstance(ended, ResponseReceived) and isinstance(ended.answer, FeedPage | ProbedLog):
         node.has_extensions = True
     return ended
 
 
 def _is_hung_up(ended: RequestEnd) -> bool:
     # Closing a socket with unread input sends a reset instead of EOF.
-    return isinstance(ended, AnswerLost) and ended.reason in ("eof", "reset")
+    return isinstance(ended, ResponseLost) and ended.reason in ("eof", "reset")
 
 
-def _read_error(broken: AnswerLost) -> LandedError:
+def _read_error(broken: ResponseLost) -> LandedError:
     if broken.reason == "timeout":
         return ReadTimeoutError(broken.detail)
     if broken.is_culprit:
