@@ -72,8 +72,7 @@ async def connect(
         raise ConfigurationError(
             "A JetStream log cannot be opened directly. Run `landed log serve --engine "
             "'nats://a,b,c/NAME?file=NAME.db' --advertise HOST:PORT` on two or three "
-            "machines, and "
-            "connect to landed://HOST:PORT,HOST:PORT"
+            "machines, and connect to landed://HOST:PORT,HOST:PORT"
         )
     if scheme in _SERVED:
         address, _, query = rest.partition("?")

@@ -73,8 +73,7 @@ def check_secret(secret: bytes, where: str) -> None:
     if not secret.strip():
         raise ConfigurationError(
             f"{where} is empty, so anyone could forge a signature. Pass the secret issued by "
-            "the "
-            "provider, and check that its environment variable or file is set."
+            "the provider, and check that its environment variable or file is set."
         )
     if len(secret) < SECRET_BYTES_MIN:
         raise ConfigurationError(

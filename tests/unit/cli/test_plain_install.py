@@ -48,7 +48,8 @@ def test_a_package_that_needs_an_extra_names_it(package):
     hidden = "; ".join(f"sys.modules[{name!r}] = None" for name in EXTRA_OF)
     ran = run("-c", f"import sys; {hidden}; import landed.{package}")
     last = ran.stderr.splitlines()[-1]
-    assert last.startswith("ImportError: this needs ")
+    assert last.startswith("ImportError: ")
+    assert " is required but not installed" in last
     assert last.endswith('pip install "landed[fastapi]"')
     assert ran.stderr.count("Traceback") == 1
 

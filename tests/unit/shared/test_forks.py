@@ -15,7 +15,7 @@ from landed.effects.database.session import open_engine, transact
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.limits import Limits
 from landed.log.storage.sqlite import SqliteStore, open_sqlite
-from landed.offline import AsyncQueue, Queue
+from landed.offline import AsyncQueue, DeviceQueue
 from landed.shared.clock import SystemClock
 from landed.shared.errors import ConfigurationError
 from landed.shared.ids import AggregateKey
@@ -45,14 +45,16 @@ def in_child(work: Callable[[], object]) -> str:
 
 def test_a_queue_refuses_in_a_child_and_goes_on_in_its_parent(tmp_path: Path) -> None:
     """Guards against "saved" for an event that no file will hold."""
-    queue = Queue.open(tmp_path / "queue.db")
+    queue = DeviceQueue.open(tmp_path / "queue.db")
     queue.enqueue(KEY, 1, b"before")
     told = in_child(lambda: queue.enqueue(KEY, 1, b"in the child"))
-    assert told.startswith(f"{ConfigurationError.__name__}: this queue belongs to the parent")
+    assert told.startswith(
+        f"{ConfigurationError.__name__}: Cannot use this queue in a forked child"
+    )
     assert in_child(queue.close) == "done"
     queue.enqueue(KEY, 1, b"after")
     queue.close()
-    with Queue.open(tmp_path / "queue.db") as again:
+    with DeviceQueue.open(tmp_path / "queue.db") as again:
         assert [entry.value for _, entry in again.pending()] == [b"before", b"after"]
 
 
@@ -71,7 +73,7 @@ def test_a_ledger_s_connections_stay_the_parent_s(tmp_path: Path) -> None:
     assert in_child(lambda: transact(engine, lambda conn: conn.execute(text("SELECT 1")))) == "done"
     transact(engine, lambda conn: conn.execute(text("CREATE TABLE t (x)")))
     told = in_child(lambda: transact(engine, lambda conn: conn.execute(text("SELECT 1"))))
-    assert "this Landed application belongs to the parent process" in told
+    assert "this Landed application in a forked child" in told
     transact(engine, lambda conn: conn.execute(text("INSERT INTO t VALUES (1)")))
     engine.dispose()
 

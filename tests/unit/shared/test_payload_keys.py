@@ -51,7 +51,7 @@ def test_what_cannot_be_read_is_never_used_and_is_kept_as_it_is() -> None:
     for keys, found in ((PayloadKeys([TWO]), stored), (PayloadKeys([ONE]), damaged)):
         payload = keys.read(found)
         assert isinstance(payload, UnreadablePayload)
-        with pytest.raises(PayloadUnreadableError, match="cannot be read"):
+        with pytest.raises(PayloadUnreadableError, match="Cannot decrypt"):
             bytes(payload)
         assert keys.protect(payload) == found
     assert "key" in PayloadKeys().read_text(PayloadKeys([ONE]).protect_text("an error"))
@@ -103,5 +103,5 @@ def test_what_is_no_key_is_refused_with_how_to_make_one(
     set_encryption_keys(None)
     url_safe = ONE.translate(str.maketrans("+/", "-_"))
     assert payload_keys.get_encryption_keys() == PayloadKeys([TWO, url_safe])
-    with pytest.raises(ConfigurationError, match="one set of keys"):
+    with pytest.raises(ConfigurationError, match="different encryption keys"):
         set_encryption_keys([ONE])

@@ -355,8 +355,7 @@ class ClientConnection:
             if events > EVENTS_MAX or len(request.parts) > AGGREGATES_MAX:
                 raise RequestTooLargeError(
                     f"The write has {events} events for {len(request.parts)} aggregates, but "
-                    "the "
-                    f"limits are {EVENTS_MAX} events and {AGGREGATES_MAX} aggregates. Split "
+                    f"the limits are {EVENTS_MAX} events and {AGGREGATES_MAX} aggregates. Split "
                     "it."
                 )
         is_fixed = operation in REQUESTS_FIXED

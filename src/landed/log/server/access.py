@@ -98,7 +98,7 @@ class Caller(NamedTuple):
             )
             if asked == {self.organisation}:
                 return None
-            detail = f"{self.name} must filter by its organization {self.organisation}"
+            detail = f"{self.name} is restricted to organization {self.organisation}; filter by it"
             return Failure(NOT_ALLOWED, {"detail": detail})
         keys = [part.key for part in request.parts] if hasattr(request, "parts") else [request.key]
         if any(key.org != self.organisation for key in keys):

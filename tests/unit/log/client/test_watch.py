@@ -198,7 +198,7 @@ async def test_a_watch_tells_nothing_of_another_history() -> None:
             await log.write(write(1, seq))
         assert log._follower is not None
         log._follower.miss()
-        with pytest.raises(AggregateMissingError, match="another history"):
+        with pytest.raises(AggregateMissingError, match="was replaced"):
             await anext(batches)
 
 

@@ -79,7 +79,7 @@ def test_events_that_were_read_are_as_good_as_the_logs_own():
     "data", [b"", b"\x90\x00", b"\xc0", b"\x91\x97", codec.encode_events([EVENT])[:-1]]
 )
 def test_events_that_were_never_written_are_refused(data):
-    with pytest.raises(ValueError, match="no encoded events"):
+    with pytest.raises(ValueError, match="not an encoded list of events"):
         codec.decode_events(data)
 
 
@@ -423,7 +423,7 @@ def test_unusual_forms_are_read_up_to_a_bounded_number_of_values():
     within = VALUES_MAX - 100
     request, _ = codec.decode_request(Operation.WRITE, payload_as_numbers(within))
     assert request.parts[0].events[0].value == b"\x07" * within
-    with pytest.raises(MalformedBodyError, match="unusual form"):
+    with pytest.raises(MalformedBodyError, match="non-canonical encoding"):
         codec.decode_request(Operation.WRITE, payload_as_numbers(VALUES_MAX))
 
 

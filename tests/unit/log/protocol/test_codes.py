@@ -179,7 +179,7 @@ def test_the_embedded_log_says_which_aggregate_it_was():
     [(READ, VersionConflict(KEY, 1, 2)), (TRIM, SequenceTaken(KEY, 1, 1)), (IDENTIFY, Unknown(""))],
 )
 def test_an_answer_that_no_such_operation_gives_is_a_bug(operation, answer):
-    with pytest.raises(TypeError, match="no refusal of"):
+    with pytest.raises(TypeError, match="not a rejection of"):
         failure_of(operation, answer)
 
 

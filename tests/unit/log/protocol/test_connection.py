@@ -257,7 +257,9 @@ def test_the_table_says_what_may_come_when(state, operation):
     if operation in NEXT_STATE[state]:
         assert taken.request == request
     else:
-        assert taken == ProtocolViolation("IDENTIFY is not allowed now", PROTOCOL_ERROR, 0)
+        assert taken == ProtocolViolation(
+            "IDENTIFY is not allowed in this connection state", PROTOCOL_ERROR, 0
+        )
 
 
 def test_identify_is_first_or_never():
@@ -294,7 +296,7 @@ def test_identify_twice_is_a_violation():
         (header(type=1, compression=1), "dictionary"),
         (header(length=4, plain=5), "two lengths"),
         (header(length=5, plain=4), "two lengths"),
-        (header(length=4, plain=2**32 - 1), "are allowed"),
+        (header(length=4, plain=2**32 - 1), "the limit is"),
     ],
 )
 def test_a_broken_header_closes_in_silence_and_before_its_body(head, reason):
@@ -317,7 +319,7 @@ def test_a_request_that_is_only_too_large_is_told_that_it_was_not_applied(type, 
     ever."""
     violation = server_after(header(type=type, length=length)).next_request()
     assert violation.farewell == PROTOCOL_ERROR
-    assert "are allowed" in violation.reason
+    assert "the limit is" in violation.reason
 
 
 def test_checks_come_in_the_order_of_the_protocol():
@@ -326,7 +328,7 @@ def test_checks_come_in_the_order_of_the_protocol():
     less = header(type=99, length=2**32 - 1, plain=1, compression=9)
     assert "compression 9" in server_after(less).next_request().reason
     lesser = header(type=99, length=2**32 - 1, plain=1)
-    assert "are allowed" in server_after(lesser).next_request().reason
+    assert "the limit is" in server_after(lesser).next_request().reason
 
 
 @pytest.mark.parametrize("type", [0, 10, 11, 12, 13, 15, 16, 99, 100, 999, 1002, 2**32 - 1])
@@ -456,7 +458,7 @@ def test_a_success_of_another_operation_is_a_bug_not_an_answer():
 def test_a_protocol_error_says_not_understood_whatever_was_asked(operation):
     client = client_after(PROTOCOL_ERROR + b"more")
     assert client.next_response(operation) == (NotUnderstood(), None)
-    with pytest.raises(RemoteProtocolError, match="closes the connection"):
+    with pytest.raises(RemoteProtocolError, match="is closing the connection"):
         client.next_response(operation)
     with pytest.raises(LocalProtocolError):
         client.request(write(), None)
@@ -469,9 +471,9 @@ def test_a_protocol_error_says_not_understood_whatever_was_asked(operation):
         (header(version=4, type=3), "version 4"),
         (header(type=2), "message type 2"),
         (header(type=8), "message type 8"),
-        (header(type=3, length=1008), "1007 are allowed"),
-        (header(type=7, length=1008), "1007 are allowed"),
-        (header(type=6, length=1008), "1007 are allowed"),
+        (header(type=3, length=1008), "the limit is 1007"),
+        (header(type=7, length=1008), "the limit is 1007"),
+        (header(type=6, length=1008), "the limit is 1007"),
         (header(type=3, length=2, plain=3), "two lengths"),
         (header(type=3, compression=1), "dictionary"),
         (header(type=3, compression=7), "compression 7"),
@@ -489,7 +491,7 @@ def test_an_answer_that_cannot_be_trusted_is_known_by_its_header(head, reason):
 
 def test_an_answer_larger_than_the_limit_is_not_waited_for():
     head = header(type=2, length=LIMITS.max_frame_size + 1)
-    with pytest.raises(RemoteProtocolError, match="are allowed"):
+    with pytest.raises(RemoteProtocolError, match="the limit is"):
         client_after(head).next_response(Operation.READ)
     at_the_limit = header(type=2, length=LIMITS.max_frame_size)
     assert client_after(at_the_limit).next_response(Operation.READ) is NEED_DATA
@@ -497,7 +499,7 @@ def test_an_answer_larger_than_the_limit_is_not_waited_for():
 
 def test_a_read_answer_to_a_write_is_not_trusted():
     page = ServerConnection(LIMITS).answer(received(Operation.READ), Page((), None))
-    with pytest.raises(RemoteProtocolError, match="message type 2 in answer to WRITE"):
+    with pytest.raises(RemoteProtocolError, match="message type 2 in response to WRITE"):
         client_after(page).next_response(Operation.WRITE)
 
 
@@ -524,7 +526,7 @@ def delete_of(count: int, expected: int | None = None) -> Delete:
 
 def test_a_delete_of_sixteen_fits_and_of_seventeen_does_not():
     assert len(ClientConnection(LIMITS).request(delete_of(16), None)) <= HEADER_SIZE + 1007
-    with pytest.raises(RequestTooLargeError, match="1007 are allowed"):
+    with pytest.raises(RequestTooLargeError, match="the limit is 1007"):
         ClientConnection(LIMITS).request(delete_of(17), None)
 
 
@@ -552,7 +554,7 @@ def test_a_fixed_request_of_1007_bytes_goes_out_and_one_byte_more_does_not():
 def test_a_write_larger_than_the_limit_is_refused_before_anything_is_sent():
     small = Limits(max_request_size=500)
     client = ClientConnection(small)
-    with pytest.raises(RequestTooLargeError, match="500 are allowed") as caught:
+    with pytest.raises(RequestTooLargeError, match="the limit is 500") as caught:
         client.request(write(500), None)
     assert caught.value.outcome.value == "not_sent"
     assert isinstance(client.request(write(100), None), bytes)
@@ -630,7 +632,7 @@ def test_a_request_of_too_many_things_is_refused_before_they_are_made(
             fixed_width.WRITE_PART.write(body, (part.events, True, None, False))
     else:
         body = encode_request(asked, None)
-        with pytest.raises(RequestTooLargeError, match="split it"):
+        with pytest.raises(RequestTooLargeError, match="Split it"):
             ClientConnection(Limits()).request(asked, None)
     server = ServerConnection(Limits())
     server.receive(frame(Operation.WRITE, bytes(body), version=version))

@@ -100,9 +100,9 @@ def test_a_probe_answer_is_these_bytes():
 @pytest.mark.parametrize(
     ("entry", "why"),
     [
-        ("95 01" + KEY_HEX + "02 01 c0", "no kind 2"),
-        ("95 01" + KEY_HEX + "01 01 c0", "carries a batch"),
-        ("95 01" + KEY_HEX + "00 01 95 01 c410" + "44" * 16 + "c0 00 90", "carries a batch"),
+        ("95 01" + KEY_HEX + "02 01 c0", "unknown feed entry kind 2"),
+        ("95 01" + KEY_HEX + "01 01 c0", "must have a batch"),
+        ("95 01" + KEY_HEX + "00 01 95 01 c410" + "44" * 16 + "c0 00 90", "must have a batch"),
     ],
 )
 def test_a_feed_entry_that_contradicts_itself_is_not_trusted(entry, why):

@@ -84,7 +84,7 @@ def test_from_version_4_on_a_connection_begins_with_identify(version: int):
     name = "v2_req_write_min" if version == 4 else "req_write_min"
     write = as_version(named(name).frame, version)
     (violation,) = taken(write)
-    assert violation.reason == "WRITE is not allowed now"
+    assert violation.reason == "WRITE is not allowed in this connection state"
     assert violation.farewell == VERSIONS[version].not_understood
     first, second = taken(IDENTIFY_4 if version == 4 else IDENTIFY_5, write)
     assert (first.request, second.operation) == (Identify(), Operation.WRITE)

@@ -40,7 +40,7 @@ def test_keys_of_one_shard_go_together_and_others_do_not() -> None:
     limits = replace(Limits(), num_shards=4)
     assert check_routing(write(key(1, 1, 1), key(9, 9, 5)), limits) is None
     answer = check_routing(write(key(1, 1, 1), key(1, 1, 2)), limits)
-    assert answer == Misrouted(False, 4, "the aggregates lie on different shards")
+    assert answer == Misrouted(False, 4, "the aggregates are on different shards")
     assert check_routing(write(key(1, 1, 1), key(1, 1, 2)), Limits()) is None
 
 

@@ -60,11 +60,11 @@ async def test_a_caller_writes_as_itself_and_as_nobody_else(tmp_path):
         url = f"landed+unix://{scene.server.host}"
         async with await landed.connect(url, api_key=KEY) as log:
             assert (await log.write(write(1, 1))).versions == (1,)
-            with refused("till writes as"):
+            with refused("till must use client ID"):
                 await log.write(write(1, 1, client=OTHER))
-            with refused("till writes as"):
+            with refused("till must use client ID"):
                 await log.trim(Trim(key(1), 2, ClientId(OTHER)))
-            with refused("till writes as"):
+            with refused("till must use client ID"):
                 part = DeletePart(key(1), None, allow_recreate=False, allow_continuation=False)
                 await log.delete(Delete(ClientId(OTHER), (part,)))
 
@@ -80,7 +80,7 @@ async def test_a_key_pair_is_known_by_its_public_half(tmp_path, capsys):
         url = f"landed+unix://{scene.server.host}"
         async with await landed.connect(url, identity_key=str(mine)) as log:
             await log.write(write(1, 1, client=pair.client_id))
-            with refused("till writes as"):
+            with refused("till must use client ID"):
                 await log.write(write(1, 1, client=OTHER))
         public = base64.b64encode(pair.public).decode()
         for proof in ({"identity_key": str(other)}, {"api_key": public[:256]}):
@@ -137,7 +137,7 @@ async def test_who_may_only_read_changes_nothing(tmp_path):
     ) as scene:
         url = f"landed+unix://{scene.server.host}"
         async with await landed.connect(url, api_key=KEY) as log:
-            with refused("till may only read"):
+            with refused("till has read-only access"):
                 await log.write(write(1, 1))
             assert (await log.feed(FeedRead(0))).entries == ()
 
@@ -155,9 +155,9 @@ async def test_an_organisation_is_closed_to_callers_of_others(tmp_path):
                 log.trim(Trim(key(1), 1, ClientId(CLIENT))),
                 anext(log.aggregates()),
             ):
-                with refused(f"till belongs to organisation {OTHER}"):
+                with refused(f"till is restricted to organization {OTHER}"):
                     await asked
-            with refused("the feed tells of all organisations"):
+            with refused("cannot read the feed"):
                 await log.feed(FeedRead(0))
             assert [found async for found in log.aggregates(org=OTHER)] == []
 
@@ -216,7 +216,7 @@ async def test_certificates_say_who_calls_and_both_sides_are_checked(tmp_path):
         till, thief = authority.issue("till.example"), stranger.issue("till.example.org")
         async with await landed.connect(url, tls_ca=str(authority.ca), tls_cert=str(till)) as log:
             await log.write(write(1, 1))
-            with refused("till writes as"):
+            with refused("till must use client ID"):
                 await log.write(write(1, 1, client=OTHER))
         async with await landed.connect(url, tls_ca=str(stranger.ca), tls_cert=str(till)) as log:
             with pytest.raises(ConnectFailedError, match="CERTIFICATE_VERIFY_FAILED"):
@@ -319,7 +319,7 @@ def test_an_address_is_what_one_host_has_for_itself(address, network):
         ({"key": "the key itself"}, "needs either key"),
         ({"key": "sha256:cut off"}, "needs either key"),
         ({"key": "", "certificate": hashed(SECRET)}, "needs either key"),
-        ({"client_id": "seven"}, "writes as a UUID"),
+        ({"client_id": "seven"}, "must be a UUID"),
         ({"may": "everything"}, "may"),
         ({"rights": "all"}, "rights"),
     ],
@@ -366,7 +366,7 @@ async def test_a_renewed_certificate_that_is_refused_leaves_the_old_one_in_place
     authority = Authority(tmp_path)
     old, new = authority.issue("log.example"), authority.issue("renewed.example")
     tls = server_context(old, old)
-    with pytest.raises(ConfigurationError, match="no certificate and its key"):
+    with pytest.raises(ConfigurationError, match="as a PEM certificate and its key"):
         load_certificate(tls, new, old)
     async with running(tls=tls) as scene:
         url = f"landed+tls://127.0.0.1:{scene.port}"
@@ -427,7 +427,7 @@ async def test_a_client_that_does_not_say_goodbye_is_closed_once(tmp_path):
 @pytest.mark.parametrize("key", ["", "A" * 2000, f"{KEY}\n"])
 async def test_a_key_that_cannot_be_one_is_refused_before_anything_is_dialled(key):
     """Guards against a pool that dials on and on with a key that does not fit into a request."""
-    with pytest.raises(ConfigurationError, match="as landed key printed it"):
+    with pytest.raises(ConfigurationError, match="must be one line"):
         await landed.connect("landed+tls://127.0.0.1:1", api_key=key)
 
 
