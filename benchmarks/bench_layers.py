@@ -146,7 +146,7 @@ async def _opened(plan: Plan, count: int) -> Way:
 
 
 def _check(answers: list[LogResponse]) -> None:
-    if not all(isinstance(answer, Appended) for answer in answers):
+    if not all(isinstance(response, Appended) for response in answers):
         raise SystemExit(f"refused: {answers[0]!r}")
 
 
@@ -201,7 +201,7 @@ class Way:
         landed = Appended((7,))
         decode = _timed(lambda: [codec.read_plain_write(body) for body in bodies])
         frame = _timed(take)
-        reply = _timed(lambda: answers.extend([server.answer(one, landed) for one in taken]))
+        reply = _timed(lambda: answers.extend([server.response(one, landed) for one in taken]))
         line = _timed(lambda: _through_a_line(reads))
         return {
             "socket": _through_a_socket(reads, answers),
@@ -270,11 +270,11 @@ def _through_a_socket(reads: list[bytes], answers: list[bytes]) -> float:
         client = socket.create_connection(listening.getsockname())
         server, _ = listening.accept()
         with client, server:
-            for read, answer in zip(reads, back, strict=True):
+            for read, response in zip(reads, back, strict=True):
                 client.sendall(read)
                 began = time.thread_time()
                 server.recv_into(buffer)
-                server.send(answer)
+                server.send(response)
                 spent += time.thread_time() - began
                 client.recv(256 * 1024)
     return spent / GROUP * 1e6

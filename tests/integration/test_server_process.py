@@ -31,7 +31,7 @@ async def test_a_second_copy_is_in_flight_until_the_first_is_durable_and_taken_t
             await first.send(write(1, 5))
             await second.ask(Probe())  # the server has looked at the first one by now
             assert SequenceInFlight(None, 5, 5) == await second.ask(write(1, 5))
-            assert Appended((1,)) == await first.answer()
+            assert Appended((1,)) == await first.response()
             assert SequenceTaken(None, 5, 5) == await second.ask(write(1, 5))
 
 
@@ -47,7 +47,7 @@ async def test_three_sequences_in_flight_at_once_land_in_order(tmp_path):
             for peer, seq in ((a, 5), (b, 6), (c, 7)):
                 await peer.send(write(1, seq))
                 await other.ask(Probe())
-                waiting.append(asyncio.ensure_future(peer.answer()))
+                waiting.append(asyncio.ensure_future(peer.response()))
             assert not any(task.done() for task in waiting)
             assert [Appended((1,)), Appended((2,)), Appended((3,))] == await asyncio.gather(
                 *waiting
@@ -61,11 +61,11 @@ async def test_what_is_in_flight_is_not_shown_and_what_is_acknowledged_is(tmp_pa
         async with dial(serving.port) as writer, dial(serving.port) as reader:
             await writer.send(write(1, 1))
             await reader.ask(Probe())
-            answer = asyncio.ensure_future(writer.answer())
+            response = asyncio.ensure_future(writer.response())
             assert isinstance(await reader.ask(Read(key(1))), AggregateMissing)
             assert isinstance(await reader.ask(GetDetails(key(1))), AggregateMissing)
-            assert not answer.done()
-            assert Appended((1,)) == await answer
+            assert not response.done()
+            assert Appended((1,)) == await response
             assert 1 == len((await reader.ask(Read(key(1)))).batches)
             assert isinstance(await reader.ask(GetDetails(key(1))), Details)
 
@@ -78,7 +78,7 @@ async def test_a_failed_flush_fails_all_that_rested_on_it_and_leaves_no_trace(tm
             fail_file.touch()
             await peer.send(write(1, 2))
             await other.send(write(1, 3))
-            for failed in (await peer.answer(), await other.answer()):
+            for failed in (await peer.response(), await other.response()):
                 assert isinstance(failed, Unknown) or failed.code == 2008
             assert not fail_file.exists()
             assert [1] == [batch.version for batch in (await peer.ask(Read(key(1)))).batches]

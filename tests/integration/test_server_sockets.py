@@ -87,7 +87,7 @@ async def test_a_server_without_descriptors_tries_a_few_times_and_lets_the_rest_
 async def test_fifty_connections_append_without_gap():
     async with running() as scene, dial(scene.port) as peer:
         answers = await at_once(scene.port, [write(1) for _ in range(50)])
-        assert list(range(1, 51)) == sorted(answer.versions[0] for answer in answers)
+        assert list(range(1, 51)) == sorted(response.versions[0] for response in answers)
         page = await peer.ask(Read(key(1)))
         assert list(range(1, 51)) == [batch.version for batch in page.batches]
 
@@ -96,7 +96,7 @@ async def test_of_sixteen_writers_with_one_expectation_one_wins():
     async with running() as scene, dial(scene.port) as peer:
         for version in (0, 1):
             answers = await at_once(scene.port, [write(1, expected=version) for _ in range(16)])
-            kinds = Counter(type(answer) for answer in answers)
+            kinds = Counter(type(response) for response in answers)
             assert {Appended: 1, VersionConflict: 15} == kinds
             details = await peer.ask(GetDetails(key(1)))
             assert version + 1 == details.version == details.event_seq
@@ -105,7 +105,7 @@ async def test_of_sixteen_writers_with_one_expectation_one_wins():
 async def test_of_sixteen_copies_of_one_sequence_one_lands():
     async with running() as scene, dial(scene.port) as peer:
         answers = await at_once(scene.port, [write(1, 1) for _ in range(16)])
-        assert 1 == sum(isinstance(answer, Appended) for answer in answers)
+        assert 1 == sum(isinstance(response, Appended) for response in answers)
         assert all(isinstance(a, Appended | SequenceInFlight | SequenceTaken) for a in answers)
         page = await peer.ask(Read(key(1)))
         assert 1 == sum(len(batch.events) for batch in page.batches)
@@ -117,10 +117,10 @@ async def test_a_connection_cut_before_the_answer_leaves_exactly_one_event():
             async with dial(scene.port) as cut:
                 await cut.send(write(1, seq))
                 cut.abort()
-            answer = await peer.ask(write(1, seq))
-            while isinstance(answer, SequenceInFlight):
-                answer = await peer.ask(write(1, seq))
-            assert isinstance(answer, Appended | SequenceTaken)
+            response = await peer.ask(write(1, seq))
+            while isinstance(response, SequenceInFlight):
+                response = await peer.ask(write(1, seq))
+            assert isinstance(response, Appended | SequenceTaken)
         page = await peer.ask(Read(key(1)))
         assert list(range(1, 31)) == [batch.events[0].client_seq for batch in page.batches]
 
@@ -138,8 +138,8 @@ async def test_keys_of_different_shards_are_refused_whole():
         refused = await peer.ask(pair(1, 2))
         assert (False, 4) == (refused.is_nothing, refused.num_shards)
         for number in (1, 2):
-            answer = await peer.ask(GetDetails(key(number)))
-            assert not isinstance(answer, Details)
+            response = await peer.ask(GetDetails(key(number)))
+            assert not isinstance(response, Details)
         assert Appended(()) == await peer.ask(pair(1, 5))
         await peer.ask(write(2))
         assert isinstance(await peer.ask(delete(1, 2)), Misrouted)
@@ -203,7 +203,7 @@ async def test_half_close_reset_and_garbage_over_real_sockets(loop):
             assert b"" == await peer.rest()
         async with dial(serving.port) as peer:
             await peer.send_bytes(peer.frames([write(1)]) + b"GET / HTTP/1.1\r\n\r\n" + b"x" * 9999)
-            assert Appended((3,)) == await peer.answer()
+            assert Appended((3,)) == await peer.response()
             assert b"" == await peer.rest()
         async with dial(serving.port) as peer:
             await peer.send(write(1))

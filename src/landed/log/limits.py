@@ -123,7 +123,7 @@ class Limits:
     handshake_timeout_s: float = 5.0
     """Time allowed for a TLS handshake."""
     connection_requests_max: int = 256
-    """Requests of one connection executed or waiting; reading pauses above it."""
+    """Maximum running or queued requests per connection. Reading pauses at the limit."""
     unfiltered_watches_max: int = 64
     """Watches without aggregate ids per caller, or per address if callers are not authenticated.
     Further ones get a busy response."""

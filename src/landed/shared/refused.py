@@ -54,7 +54,7 @@ class Rejected(LandedError):  # noqa: N818  # a business decision, not a failure
 
     def document(self) -> bytes:
         """Return the response body as a problem document (RFC 9457)."""
-        told = {
+        document = {
             "title": self.code.replace("_", " "),
             "status": self.status,
             "detail": self.detail,
@@ -65,14 +65,14 @@ class Rejected(LandedError):  # noqa: N818  # a business decision, not a failure
     @classmethod
     def from_document(cls, body: bytes, *, retryable: bool = False) -> Rejected:
         """Rebuild the rejection from a stored response body."""
-        told = msgspec.json.decode(body)
-        told.pop("title")
+        document = msgspec.json.decode(body)
+        document.pop("title")
         return cls(
-            told.pop("code"),
-            told.pop("detail"),
-            status=told.pop("status"),
+            document.pop("code"),
+            document.pop("detail"),
+            status=document.pop("status"),
             retryable=retryable,
-            **told,
+            **document,
         )
 
 

@@ -54,17 +54,17 @@ class EmbeddedLog(Log):
         """
         self._raise_if_closed()
         self._check_owner()
-        answer: WireResponse
+        response: WireResponse
         if isinstance(request, ListAggregates):
             listed: asyncio.Future[WireResponse] = asyncio.get_running_loop().create_future()
             list_page(request, self._engine, listed.set_result)
-            answer = await asyncio.shield(listed)
+            response = await asyncio.shield(listed)
         else:
             check_values(request)
-            answer = await self._submit(request, timeout_s)
-        if isinstance(answer, expected):
-            return answer
-        raise error_of(operation_of(request), answer)
+            response = await self._submit(request, timeout_s)
+        if isinstance(response, expected):
+            return response
+        raise error_of(operation_of(request), response)
 
     async def _submit(self, request: Request, timeout_s: float | None) -> LogResponse:
         future = submit_request(self._engine, request)

@@ -27,8 +27,8 @@ async def aggregates_of(
     while True:
         try:
             page = await fetch(wanted)
-        except LogRejectedError as refused:
-            if refused.code == NO_SUCH_SHARD and wanted.shard:
+        except LogRejectedError as rejected:
+            if rejected.code == NO_SUCH_SHARD and wanted.shard:
                 return
             raise
         for row in page.rows:

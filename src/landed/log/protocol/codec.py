@@ -300,10 +300,10 @@ def decode_response(operation: Operation, body: bytes) -> tuple[WireResponse, Co
     return form.build(*raw), raw[0]
 
 
-def encode_response(answer: WireResponse | Failure, correlation: Correlation) -> bytes | None:
+def encode_response(response: WireResponse | Failure, correlation: Correlation) -> bytes | None:
     """Encode the body of a success response. Return ``None`` for any other response."""
-    layout = packing.ELEMENTS.get(type(answer))
-    return None if layout is None else _encode(layout(answer, correlation))
+    layout = packing.ELEMENTS.get(type(response))
+    return None if layout is None else _encode(layout(response, correlation))
 
 
 def decode_error(body: bytes) -> tuple[int, str, Correlation]:

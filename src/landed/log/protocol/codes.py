@@ -62,7 +62,7 @@ class Code(NamedTuple):
     error: _MakeError
 
 
-def error_of(operation: Operation, answer: WireResponse | Failure | NotUnderstood) -> LandedError:
+def error_of(operation: Operation, response: WireResponse | Failure | NotUnderstood) -> LandedError:
     """Return the exception for an error response.
 
     A write has an unknown outcome unless the code proves a rejection. That includes unlisted codes
@@ -72,10 +72,10 @@ def error_of(operation: Operation, answer: WireResponse | Failure | NotUnderstoo
     Raises:
         TypeError: The response is a success.
     """
-    if isinstance(answer, NotUnderstood):
+    if isinstance(response, NotUnderstood):
         return _not_understood(operation)
-    failure = answer if isinstance(answer, Failure) else failure_of(operation, answer)
-    key = getattr(answer, "key", None)
+    failure = response if isinstance(response, Failure) else failure_of(operation, response)
+    key = getattr(response, "key", None)
     row = TABLE.get(failure.code)
     is_change = operation in MUTATIONS
     if row is None:
@@ -87,8 +87,8 @@ def error_of(operation: Operation, answer: WireResponse | Failure | NotUnderstoo
         # A write error in response to a read is still a rejection.
         return LogRejectedError(_described(row, failure), code=row.code)
     error = row.error(row, failure, key)
-    if isinstance(answer, VersionConflict) and isinstance(error, VersionConflictError):
-        error.others = answer.others
+    if isinstance(response, VersionConflict) and isinstance(error, VersionConflictError):
+        error.others = response.others
     return error
 
 

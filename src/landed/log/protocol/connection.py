@@ -234,21 +234,26 @@ class ServerConnection:
             return self._violated(f"{operation.name}: {error}", version.not_understood)
         return _new(Received, (request, correlation, operation, HEADER_SIZE + length, version))
 
-    def answer(self, received: Received | ReceivedPlain, answer: WireResponse | Failure) -> bytes:
+    def response(
+        self, received: Received | ReceivedPlain, response: WireResponse | Failure
+    ) -> bytes:
         """Return the response frame for a request. Responses must be sent in request order."""
         correlation, operation, version = received.correlation, received.operation, received.version
-        if type(received) is ReceivedPlain and type(answer) is Appended:
-            told = codec.encode_appended((correlation, answer.versions[0]))
+        if type(received) is ReceivedPlain and type(response) is Appended:
+            encoded = codec.encode_appended((correlation, response.versions[0]))
             return (
-                HEADER.pack(version.number, RESPONSE_TYPES[_WRITE], len(told), len(told), 0) + told
+                HEADER.pack(version.number, RESPONSE_TYPES[_WRITE], len(encoded), len(encoded), 0)
+                + encoded
             )
-        body = version.encode_response(answer, correlation)
+        body = version.encode_response(response, correlation)
         if body is None:
-            if version.encode_conflict is not None and isinstance(answer, VersionConflict):
-                body = version.encode_conflict(answer, correlation)
+            if version.encode_conflict is not None and isinstance(response, VersionConflict):
+                body = version.encode_conflict(response, correlation)
                 return frame(CONFLICT_TYPES[operation], body, version=version.number)
-            refused = answer if isinstance(answer, Failure) else failure_of(operation, answer)
-            return _error_frame(refused, correlation, version)
+            rejected = (
+                response if isinstance(response, Failure) else failure_of(operation, response)
+            )
+            return _error_frame(rejected, correlation, version)
         if len(body) > self._limits.max_frame_size:
             # This needs a single oversized batch, which exists only if a limit was lowered later.
             detail = f"the response has {len(body)} bytes, which exceeds max_frame_size"
@@ -305,7 +310,7 @@ def _error_frame(failure: Failure, correlation: bytes | None, version: ProtocolV
 class ResponseReceived(NamedTuple):
     """A decoded response."""
 
-    answer: WireResponse | Failure | NotUnderstood
+    response: WireResponse | Failure | NotUnderstood
     correlation: bytes | None
     """The echoed correlation ID, which the caller must check (rule P8).
 
@@ -403,18 +408,18 @@ class ClientConnection:
             if compression and self._decompress is not None:
                 body = self._decompress(body, plain_length)
             if is_success:
-                answered = _new(ResponseReceived, codec.decode_response(operation, body))
+                decoded = _new(ResponseReceived, codec.decode_response(operation, body))
                 if operation is _IDENTIFY:
-                    self._identified(answered.answer)
-                return answered
+                    self._identified(decoded.response)
+                return decoded
             return self._decode_failure(type, body, operation)
         except MalformedBodyError as error:
             raise self._broken(f"invalid response to {operation.name}: {error}") from None
 
-    def _identified(self, answer: WireResponse | Failure | NotUnderstood) -> None:
+    def _identified(self, response: WireResponse | Failure | NotUnderstood) -> None:
         """Enable decompression if the node sent a dictionary."""
-        if isinstance(answer, Identified) and answer.dictionary is not None:
-            self._decompress = decompressor(answer.dictionary)
+        if isinstance(response, Identified) and response.dictionary is not None:
+            self._decompress = decompressor(response.dictionary)
 
     def _decode_failure(self, type: int, body: bytes, operation: Operation) -> ResponseReceived:
         """Decode a conflict, error or ProtocolError response."""

@@ -216,12 +216,12 @@ REQUEST_READERS: Final = {operation: _reader(*found) for operation, found in _RE
 """The request decoder for each operation."""
 
 
-def encode_response(answer: Any, correlation: bytes | None) -> bytes | None:
+def encode_response(response: Any, correlation: bytes | None) -> bytes | None:
     """Encode the body of a success response. Return ``None`` for any other response."""
-    form = _RESPONSES.get(type(answer))
+    form = _RESPONSES.get(type(response))
     if form is None:
         return None
-    return _written(form, packing.ELEMENTS[type(answer)](answer, correlation))
+    return _written(form, packing.ELEMENTS[type(response)](response, correlation))
 
 
 def encode_error(code: int, text: str, correlation: bytes | None) -> bytes:

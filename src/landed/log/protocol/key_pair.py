@@ -78,7 +78,7 @@ def client_id_of(public: bytes) -> ClientId:
     return ClientId(UUID(bytes=sha256(public).digest()[15::-1]))
 
 
-def verify_proof(asked: Identify, now_ms: int) -> bytes | Failure:
+def verify_proof(identify: Identify, now_ms: int) -> bytes | Failure:
     """Verify an RSA proof. Return the DER-encoded public key, or a ``Failure``."""
     if import_optional("cryptography") is None:
         return Failure(WRONG_SIGNATURE, {"detail": install_hint("cryptography")})
@@ -86,14 +86,14 @@ def verify_proof(asked: Identify, now_ms: int) -> bytes | Failure:
     from cryptography.hazmat.primitives import hashes, serialization  # noqa: PLC0415
     from cryptography.hazmat.primitives.asymmetric import padding, rsa  # noqa: PLC0415
 
-    nonce = asked.nonce or ""
+    nonce = identify.nonce or ""
     if not (nonce.isascii() and nonce.isdigit() and len(nonce) <= len(str(2**64))):
         return Failure(WRONG_TIME)
     if not now_ms - AGE_MAX_MS <= int(nonce) <= now_ms + AHEAD_MAX_MS:
         return Failure(WRONG_TIME, {"detail": "the clocks differ by more than a minute"})
     try:
-        public = base64.b64decode(asked.public_key or "", validate=True)
-        signature = base64.b64decode(asked.signature or "", validate=True)
+        public = base64.b64decode(identify.public_key or "", validate=True)
+        signature = base64.b64decode(identify.signature or "", validate=True)
         key = serialization.load_der_public_key(public)
         if not isinstance(key, rsa.RSAPublicKey) or key.key_size > BITS_MAX:
             return Failure(WRONG_SIGNATURE)

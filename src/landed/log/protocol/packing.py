@@ -296,36 +296,36 @@ def version_conflict(
     return VersionConflict(key, expected, actual, tuple(others)), correlation
 
 
-def _appended_elements(answer: Appended, correlation: Correlation) -> tuple[Any, ...]:
-    versions = answer.versions
+def _appended_elements(response: Appended, correlation: Correlation) -> tuple[Any, ...]:
+    versions = response.versions
     return correlation, versions[0] if len(versions) == 1 else None
 
 
-def _feed_elements(answer: FeedPage, correlation: Correlation) -> tuple[Any, ...]:
-    sent = [(e.position, _ids(e.key), e.kind, e.version, e.batch) for e in answer.entries]
-    return correlation, sent, answer.next_after, answer.is_at_end
+def _feed_elements(response: FeedPage, correlation: Correlation) -> tuple[Any, ...]:
+    sent = [(e.position, _ids(e.key), e.kind, e.version, e.batch) for e in response.entries]
+    return correlation, sent, response.next_after, response.is_at_end
 
 
-def _changes_elements(answer: Changes, _correlation: Correlation) -> tuple[Any, ...]:
-    return ([(*_ids(key), *rest) for key, *rest in answer.changes],)
+def _changes_elements(response: Changes, _correlation: Correlation) -> tuple[Any, ...]:
+    return ([(*_ids(key), *rest) for key, *rest in response.changes],)
 
 
-def _listed_elements(answer: ListedAggregates, correlation: Correlation) -> tuple[Any, ...]:
+def _listed_elements(response: ListedAggregates, correlation: Correlation) -> tuple[Any, ...]:
     rows = []
-    for key, is_deleted, first, version, last_ms in answer.rows:
+    for key, is_deleted, first, version, last_ms in response.rows:
         count = version - first + 1 if version else 0
         numbers = (count, 0, 0, first, version, 0, 0, 0, last_ms, 0, 0)
         rows.append((is_deleted, *_ids(key), *numbers))
-    return correlation, rows, answer.next_cursor
+    return correlation, rows, response.next_cursor
 
 
-def _identified_elements(answer: Identified, correlation: Correlation) -> tuple[Any, ...]:
-    client_id, level, sha256, dictionary = answer
+def _identified_elements(response: Identified, correlation: Correlation) -> tuple[Any, ...]:
+    client_id, level, sha256, dictionary = response
     return correlation, client_id, level, sha256, None if dictionary is None else list(dictionary)
 
 
-def _same_elements(answer: tuple[Any, ...], correlation: Correlation) -> tuple[Any, ...]:
-    return (correlation, *answer)
+def _same_elements(response: tuple[Any, ...], correlation: Correlation) -> tuple[Any, ...]:
+    return (correlation, *response)
 
 
 ELEMENTS: Final[Mapping[type, Callable[[Any, Correlation], tuple[Any, ...]]]] = {

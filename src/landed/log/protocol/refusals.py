@@ -142,24 +142,24 @@ def text_of(fields: Fields, name: str) -> str | None:
     return value if isinstance(value, str) else None
 
 
-def failure_of(operation: Operation, answer: WireResponse) -> Failure:
+def failure_of(operation: Operation, response: WireResponse) -> Failure:
     """Convert a rejection to an error code and detail fields, omitting unknown values.
 
     Raises:
         TypeError: The response is not a valid rejection of this operation.
     """
-    code = _CODES[operation].get(type(answer))
+    code = _CODES[operation].get(type(response))
     if code is None:
-        raise TypeError(f"{type(answer).__name__} is not a rejection of {operation.name}")
-    if isinstance(answer, Misrouted) and answer.is_nothing:
+        raise TypeError(f"{type(response).__name__} is not a rejection of {operation.name}")
+    if isinstance(response, Misrouted) and response.is_nothing:
         code = _NOTHING_TO_ROUTE_BY
-    names = _FIELDS[type(answer)]
+    names = _FIELDS[type(response)]
     # An error response holds one conflict. Versions 4 and 5 have a message that lists all.
-    told = answer[:3] if isinstance(answer, VersionConflict) else answer
-    values = told[len(told) - len(names) :]
+    details = response[:3] if isinstance(response, VersionConflict) else response
+    values = details[len(details) - len(names) :]
     # An empty string is equivalent to a missing field.
     fields = {n: v for n, v in zip(names, values, strict=True) if v is not None and v != ""}
-    if isinstance(answer, SequenceJump):
+    if isinstance(response, SequenceJump):
         fields["detail"] = JUMP_ALLOWED_BY
     return Failure(code, fields)
 
@@ -169,11 +169,11 @@ def rejection_of(operation: Operation, failure: Failure) -> Rejection | Unknown 
     kind = VALUES[operation].get(failure.code)
     if kind is None:
         return failure
-    told = [_field(failure.fields, name) for name in _FIELDS[kind]]
+    details = [_field(failure.fields, name) for name in _FIELDS[kind]]
     if kind is Misrouted:
-        return Misrouted(failure.code == _NOTHING_TO_ROUTE_BY, *told)
-    has_key = len(kind._fields) > len(told)
-    return cast("Rejection | Unknown", kind(None, *told) if has_key else kind(*told))
+        return Misrouted(failure.code == _NOTHING_TO_ROUTE_BY, *details)
+    has_key = len(kind._fields) > len(details)
+    return cast("Rejection | Unknown", kind(None, *details) if has_key else kind(*details))
 
 
 def _field(fields: Fields, name: str) -> Any:

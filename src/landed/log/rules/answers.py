@@ -22,12 +22,12 @@ def _distinct_type(kind: _Kind) -> _Kind:
     return kind
 
 
-def _equals(answer: tuple[object, ...], other: object) -> bool:
-    return type(answer) is type(other) and tuple.__eq__(answer, other)
+def _equals(response: tuple[object, ...], other: object) -> bool:
+    return type(response) is type(other) and tuple.__eq__(response, other)
 
 
-def _differs(answer: tuple[object, ...], other: object) -> bool:
-    return not _equals(answer, other)
+def _differs(response: tuple[object, ...], other: object) -> bool:
+    return not _equals(response, other)
 
 
 # --- Successes ---

@@ -27,7 +27,7 @@ from uuid import UUID
 
 import msgspec
 
-from landed.log.protocol.key_pair import client_id_of, proven
+from landed.log.protocol.key_pair import client_id_of, verify_proof
 from landed.log.protocol.messages import (
     AccessLevel,
     Failure,
@@ -140,8 +140,8 @@ class Access:
         """Whether any caller authenticates with a certificate."""
         return not all(proof.startswith(_HASHED) for proof in self._callers)
 
-    def still_knows(self, caller: Caller) -> bool:
-        """Whether a caller has the rights that it came with."""
+    def is_current(self, caller: Caller) -> bool:
+        """Return whether the caller is still listed with the same permissions."""
         known = self._callers.get(caller.proof)
         if known is not None and caller.has_proven_id:
             known = known._replace(client_id=caller.client_id, has_proven_id=True)
@@ -177,7 +177,7 @@ class Access:
             return Failure(KEY_UNKNOWN)
         if asked.public_key is None:
             return caller
-        public = proven(asked, now_ms())
+        public = verify_proof(asked, now_ms())
         if isinstance(public, Failure):
             return public
         if asked.api_key is None:

@@ -12,22 +12,24 @@ _NAMED_MAX: Final = 3
 """Maximum aggregate keys listed in one event."""
 
 
-def record(on_event: EventCallback, who: str, request: Any, answer: WireResponse | Failure) -> None:
+def record(
+    on_event: EventCallback, who: str, request: Any, response: WireResponse | Failure
+) -> None:
     """Emit an audit event for a rejection, delete or trim.
 
     Args:
         on_event: Receives the event.
         who: The caller's name, or its address if it is not authenticated.
         request: The request.
-        answer: The response.
+        response: The response.
     """
-    if isinstance(answer, Failure):
-        told = {"code": answer.code, "why": answer.fields.get("detail", "")}
+    if isinstance(response, Failure):
+        details = {"code": response.code, "why": response.fields.get("detail", "")}
     else:
-        told = {"outcome": type(answer).__name__}
-    match answer:
+        details = {"outcome": type(response).__name__}
+    match response:
         case Deleted() | Trimmed():
-            kind = type(answer).__name__.lower()
+            kind = type(response).__name__.lower()
         case _:
             kind = "refused"
     keys = [part.key for part in getattr(request, "parts", ())] or [getattr(request, "key", None)]
@@ -36,7 +38,7 @@ def record(on_event: EventCallback, who: str, request: Any, answer: WireResponse
         "asked": type(request).__name__.lower(),
         "aggregates": " ".join(str(key) for key in keys[:_NAMED_MAX] if key is not None),
         "count": len(keys),
-        **told,
+        **details,
     }
     if isinstance(request, Write | Trim | Delete):
         fields["client_id"] = str(request.client_id)

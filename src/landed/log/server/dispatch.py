@@ -20,11 +20,11 @@ from landed.log.storage.interface import Engine
 from landed.log.storage.listing import list_page
 
 
-def _identified(asked: Identify) -> Identified | Failure:
+def _identified(identify: Identify) -> Identified | Failure:
     """Handle ``Identify`` on a server without access control, verifying any RSA proof."""
-    if None in (asked.public_key, asked.nonce, asked.signature):
+    if None in (identify.public_key, identify.nonce, identify.signature):
         return Identified()
-    public = verify_proof(asked, now_ms())
+    public = verify_proof(identify, now_ms())
     return public if isinstance(public, Failure) else Identified(client_id_of(public))
 
 

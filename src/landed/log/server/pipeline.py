@@ -65,16 +65,16 @@ class PipelinedRequest(Struct, eq=False):
 
     pipeline: RequestPipeline
     received: Received | ReceivedPlain
-    answer: WireResponse | Failure | None = None
+    response: WireResponse | Failure | None = None
 
-    def done(self, answer: WireResponse | Failure) -> None:
+    def done(self, response: WireResponse | Failure) -> None:
         """Set the response. Later calls, such as from an interrupted feed request, are ignored."""
-        if self.answer is None:
-            self.answer = answer
+        if self.response is None:
+            self.response = response
             line = self.pipeline
             line.running -= 1
             line.is_alone = False
-            if type(answer) is Unknown:
+            if type(response) is Unknown:
                 line.on_unknown_outcome()
             if line.exchanges[0] is self:
                 line.on_ready()
@@ -273,14 +273,14 @@ class RequestPipeline:
 
     def take_responses(self) -> list[bytes]:
         """Return the response frames that are ready to send, in order."""
-        exchanges, is_detached, frame_of = self.exchanges, self.is_detached, self._wire.answer
+        exchanges, is_detached, frame_of = self.exchanges, self.is_detached, self._wire.response
         frames: list[bytes] = []
         size = 0
-        while exchanges and (answer := exchanges[0].answer) is not None:
+        while exchanges and (response := exchanges[0].response) is not None:
             received = exchanges.popleft().received
             size += received.size
             if not is_detached:
-                frames.append(frame_of(received, answer))
+                frames.append(frame_of(received, response))
         if size:
             self._shared.admission.finished(size)
         if self.watcher is not None and (changes := self.watcher.take()) is not None:
@@ -384,16 +384,16 @@ class RequestPipeline:
         time = self._shared.time
         paid_until = time() + owed_s
 
-        def done(answer: WireResponse | Failure) -> None:
+        def done(response: WireResponse | Failure) -> None:
             self.owed_s += max(0.0, time() - paid_until)
-            exchange.done(answer)
+            exchange.done(response)
 
         return done
 
-    def _removed(self, exchange: PipelinedRequest, answer: WireResponse | Failure) -> None:
+    def _removed(self, exchange: PipelinedRequest, response: WireResponse | Failure) -> None:
         who = self.address if self.caller is None else self.caller.name
-        record(self._shared.on_event, who, exchange.received.request, answer)
-        exchange.done(answer)
+        record(self._shared.on_event, who, exchange.received.request, response)
+        exchange.done(response)
 
     def _cut_feed(self) -> None:
         """Complete a long-polling feed request with an empty page.

@@ -24,7 +24,7 @@ GATHER_S: Final = 0.02
 """Delay between feed reads, which batches entries and reduces the load on writers."""
 PAUSE_S: Final = 0.5
 NAMES_MAX: Final = 100_000
-"""Of organisations, types and aggregates that all watchers together ask for: each takes half a kilobyte."""
+"""Maximum filter IDs across all subscriptions. Each takes about 500 bytes."""
 BACKLOG_MAX: Final = 100_000
 """Undelivered changes per caller. Above this, the caller's watches are disconnected."""
 MATCH_S: Final = 3e-6
@@ -62,7 +62,7 @@ class Watcher:
         self.wanted = wanted
         self.is_overrun = False
         """Whether changes were discarded. The connection must then be closed."""
-        self.told_at = loop.time()
+        self.notified_at = loop.time()
         """Loop time of the last notification or keep-alive."""
         self._after = after
         self._loop = loop
@@ -74,7 +74,7 @@ class Watcher:
         self._timer: asyncio.TimerHandle | None = None
 
     def add(self, entry: _Entry) -> None:
-        """Take note of a change, if it is one that is wanted."""
+        """Record a feed entry if it matches the subscription's filters."""
         key, version, wanted = entry.key, entry.version, self.wanted
         if (
             entry.position <= self._after
@@ -149,9 +149,9 @@ class _Owner:
         if self._share.must_wait():
             self._share.wait(self)
         else:
-            self.take_turn()
+            self.resume()
 
-    def take_turn(self) -> None:
+    def resume(self) -> None:
         """Deliver one slice of the backlog and charge the share for it."""
         cost_s = 0.0
         notified: set[Watcher] = set()
@@ -222,7 +222,7 @@ class Watches:
         if not self._all:
             self._after = self._engine.position
         if self._looking is None:
-            self._looking = self._loop.call_later(LOOK_S, self._keep_alive)
+            self._looking = self._loop.call_later(POLL_S, self._keep_alive)
         self._all[watcher] = owner
         self._names += _names_in(wanted)
         self._ask()
@@ -256,14 +256,14 @@ class Watches:
             self._is_asking = True
             self._engine.submit(FeedRead(self._after, wait_ms=WAIT_MS), self._on_feed_page)
 
-    def _on_feed_page(self, answer: LogResponse) -> None:
+    def _on_feed_page(self, response: LogResponse) -> None:
         self._is_asking = False
-        if not isinstance(answer, FeedPage):
+        if not isinstance(response, FeedPage):
             self._loop.call_later(PAUSE_S, self._ask)
             return
-        self._after = answer.next_after
+        self._after = response.next_after
         affected: dict[_Owner, None] = {}
-        for found in answer.entries:
+        for found in response.entries:
             entry = _Entry(found.position, found.key, found.kind, found.version)
             for id_ in (found.key.id, None):
                 for owner, watchers in self._by_id.get(id_, {}).items():

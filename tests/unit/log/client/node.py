@@ -223,12 +223,12 @@ class HostileNode:
 # --- steps ----------------------------------------------------------------------------------------
 
 
-def _whole(line: Line, received: Received, answer: WireResponse | Failure | None = None) -> bytes:
-    return line.wire.answer(received, honest(received.request) if answer is None else answer)
+def _whole(line: Line, received: Received, response: WireResponse | Failure | None = None) -> bytes:
+    return line.wire.response(received, honest(received.request) if response is None else response)
 
 
-def reply(answer: WireResponse | Failure | None = None) -> Step:
-    return lambda line, received: line.send(_whole(line, received, answer))
+def reply(response: WireResponse | Failure | None = None) -> Step:
+    return lambda line, received: line.send(_whole(line, received, response))
 
 
 def error(code: int, **fields: object) -> Step:
@@ -292,7 +292,7 @@ def wrong_type() -> Step:
 
     def act(line: Line, received: Received | None) -> None:
         other = received._replace(request=read(), operation=2)
-        line.send(line.wire.answer(other, honest(read())))
+        line.send(line.wire.response(other, honest(read())))
 
     return act
 

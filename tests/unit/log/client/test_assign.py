@@ -176,7 +176,7 @@ def test_the_idle_connection_used_last_is_taken_and_stale_ones_are_closed(world)
 
 
 @explored
-def test_what_is_left_waiting_waits_for_something_or_is_refused(world):
+def test_what_is_left_waiting_waits_for_something_or_is_rejected(world):
     plan = planned(world)
     left = len(world["waiting"]) - len(plan.sends)
     is_beyond = left > plan.covered
@@ -234,7 +234,7 @@ def test_one_dial_covers_as_many_as_one_connection_will_carry():
     assert plan_for([Sharing.ALONE] * 2, []).dials == 2
 
 
-def test_what_must_be_alone_is_not_overtaken_for_ever():
+def test_what_must_be_alone_is_not_overtaken_indefinitely():
     reading = FakeConnection(kind=Sharing.READ, pending=1)
     plan = plan_for([Sharing.ALONE, Sharing.READ], [reading], terms=TERMS._replace(cap=1))
     assert (plan.sends, plan.dials, plan.rejects_rest) == ([], 0, False)

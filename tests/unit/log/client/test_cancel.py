@@ -24,7 +24,7 @@ from tests.unit.log.client.node import (
 )
 
 
-async def test_after_a_cancelled_read_the_next_one_gets_its_own_answer():
+async def test_after_a_cancelled_read_the_next_one_gets_its_own_response():
     node = HostileNode(default=after(0.1, reply()))
     async with scene(node, max_connections=1) as pool:
         cancelled = asyncio.create_task(pool.read(read(1)))
@@ -37,7 +37,7 @@ async def test_after_a_cancelled_read_the_next_one_gets_its_own_answer():
         assert (node.lines[0].is_up, stats(pool).discards) == (False, {"cancelled": 1})
 
 
-async def test_cancelling_after_the_answer_was_read_keeps_the_connection():
+async def test_cancelling_after_the_response_was_read_keeps_the_connection():
     node = HostileNode(default=hold())
     async with scene(node) as pool:
         for _ in range(100):
@@ -50,7 +50,7 @@ async def test_cancelling_after_the_answer_was_read_keeps_the_connection():
         assert (len(node.lines), stats(pool).discards, stats(pool).busy) == (1, {}, 0)
 
 
-async def test_an_answer_read_in_the_turn_of_the_cancellation_keeps_the_connection():
+async def test_a_response_read_in_the_turn_of_the_cancellation_keeps_the_connection():
     node = HostileNode(default=hold())
     async with scene(node) as pool:
         for _ in range(100):
@@ -93,7 +93,7 @@ async def test_a_write_that_is_cancelled_before_its_turn_is_never_sent():
         assert (node.writes, len(node.lines), stats(pool).busy) == (0, 1, 0)
 
 
-async def test_a_neighbour_of_a_cancelled_request_gets_its_own_answer():
+async def test_a_neighbour_of_a_cancelled_request_gets_its_own_response():
     node = HostileNode(default=hold())
     async with scene(node, max_connections=1) as pool:
         tasks = [asyncio.create_task(pool.read(read(n))) for n in range(1, 6)]

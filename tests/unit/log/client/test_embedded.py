@@ -58,16 +58,16 @@ class ScriptedEngine:
 
     def submit(self, request, done, /):
         self.requests.append(request)
-        answer = self.answers.pop(0)
-        if answer is not None:
-            done(answer)
+        response = self.answers.pop(0)
+        if response is not None:
+            done(response)
 
     async def close(self):
         self.closed += 1
 
 
 @pytest.mark.parametrize(
-    ("answer", "error"),
+    ("response", "error"),
     [
         (VersionConflict(None, 3, 5), VersionConflictError),
         (SequenceTaken(None, 9, 4), SequenceTakenError),
@@ -76,8 +76,8 @@ class ScriptedEngine:
         (Unknown("the flush failed"), OutcomeUnknownError),
     ],
 )
-async def test_a_value_becomes_the_error_of_the_same_meaning(answer, error):
-    log = EmbeddedLog(ScriptedEngine(answer))
+async def test_a_value_becomes_the_error_of_the_same_meaning(response, error):
+    log = EmbeddedLog(ScriptedEngine(response))
     with pytest.raises(error):
         await log.write(write())
 
@@ -89,7 +89,7 @@ async def test_success_is_returned():
     assert await log.info() == (CLIENT, 3, 8)
 
 
-async def test_a_change_that_is_not_durable_in_time_is_unknown_and_a_read_is_not_answered():
+async def test_a_change_that_is_not_durable_in_time_is_unknown_and_a_read_gets_no_response():
     log = EmbeddedLog(ScriptedEngine(None, None))
     began = now()
     with pytest.raises(OutcomeUnknownError) as raised:
@@ -100,7 +100,7 @@ async def test_a_change_that_is_not_durable_in_time_is_unknown_and_a_read_is_not
     assert now() - began == pytest.approx(1.0, abs=0.01)
 
 
-async def test_what_cannot_be_meant_is_refused_before_the_engine_sees_it():
+async def test_what_cannot_be_meant_is_rejected_before_the_engine_sees_it():
     engine = ScriptedEngine()
     log = EmbeddedLog(engine)
     no_event = Write.to(key(1), [], client_id=CLIENT, expected_version=None)
@@ -159,10 +159,10 @@ async def test_one_callers_impossible_value_harms_nobody_else(request_):
         )
         assert isinstance(answers[1], LocalProtocolError)
         assert answers[1].outcome is Outcome.NOT_SENT
-        assert [type(answer) for answer in answers[::2]] == [Appended, Appended]
+        assert [type(response) for response in answers[::2]] == [Appended, Appended]
 
 
-async def test_another_event_loop_is_refused_instead_of_kept_waiting(monkeypatch):
+async def test_another_event_loop_is_rejected_instead_of_kept_waiting(monkeypatch):
     engine = ScriptedEngine(Appended((1,)))
     log = EmbeddedLog(engine)
     await log.write(write())
@@ -192,7 +192,7 @@ async def test_it_reads_page_after_page():
     assert raised.value.first_version == 4
 
 
-async def test_closing_closes_the_engine_and_refuses_what_comes_after():
+async def test_closing_closes_the_engine_and_rejects_what_comes_after():
     engine = ScriptedEngine()
     async with EmbeddedLog(engine) as log:
         assert for_decisions(log) is log

@@ -51,7 +51,7 @@ async def test_no_more_sockets_than_the_cap_and_first_come_first_served():
         assert [set(done[:2]), set(done[2:4]), set(done[4:])] == [{1, 2}, {3, 4}, {5}]
 
 
-async def test_refusals_keep_the_connection():
+async def test_rejections_keep_the_connection():
     node = HostileNode(default=error(2003, expected_version=1, current_aggregate_version=2))
     async with scene(node) as pool:
         for _ in range(100):
@@ -125,7 +125,7 @@ async def late(call):
     await call
 
 
-async def test_a_connection_with_bytes_that_nobody_asked_for_is_given_up():
+async def test_a_connection_with_unsolicited_bytes_is_closed():
     node = HostileNode(script=[[both(reply(), after(0.02, garbage(10)))]])
     async with scene(node) as pool:
         await pool.read(read(1))
@@ -135,7 +135,7 @@ async def test_a_connection_with_bytes_that_nobody_asked_for_is_given_up():
         assert stats(pool).discards == {"unsolicited": 1}
 
 
-async def test_an_answer_that_comes_twice_counts_once_and_ends_the_connection():
+async def test_a_response_that_comes_twice_counts_once_and_ends_the_connection():
     node = HostileNode(script=[[twice()]])
     async with scene(node) as pool:
         assert value_of(await pool.read(read(1))) == b"1"
@@ -233,7 +233,7 @@ async def test_a_request_that_waits_too_long_for_a_connection_has_sent_nothing()
         assert node.writes == 1
 
 
-async def test_closing_refuses_who_waits_and_lets_what_was_sent_finish():
+async def test_closing_rejects_who_waits_and_lets_what_was_sent_finish():
     node = HostileNode(default=after(1.0, reply()))
     async with scene(node, max_connections=1, pipeline_depth=1) as pool:
         sent = asyncio.create_task(pool.write(write(1)))
@@ -255,7 +255,7 @@ async def test_closing_refuses_who_waits_and_lets_what_was_sent_finish():
         assert node.writes == 1
 
 
-async def test_what_is_not_answered_within_the_grace_of_closing_is_unknown():
+async def test_what_gets_no_response_within_the_grace_of_closing_is_unknown():
     node = HostileNode(default=silence())
     async with scene(node, close_grace_s=2.0) as pool:
         sent = asyncio.create_task(pool.write(write(1)))

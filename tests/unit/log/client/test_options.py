@@ -44,7 +44,7 @@ WRONG = [
 
 
 @pytest.mark.parametrize("wrong", WRONG, ids=str)
-def test_what_cannot_work_is_refused_when_it_is_said(wrong):
+def test_what_cannot_work_is_rejected_when_it_is_said(wrong):
     with pytest.raises(ConfigurationError):
         PoolOptions(**({"addresses": ["a:1"]} | wrong))
 
@@ -93,7 +93,7 @@ def test_an_address_has_one_spelling(text, address):
         "memory:?no_such_limit=1",
     ],
 )
-async def test_a_url_that_names_no_log_is_refused_with_what_is_possible(url):
+async def test_a_url_that_names_no_log_is_rejected_with_what_is_possible(url):
     with pytest.raises(ConfigurationError) as raised:
         await connect(url)
     assert str(raised.value)

@@ -71,7 +71,7 @@ HANG_UPS = {
 
 
 @pytest.mark.parametrize("name", HANG_UPS)
-async def test_a_change_without_a_trustworthy_answer_is_unknown_and_never_sent_again(name):
+async def test_a_change_without_a_trustworthy_response_is_unknown_and_never_sent_again(name):
     step, reason = HANG_UPS[name]
     node = HostileNode(script=[[step]])
     other = HostileNode("b")
@@ -129,7 +129,7 @@ async def test_trims_and_deletes_are_changes_too(change):
         assert len(node.frames) == 2
 
 
-async def test_a_dripping_answer_does_not_extend_the_limit():
+async def test_a_dripping_response_does_not_extend_the_limit():
     node = HostileNode(script=[[drip(0.1)]])
     async with scene(node, request_timeout_s=0.5) as pool:
         began = now()
@@ -140,13 +140,13 @@ async def test_a_dripping_answer_does_not_extend_the_limit():
         assert stats(pool).discards == {} or stats(pool).discards == {"timeout": 1}
 
 
-async def test_a_dripping_answer_that_is_in_time_is_an_answer():
+async def test_a_dripping_response_that_is_in_time_is_a_response():
     node = HostileNode(script=[[drip(0.01)]])
     async with scene(node, request_timeout_s=5.0) as pool:
         assert await pool.write(write()) == Appended((1,))
 
 
-async def test_a_huge_answer_is_refused_by_its_header_without_room_for_it():
+async def test_a_huge_response_is_rejected_by_its_header_without_room_for_it():
     node = HostileNode(script=[[both(oversize(2_000_000), garbage(100))]])
     async with scene(node, max_response_bytes=1_000_000) as pool:
         tracemalloc.start()
@@ -160,7 +160,7 @@ async def test_a_huge_answer_is_refused_by_its_header_without_room_for_it():
 
 
 @pytest.mark.parametrize("code", [2007, 2008, 2029, 2026, 2028, 3002, 3003, 4004, 4005, 2999, 77])
-async def test_a_failed_flush_and_a_number_nobody_knows_are_unknown_and_keep_the_connection(code):
+async def test_a_failed_flush_and_an_unlisted_code_are_unknown_and_keep_the_connection(code):
     node = HostileNode(script=[[error(code)]])
     async with scene(node) as pool:
         with pytest.raises(OutcomeUnknownError) as raised:
@@ -181,7 +181,7 @@ async def test_a_node_that_could_not_read_a_change_did_not_apply_it():
         assert [frame.connection for frame in node.frames] == [0, 1]
 
 
-async def test_what_this_process_refuses_needs_no_connection():
+async def test_what_this_process_rejects_needs_no_connection():
     node = HostileNode()
     async with scene(node, max_request_bytes=1_000) as pool:
         twice = Write(CLIENT, write().parts * 2)
@@ -277,7 +277,11 @@ async def test_who_waits_for_a_dial_beside_one_whose_own_time_is_over_waits_on_f
 
 @pytest.mark.parametrize(
     ("limit", "kind"),
-    [("dial", ConnectTimeoutError), ("wait", PoolExhaustedError), ("answer", OutcomeUnknownError)],
+    [
+        ("dial", ConnectTimeoutError),
+        ("wait", PoolExhaustedError),
+        ("response", OutcomeUnknownError),
+    ],
 )
 async def test_the_limit_of_the_whole_call_says_in_which_phase_it_fired(limit, kind):
     node = HostileNode(default=silence())

@@ -121,7 +121,7 @@ async def test_history_trimmed_ahead_of_the_cursor_is_never_skipped_silently():
         assert raised.value.first_version == 6
 
 
-async def test_refusals_come_through():
+async def test_rejections_come_through():
     node = HostileNode(default=error(1001))
     async with scene(node) as pool:
         with pytest.raises(AggregateMissingError):

@@ -91,7 +91,7 @@ async def test_with_one_connection_everything_shares_it():
         assert (landed, value_of(page), landed_too) == (Appended((1,)), b"2", Appended((1,)))
 
 
-async def test_a_connection_with_many_unanswered_bytes_takes_nothing_more():
+async def test_a_connection_with_many_pending_bytes_takes_nothing_more():
     node = HostileNode(default=hold())
     async with scene(node, max_connections=2, pipeline_bytes=10_000) as pool:
         tasks = started(pool.write(write(n, value=b"x" * 6_000)) for n in range(5))
@@ -104,7 +104,7 @@ async def test_a_connection_with_many_unanswered_bytes_takes_nothing_more():
         await asyncio.gather(*tasks)
 
 
-async def test_a_broken_connection_makes_everything_unanswered_on_it_unknown_and_nothing_else():
+async def test_a_broken_connection_makes_everything_pending_on_it_unknown_and_nothing_else():
     node = HostileNode(script=[[reply(), reply(), silence(), fin()]])
     async with scene(node, max_connections=1, pipeline_depth=5) as pool:
         tasks = started(pool.write(write(n)) for n in range(1, 10))
@@ -120,7 +120,7 @@ async def test_a_broken_connection_makes_everything_unanswered_on_it_unknown_and
         assert len(seqs) == len(set(seqs))
 
 
-async def test_a_wrong_answer_is_given_to_nobody_behind_it_either():
+async def test_a_wrong_response_is_given_to_nobody_behind_it_either():
     node = HostileNode(script=[[reply(), wrong_correlation()]])
     async with scene(node) as pool:
         tasks = started(pool.read(read(n)) for n in range(1, 5))
@@ -129,7 +129,7 @@ async def test_a_wrong_answer_is_given_to_nobody_behind_it_either():
         assert [type(e) for e in ended[1:]] == [RemoteProtocolError, *[ConnectionLostError] * 2]
 
 
-async def test_an_omitted_answer_is_noticed_before_it_shifts_all_later_ones():
+async def test_an_omitted_response_is_noticed_before_it_shifts_all_later_ones():
     node = HostileNode(script=[[silence()]])
     async with scene(node) as pool:
         tasks = started(pool.write(write(n)) for n in range(1, 5))
@@ -138,7 +138,7 @@ async def test_an_omitted_answer_is_noticed_before_it_shifts_all_later_ones():
         assert isinstance(ended[0].__cause__, RemoteProtocolError)
 
 
-async def test_a_request_that_could_not_be_read_is_refused_and_those_behind_it_are_unknown():
+async def test_a_request_that_could_not_be_read_is_rejected_and_those_behind_it_are_unknown():
     node = HostileNode(script=[[reply(), farewell(), silence()]])
     async with scene(node) as pool:
         tasks = started(pool.write(write(n)) for n in range(1, 4))

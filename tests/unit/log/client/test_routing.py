@@ -121,7 +121,7 @@ async def test_the_only_node_that_is_not_the_leader_is_not_a_leader_found():
         assert isinstance(raised.value.__cause__, NotLeaderError)
 
 
-async def test_after_a_reset_nobody_else_is_asked():
+async def test_after_a_reset_no_other_node_is_tried():
     a, b = HostileNode("a", default=rst()), HostileNode("b")
     async with scene(a, b) as pool:
         with pytest.raises(OutcomeUnknownError):
@@ -129,7 +129,7 @@ async def test_after_a_reset_nobody_else_is_asked():
         assert (a.writes, b.lines) == (1, [])
 
 
-async def test_after_a_redirect_and_a_timeout_nobody_else_is_asked():
+async def test_after_a_redirect_and_a_timeout_no_other_node_is_tried():
     b, c = HostileNode("b", default=silence()), HostileNode("c")
     a = HostileNode("a", default=redirect(b))
     async with scene(a, b, c, request_timeout_s=1.0) as pool:
@@ -320,7 +320,7 @@ async def test_a_busy_node_is_asked_again_and_nobody_else(code):
         assert len({frame.at for frame in a.frames}) == 3
 
 
-async def test_a_busy_node_is_told_at_once_where_nobody_waits_it_out():
+async def test_a_busy_node_is_reported_at_once_where_nobody_waits_it_out():
     node = HostileNode(default=error(11000))
     async with scene(node) as pool:
         with pytest.raises(BusyError) as raised:
@@ -342,7 +342,7 @@ async def test_waiting_for_a_busy_node_stays_within_the_time_of_the_call():
         assert now() - began < 1.0
 
 
-async def test_no_other_refusal_is_sent_again():
+async def test_no_other_rejection_is_sent_again():
     node = HostileNode(default=error(2003, expected_version=1, current_aggregate_version=2))
     async with scene(node, leader_search_timeout_s=5.0) as pool:
         with pytest.raises(VersionConflictError):
@@ -361,7 +361,7 @@ async def test_a_read_that_the_leader_is_too_busy_for_is_not_taken_elsewhere():
         assert (len(a.frames), b.lines) == (1, [])
 
 
-async def test_a_read_that_the_leader_does_not_answer_in_time_is_not_taken_elsewhere():
+async def test_a_read_that_the_leader_does_not_respond_in_time_is_not_taken_elsewhere():
     a, b = HostileNode("a", default=silence()), HostileNode("b")
     async with scene(a, b, request_timeout_s=1.0) as pool:
         with pytest.raises(ReadTimeoutError):
@@ -369,7 +369,7 @@ async def test_a_read_that_the_leader_does_not_answer_in_time_is_not_taken_elsew
         assert b.lines == []
 
 
-async def test_a_read_whose_leader_is_gone_is_answered_by_another():
+async def test_a_read_whose_leader_is_gone_is_served_by_another_node():
     a, b = HostileNode("a", default=rst()), HostileNode("b")
     async with scene(a, b) as pool:
         assert value_of(await pool.read(read(5))) == b"5"
@@ -427,7 +427,7 @@ async def test_a_real_socket_that_is_closed_with_unread_input_says_so_too():
             with peer:
                 wire = ServerConnection(Limits())
                 wire.receive(await loop.sock_recv(peer, 4096))
-                await loop.sock_sendall(peer, wire.answer(wire.next_request(), Identified()))
+                await loop.sock_sendall(peer, wire.response(wire.next_request(), Identified()))
                 assert await loop.sock_recv(peer, 1)  # the rest stays unread
 
     with socket.create_server(("127.0.0.1", 0)) as listening:
@@ -478,7 +478,7 @@ async def test_waiting_for_the_feed_is_not_cut_short_and_delays_nobody():
 # --- home -----------------------------------------------------------------------------------------
 
 
-async def test_errors_say_who_answered_and_after_how_many_tries():
+async def test_errors_say_which_node_responded_and_after_how_many_tries():
     b = HostileNode("b", default=error(2005))
     a = HostileNode("a", default=redirect(b))
     async with scene(a, b) as pool:

@@ -109,14 +109,14 @@ async def caller(pool, node, rng, number):
     limit = rng.choice([None, None, None, 0.0, 0.002, 0.01, 0.1])
     try:
         async with asyncio.timeout(limit):
-            answer = await call
+            response = await call
     except TimeoutError as failure:
         if not isinstance(failure, LandedError):
             return number, is_write, "cancelled"
         return number, is_write, failure.outcome
     except LandedError as failure:
         return number, is_write, failure.outcome
-    assert answer == Appended((1,)) if is_write else value_of(answer) == str(number).encode()
+    assert response == Appended((1,)) if is_write else value_of(response) == str(number).encode()
     return number, is_write, "answered"
 
 

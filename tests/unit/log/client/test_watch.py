@@ -47,7 +47,7 @@ async def told(batches, count: int) -> list[int]:
 
 
 @each
-async def test_a_watch_tells_what_is_there_and_then_what_comes(place: str) -> None:
+async def test_a_watch_yields_what_is_there_and_then_what_comes(place: str) -> None:
     """Guards against a gap, or a repeat, where reading ends and waiting begins."""
     async with log_in(place) as (log, _scene):
         watchers = [log.watch(key(1)) for _ in range(20)]
@@ -139,7 +139,7 @@ async def test_a_watch_of_what_was_created_anew_is_not_ended_by_the_delete_befor
 
 
 @pytest.mark.parametrize("refusal", [Busy(), NotLeader(None)])
-async def test_a_watch_goes_on_after_a_log_that_could_not_answer(
+async def test_a_watch_goes_on_after_a_log_that_could_not_respond(
     refusal: LogResponse, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against watchers that all end when a database starts again, or another node writes."""
@@ -160,7 +160,7 @@ async def test_a_watch_goes_on_after_a_log_that_could_not_answer(
         await batches.aclose()
 
 
-async def test_a_watch_goes_on_after_a_node_that_lacks_what_was_told(
+async def test_a_watch_goes_on_after_a_node_that_lacks_what_was_yielded(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Guards against an aggregate that is taken for deleted, since a node that lags answered for a dead one."""
@@ -186,7 +186,7 @@ async def test_a_watch_goes_on_after_a_node_that_lacks_what_was_told(
         await batches.aclose()
 
 
-async def test_a_watch_tells_nothing_of_another_history() -> None:
+async def test_a_watch_yields_nothing_of_another_history() -> None:
     """Guards against a state made of two lives of one aggregate."""
     async with log_in("in process") as (log, _scene):
         await log.write(write(1, 1))

@@ -56,9 +56,9 @@ def test_every_request_comes_back_as_it_was_sent(sent, correlation):
 @relaxed
 @given(any_success, correlations)
 def test_every_success_comes_back_as_it_was_sent(sent, correlation):
-    operation, answer = sent
-    body = codec.encode_response(answer, correlation)
-    assert codec.decode_response(operation, body) == (answer, correlation)
+    operation, response = sent
+    body = codec.encode_response(response, correlation)
+    assert codec.decode_response(operation, body) == (response, correlation)
 
 
 @relaxed
@@ -78,7 +78,7 @@ def test_events_that_were_read_are_as_good_as_the_logs_own():
 @pytest.mark.parametrize(
     "data", [b"", b"\x90\x00", b"\xc0", b"\x91\x97", codec.encode_events([EVENT])[:-1]]
 )
-def test_events_that_were_never_written_are_refused(data):
+def test_events_that_were_never_written_are_rejected(data):
     with pytest.raises(ValueError, match="not an encoded list of events"):
         codec.decode_events(data)
 
@@ -98,9 +98,9 @@ def test_both_ways_read_the_same_request(sent, correlation):
 
 @relaxed
 @given(any_success, correlations)
-def test_both_ways_read_the_same_answer(sent, correlation):
-    operation, answer = sent
-    body = codec.encode_response(answer, correlation)
+def test_both_ways_read_the_same_response(sent, correlation):
+    operation, response = sent
+    body = codec.encode_response(response, correlation)
     fast = reader(operation, is_request=False).read_canonical(body)
     assert fast is not None
     assert read_fallback(operation, body, is_request=False) == fast
@@ -119,7 +119,7 @@ def test_every_form_that_must_or_should_be_accepted_means_the_same(known, data):
 
 @relaxed
 @given(st.sampled_from(BODIES), st.data())
-def test_a_spoiled_body_is_refused_or_both_ways_read_the_same(known, data):
+def test_a_spoiled_body_is_rejected_or_both_ways_read_the_same(known, data):
     is_request, operation, body = known
     position = data.draw(st.integers(0, len(body) - 1))
     spoiled = bytearray(body)
@@ -137,7 +137,7 @@ def test_a_spoiled_body_is_refused_or_both_ways_read_the_same(known, data):
 
 @relaxed
 @given(st.booleans(), st.sampled_from([*codec._RESPONSES]), st.binary(max_size=200))
-def test_random_bytes_are_refused_or_both_ways_read_the_same(is_request, operation, body):
+def test_random_bytes_are_rejected_or_both_ways_read_the_same(is_request, operation, body):
     agree(is_request, operation, body)
 
 
@@ -233,7 +233,7 @@ EXPECTED = (3, 1, 2)
         ((), Node("map", [])),
     ],
 )  # fmt: skip
-def test_a_write_with_something_else_in_a_field_is_refused(path, new):
+def test_a_write_with_something_else_in_a_field_is_rejected(path, new):
     tree = loose.parse(codec.encode_request(FULL, b"c" * 16))
     with pytest.raises(MalformedBodyError):
         codec.decode_request(Operation.WRITE, loose.write(spoil(tree, path, new)))
@@ -252,7 +252,7 @@ def test_a_128_bit_number_is_never_bin16_or_bin32(path, header):
 
 
 @pytest.mark.parametrize(("is_request", "operation", "body"), BODIES)
-def test_a_struct_with_an_element_too_many_is_refused(is_request, operation, body):
+def test_a_struct_with_an_element_too_many_is_rejected(is_request, operation, body):
     tree = loose.parse(body)
     decode = codec.decode_request if is_request else codec.decode_response
     with pytest.raises(MalformedBodyError):
@@ -260,7 +260,7 @@ def test_a_struct_with_an_element_too_many_is_refused(is_request, operation, bod
 
 
 @pytest.mark.parametrize(("is_request", "operation", "body"), BODIES)
-def test_a_struct_with_an_element_too_few_is_refused(is_request, operation, body):
+def test_a_struct_with_an_element_too_few_is_rejected(is_request, operation, body):
     tree = loose.parse(body)
     decode = codec.decode_request if is_request else codec.decode_response
     missing_allowed = {(True, Operation.IDENTIFY): 1, (False, Operation.IDENTIFY): 2}
@@ -290,7 +290,7 @@ def test_an_event_has_seven_or_eight_elements(count):
 
 
 @pytest.mark.parametrize("operation", [Operation.WRITE, Operation.DELETE])
-def test_an_aggregate_named_twice_is_refused(operation):
+def test_an_aggregate_named_twice_is_rejected(operation):
     """Log rule M9; a decoder that kept the last one would drop a part in silence."""
     body = next(body for is_request, op, body in BODIES if is_request and op is operation)
     tree = loose.parse(body)
@@ -311,7 +311,7 @@ def test_an_aggregate_named_in_two_forms_is_named_twice():
         codec.decode_request(Operation.WRITE, loose.write(spoiled))
 
 
-def test_an_access_level_that_does_not_exist_is_refused():
+def test_an_access_level_that_does_not_exist_is_rejected():
     with pytest.raises(MalformedBodyError, match="access level 3"):
         codec.decode_response(Operation.IDENTIFY, bytes.fromhex("95c0c003c0c0"))
 

@@ -155,14 +155,14 @@ CLASSES = {
 
 
 @pytest.mark.parametrize(("operation", "refusal", "code", "fields"), SPOKEN)
-def test_a_refusal_has_its_number_and_comes_back(operation, refusal, code, fields):
+def test_a_rejection_has_its_number_and_comes_back(operation, refusal, code, fields):
     failure = failure_of(operation, refusal)
     assert (failure.code, dict(failure.fields)) == (code, fields)
     assert rejection_of(operation, failure) == refusal
 
 
 @pytest.mark.parametrize(("operation", "refusal", "code", "fields"), SPOKEN)
-def test_a_refusal_raises_what_its_number_raises(operation, refusal, code, fields):
+def test_a_rejection_raises_what_its_number_raises(operation, refusal, code, fields):
     by_value, by_number = error_of(operation, refusal), error_of(operation, Failure(code, fields))
     assert type(by_value) is type(by_number)
     assert (str(by_value), by_value.__dict__) == (str(by_number), by_number.__dict__)
@@ -175,12 +175,12 @@ def test_the_embedded_log_says_which_aggregate_it_was():
 
 
 @pytest.mark.parametrize(
-    ("operation", "answer"),
+    ("operation", "response"),
     [(READ, VersionConflict(KEY, 1, 2)), (TRIM, SequenceTaken(KEY, 1, 1)), (IDENTIFY, Unknown(""))],
 )
-def test_an_answer_that_no_such_operation_gives_is_a_bug(operation, answer):
+def test_a_response_that_no_such_operation_gives_is_a_bug(operation, response):
     with pytest.raises(TypeError, match="not a rejection of"):
-        failure_of(operation, answer)
+        failure_of(operation, response)
 
 
 def test_a_success_raises_nothing():
@@ -237,7 +237,7 @@ def test_a_code_about_reading_does_not_say_whether_a_change_was_applied(code):
 
 
 @pytest.mark.parametrize("code", CLASSES[CodeClass.UNKNOWN])
-def test_a_failure_of_durability_is_unknown_for_every_change_and_never_for_a_read(code):
+def test_a_failure_of_durability_is_unknown_indefinitelyy_change_and_never_for_a_read(code):
     for operation in Operation:
         error = error_of(operation, Failure(code))
         wanted = Outcome.UNKNOWN if operation in MUTATIONS else Outcome.REJECTED
@@ -393,7 +393,7 @@ def test_a_plain_sentence_is_cut_between_characters():
     assert 1007 - 3 <= len(body) <= 1007
 
 
-def test_what_utf_8_cannot_say_does_not_cost_the_answer():
+def test_what_utf_8_cannot_say_does_not_cost_the_response():
     assert frame_body(Failure(2008, {"detail": "file \udcff"}), has_correlation=True)
     assert frame_body(Failure(2008, {}, "file \udcff"), has_correlation=True)
 

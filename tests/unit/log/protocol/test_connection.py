@@ -116,7 +116,7 @@ def test_a_request_cut_anywhere_is_the_same_request(vector):
 
 
 @pytest.mark.parametrize("vector", successes("canonical"), ids=repr)
-def test_an_answer_cut_anywhere_is_the_same_answer(vector):
+def test_a_response_cut_anywhere_is_the_same_response(vector):
     whole = client_after(vector.frame).next_response(vector.operation)
     for cut in range(len(vector.frame) + 1):
         client = client_after(vector.frame[:cut])
@@ -314,7 +314,7 @@ def test_a_broken_header_closes_in_silence_and_before_its_body(head, reason):
         *[(type, 1008) for type in (1, 2, 4, 5, 6, 7, 8, 9, 14, 1000, 1001)],
     ],
 )
-def test_a_request_that_is_only_too_large_is_told_that_it_was_not_applied(type, length):
+def test_a_request_that_is_only_too_large_is_reported_as_not_applied(type, length):
     """Guards against a client that takes the silence for unknown and sends the same again for
     ever."""
     violation = server_after(header(type=type, length=length)).next_request()
@@ -332,21 +332,21 @@ def test_checks_come_in_the_order_of_the_protocol():
 
 
 @pytest.mark.parametrize("type", [0, 10, 11, 12, 13, 15, 16, 99, 100, 999, 1002, 2**32 - 1])
-def test_an_unknown_type_is_told_before_its_body_and_what_is_owed_is_said(type):
+def test_an_unknown_type_is_reported_before_its_body_and_what_is_owed_is_said(type):
     violation = server_after(header(type=type, length=100), b"x" * 30).next_request()
     assert violation == ProtocolViolation(f"unknown message type {type}", PROTOCOL_ERROR, 70)
     whole = server_after(header(type=type, length=100), b"x" * 130).next_request()
     assert whole.still_to_come == 0
 
 
-def test_version_2_is_told_in_version_2():
+def test_version_2_is_reported_in_version_2():
     violation = server_after(header(version=2, type=99, length=50), b"x" * 20).next_request()
     assert violation.farewell == bytes.fromhex("0200000006000000000000000000000000")
     assert violation.still_to_come == 30
 
 
 @pytest.mark.parametrize("operation", Operation)
-def test_an_undecodable_body_is_told(operation):
+def test_an_undecodable_body_is_reported(operation):
     violation = server_after(header(type=operation, length=1), b"\xc1").next_request()
     assert violation.farewell == PROTOCOL_ERROR
     assert violation.reason.startswith(operation.name)
@@ -406,7 +406,7 @@ def test_a_spoiled_frame_is_never_more_than_a_violation(frame, data):
 
 @settings(deadline=None, max_examples=300)
 @given(st.sampled_from([v for v in section("canonical") if not v.is_request]), st.data())
-def test_a_spoiled_answer_raises_nothing_but_the_protocols_error(vector, data):
+def test_a_spoiled_response_raises_nothing_but_the_protocols_error(vector, data):
     spoiled = bytearray(vector.frame)
     for _ in range(data.draw(st.integers(1, 3))):
         spoiled[data.draw(st.integers(0, len(spoiled) - 1))] = data.draw(st.integers(0, 255))
@@ -421,37 +421,44 @@ def test_a_spoiled_answer_raises_nothing_but_the_protocols_error(vector, data):
 # --- answers --------------------------------------------------------------------------------------
 
 
-def test_an_answer_echoes_the_correlation_id_or_its_absence():
+def test_a_response_echoes_the_correlation_id_or_its_absence():
     for correlation in (CORRELATION, None):
-        for answer in (Appended((5,)), VersionConflict(KEY, 1, 2), Unknown("disk"), Failure(10004)):
-            frame = ServerConnection(LIMITS).answer(received(Operation.WRITE, correlation), answer)
+        for response in (
+            Appended((5,)),
+            VersionConflict(KEY, 1, 2),
+            Unknown("disk"),
+            Failure(10004),
+        ):
+            frame = ServerConnection(LIMITS).response(
+                received(Operation.WRITE, correlation), response
+            )
             assert client_after(frame).next_response(Operation.WRITE).correlation == correlation
 
 
 def test_the_aggregate_at_fault_does_not_travel():
-    frame = ServerConnection(LIMITS).answer(received(Operation.WRITE), VersionConflict(KEY, 1, 2))
+    frame = ServerConnection(LIMITS).response(received(Operation.WRITE), VersionConflict(KEY, 1, 2))
     answered = client_after(frame).next_response(Operation.WRITE)
-    assert answered.answer == VersionConflict(None, 1, 2)
+    assert answered.response == VersionConflict(None, 1, 2)
 
 
-def test_a_write_of_several_parts_is_not_told_its_versions():
-    frame = ServerConnection(LIMITS).answer(received(Operation.WRITE), Appended((5, 9)))
-    assert client_after(frame).next_response(Operation.WRITE).answer == Appended(())
+def test_a_write_of_several_parts_does_not_return_its_versions():
+    frame = ServerConnection(LIMITS).response(received(Operation.WRITE), Appended((5, 9)))
+    assert client_after(frame).next_response(Operation.WRITE).response == Appended(())
 
 
-def test_an_answer_that_no_client_takes_becomes_an_error_instead_of_silence():
+def test_a_response_that_no_client_takes_becomes_an_error_instead_of_silence():
     """The reference drops it, and its client waits for ever."""
     small = Limits(max_frame_size=1000)
     batch = Batch(1, UUID(int=1), None, 0, (Event(1, 1, None, 0, 1, 0, b"x" * 1000),))
-    frame = ServerConnection(small).answer(received(Operation.READ), Page((batch,), None))
+    frame = ServerConnection(small).response(received(Operation.READ), Page((batch,), None))
     answered = client_after(frame, limits=small).next_response(Operation.READ)
-    assert isinstance(answered.answer, Unknown)
+    assert isinstance(answered.response, Unknown)
     assert answered.correlation == CORRELATION
 
 
-def test_a_success_of_another_operation_is_a_bug_not_an_answer():
+def test_a_success_of_another_operation_is_a_bug_not_a_response():
     with pytest.raises(TypeError):
-        ServerConnection(LIMITS).answer(received(Operation.READ), VersionConflict(KEY, 1, 2))
+        ServerConnection(LIMITS).response(received(Operation.READ), VersionConflict(KEY, 1, 2))
 
 
 @pytest.mark.parametrize("operation", Operation)
@@ -479,7 +486,7 @@ def test_a_protocol_error_says_not_understood_whatever_was_asked(operation):
         (header(type=3, compression=7), "compression 7"),
     ],
 )
-def test_an_answer_that_cannot_be_trusted_is_known_by_its_header(head, reason):
+def test_a_response_that_cannot_be_trusted_is_known_by_its_header(head, reason):
     client = client_after(head)
     with pytest.raises(RemoteProtocolError, match=reason):
         client.next_response(Operation.WRITE)
@@ -489,7 +496,7 @@ def test_an_answer_that_cannot_be_trusted_is_known_by_its_header(head, reason):
         client.next_response(Operation.WRITE)
 
 
-def test_an_answer_larger_than_the_limit_is_not_waited_for():
+def test_a_response_larger_than_the_limit_is_not_waited_for():
     head = header(type=2, length=LIMITS.max_frame_size + 1)
     with pytest.raises(RemoteProtocolError, match="the limit is"):
         client_after(head).next_response(Operation.READ)
@@ -497,20 +504,20 @@ def test_an_answer_larger_than_the_limit_is_not_waited_for():
     assert client_after(at_the_limit).next_response(Operation.READ) is NEED_DATA
 
 
-def test_a_read_answer_to_a_write_is_not_trusted():
-    page = ServerConnection(LIMITS).answer(received(Operation.READ), Page((), None))
+def test_a_read_response_to_a_write_is_not_trusted():
+    page = ServerConnection(LIMITS).response(received(Operation.READ), Page((), None))
     with pytest.raises(RemoteProtocolError, match="message type 2 in response to WRITE"):
         client_after(page).next_response(Operation.WRITE)
 
 
-def test_a_second_answer_is_left_over_and_seen():
-    frame = ServerConnection(LIMITS).answer(received(Operation.READ), Page((), None))
+def test_a_second_response_is_left_over_and_seen():
+    frame = ServerConnection(LIMITS).response(received(Operation.READ), Page((), None))
     client = client_after(frame + frame)
-    assert client.next_response(Operation.READ).answer == Page((), None)
+    assert client.next_response(Operation.READ).response == Page((), None)
     assert client.has_unread
 
 
-def test_an_undecodable_answer_is_not_trusted():
+def test_an_undecodable_response_is_not_trusted():
     client = client_after(header(type=3, length=2) + b"\x91\xc0")
     with pytest.raises(RemoteProtocolError, match="WriteResponse has 2 fields, not 1"):
         client.next_response(Operation.WRITE)
@@ -551,7 +558,7 @@ def test_a_fixed_request_of_1007_bytes_goes_out_and_one_byte_more_does_not():
     assert max(sizes) > 1000
 
 
-def test_a_write_larger_than_the_limit_is_refused_before_anything_is_sent():
+def test_a_write_larger_than_the_limit_is_rejected_before_anything_is_sent():
     small = Limits(max_request_size=500)
     client = ClientConnection(small)
     with pytest.raises(RequestTooLargeError, match="the limit is 500") as caught:
@@ -560,7 +567,7 @@ def test_a_write_larger_than_the_limit_is_refused_before_anything_is_sent():
     assert isinstance(client.request(write(100), None), bytes)
 
 
-def test_what_the_protocol_cannot_say_is_refused_before_anything_is_sent():
+def test_what_the_protocol_cannot_say_is_rejected_before_anything_is_sent():
     part = write().parts[0]
     for request in (
         Write(UUID(int=7), (part, part)),
@@ -592,14 +599,14 @@ def test_nothing_prints_a_secret():
     assert not any(secret in repr(server_after(spoiled).next_request()) for secret in secrets)
 
 
-def test_identify_without_authentication_is_answered_by_an_empty_identified():
-    frame = ServerConnection(LIMITS).answer(received(Operation.IDENTIFY), Identified())
-    assert client_after(frame).next_response(Operation.IDENTIFY).answer == Identified()
+def test_identify_without_authentication_gets_an_empty_identified():
+    frame = ServerConnection(LIMITS).response(received(Operation.IDENTIFY), Identified())
+    assert client_after(frame).next_response(Operation.IDENTIFY).response == Identified()
     assert frame[HEADER_SIZE:].endswith(b"\xc0\xc0\xc0\xc0")
 
 
-def test_the_answer_to_a_trim_has_one_element():
-    frame = ServerConnection(LIMITS).answer(received(Operation.TRIM, None), Trimmed())
+def test_the_response_to_a_trim_has_one_element():
+    frame = ServerConnection(LIMITS).response(received(Operation.TRIM, None), Trimmed())
     assert frame[HEADER_SIZE:] == b"\x91\xc0"
 
 
@@ -618,7 +625,7 @@ def test_a_part_without_events_can_be_said():
     ],
 )
 @pytest.mark.parametrize("version", [2, 3])
-def test_a_request_of_too_many_things_is_refused_before_they_are_made(
+def test_a_request_of_too_many_things_is_rejected_before_they_are_made(
     events, aggregates, words, version
 ):
     """Guards against one request of a few megabytes that keeps a server busy for seconds."""

@@ -79,19 +79,19 @@ def test_an_extension_request_is_these_bytes(request_hex, request_, correlation)
     assert server.next_request()[:2] == (request_, correlation)
 
 
-def test_a_feed_answer_is_these_bytes():
+def test_a_feed_response_is_these_bytes():
     data = frame(1000, FEED_ANSWER_BODY)
     received = Received(None, CORRELATION, Operation.FEED, 0)
-    assert ServerConnection(LIMITS).answer(received, FEED_PAGE) == data
+    assert ServerConnection(LIMITS).response(received, FEED_PAGE) == data
     client = ClientConnection(LIMITS)
     client.receive(data)
     assert client.next_response(Operation.FEED) == (FEED_PAGE, CORRELATION)
 
 
-def test_a_probe_answer_is_these_bytes():
+def test_a_probe_response_is_these_bytes():
     data = bytes.fromhex(PROBE_RESPONSE)
     received = Received(None, None, Operation.PROBE, 0)
-    assert ServerConnection(LIMITS).answer(received, FACTS) == data
+    assert ServerConnection(LIMITS).response(received, FACTS) == data
     client = ClientConnection(LIMITS)
     client.receive(data)
     assert client.next_response(Operation.PROBE) == (FACTS, None)

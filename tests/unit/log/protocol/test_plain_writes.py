@@ -35,12 +35,12 @@ def opened(data: bytes, version: int = 3) -> ServerConnection:
 
 
 @pytest.mark.parametrize(("write", "version"), list(product(WRITES, (3, 5))))
-def test_it_is_the_same_write_and_gets_the_same_answers_byte_for_byte(write, version):
+def test_it_is_the_same_write_and_gets_the_same_responses_byte_for_byte(write, version):
     server = opened(2 * frame_of(write, version), version)
     (plain,), whole = server.plain_writes(1, 1024), server.next_request()
     assert (plain.request.as_write(), plain.size) == (write, whole.size)
-    for answer in (Appended((1,)), Appended((2**33,)), Busy(), VersionConflict(key(1), 4, 5)):
-        assert server.answer(plain, answer) == server.answer(whole, answer)
+    for response in (Appended((1,)), Appended((2**33,)), Busy(), VersionConflict(key(1), 4, 5)):
+        assert server.response(plain, response) == server.response(whole, response)
 
 
 @pytest.mark.parametrize("write", WRITES)

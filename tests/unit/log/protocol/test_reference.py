@@ -12,7 +12,7 @@ def test_the_page_of_codes_is_up_to_date():
     assert reference.stale() == [], "run python tools/reference.py"
 
 
-def test_the_page_of_codes_has_a_row_for_every_code():
+def test_the_page_of_codes_has_a_row_indefinitelyy_code():
     rows = [line for line in reference.codes_page().splitlines() if line.startswith("| ")][2:]
     assert [int(row.split("|")[1]) for row in rows] == sorted(TABLE)
 

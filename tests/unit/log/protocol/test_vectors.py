@@ -46,15 +46,15 @@ def test_a_request_is_written_byte_for_byte(vector: Vector):
 
 
 @pytest.mark.parametrize("vector", successes("canonical"), ids=repr)
-def test_an_answer_frame_is_read_as_what_it_says(vector: Vector):
+def test_a_response_frame_is_read_as_what_it_says(vector: Vector):
     answered = taken_by_a_client(vector.frame, vector.operation)
     assert answered == (vector.value, vector.correlation)
 
 
 @pytest.mark.parametrize("vector", successes("canonical"), ids=repr)
-def test_an_answer_is_written_byte_for_byte(vector: Vector):
+def test_a_response_is_written_byte_for_byte(vector: Vector):
     received = Received(None, vector.correlation, vector.operation, 0)
-    assert ServerConnection(LIMITS).answer(received, vector.value) == vector.frame
+    assert ServerConnection(LIMITS).response(received, vector.value) == vector.frame
 
 
 @pytest.mark.parametrize(
@@ -66,9 +66,9 @@ def test_an_error_frame_is_read_with_its_code_and_written_byte_for_byte(vector: 
     answered = taken_by_a_client(vector.frame, Operation.WRITE)
     assert answered == (rejection_of(Operation.WRITE, failure), vector.correlation)
     received = Received(None, vector.correlation, Operation.WRITE, 0)
-    assert ServerConnection(LIMITS).answer(received, Failure(code, {}, text)) == vector.frame
+    assert ServerConnection(LIMITS).response(received, Failure(code, {}, text)) == vector.frame
     if failure.fields:
-        assert ServerConnection(LIMITS).answer(received, failure) == vector.frame
+        assert ServerConnection(LIMITS).response(received, failure) == vector.frame
 
 
 def test_the_protocol_error_frame_says_that_the_request_was_not_understood():
@@ -94,7 +94,7 @@ def test_a_frame_that_must_be_rejected_is_a_violation(vector: Vector):
     assert isinstance(taken, ProtocolViolation)
 
 
-def test_an_answer_that_must_be_rejected_is_not_trusted():
+def test_a_response_that_must_be_rejected_is_not_trusted():
     for name, operation in (
         ("rej_access_level_string", Operation.IDENTIFY),
         ("rej_protocol_error_nil", Operation.WRITE),
@@ -121,7 +121,7 @@ def test_a_compressed_request_closes_the_connection(vector: Vector):
     assert "dictionary" in violation.reason
 
 
-def test_a_version_2_answer_is_not_trusted():
+def test_a_version_2_response_is_not_trusted():
     client = ClientConnection(LIMITS)
     client.receive(named("v2_res_write_single").frame)
     with pytest.raises(Exception, match="version 2"):

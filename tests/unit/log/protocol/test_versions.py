@@ -65,10 +65,10 @@ def test_a_fixed_width_request_that_is_cut_anywhere_is_a_violation(vector: Vecto
 
 
 @pytest.mark.parametrize("vector", of_version_2(requests=False), ids=repr)
-def test_a_fixed_width_answer_is_written_byte_for_byte(vector: Vector):
+def test_a_fixed_width_response_is_written_byte_for_byte(vector: Vector):
     meant = twin(vector)
     received = Received(None, meant.correlation, meant.operation, 0, VERSIONS[2])
-    assert ServerConnection(LIMITS).answer(received, meant.value) == vector.frame
+    assert ServerConnection(LIMITS).response(received, meant.value) == vector.frame
 
 
 @pytest.mark.parametrize("name", ["error_occ", "error_not_leader", "error_shard_routing"])
@@ -76,7 +76,7 @@ def test_a_fixed_width_error_is_written_byte_for_byte(name: str):
     meant = named("res_" + name)
     failure = Failure(meant.decoded["error_code"], {}, meant.decoded["error_message"])
     received = Received(None, meant.correlation, Operation.WRITE, 0, VERSIONS[2])
-    assert ServerConnection(LIMITS).answer(received, failure) == named("v2_res_" + name).frame
+    assert ServerConnection(LIMITS).response(received, failure) == named("v2_res_" + name).frame
 
 
 @pytest.mark.parametrize("version", [4, 5])
@@ -105,21 +105,21 @@ def test_versions_2_and_3_may_alternate():
 def test_a_failed_guard_is_a_message_of_its_own_from_version_4_on():
     conflict = VersionConflict(KEY, 5, 6)
     key = "".join(f"{n:02x}" + "00" * 15 for n in (1, 2, 3))
-    answer = ServerConnection(LIMITS).answer
-    sent = answer(Received(None, None, Operation.WRITE, 0, VERSIONS[4]), conflict)
+    response = ServerConnection(LIMITS).response
+    sent = response(Received(None, None, Operation.WRITE, 0, VERSIONS[4]), conflict)
     body = "00" + "01" + "00" * 7 + key + "05" + "00" * 7 + "06" + "00" * 7
     assert sent.hex() == "040000000d000000490000004900000000" + body
-    sent = answer(Received(None, CORRELATION, Operation.DELETE, 0, VERSIONS[5]), conflict)
+    sent = response(Received(None, CORRELATION, Operation.DELETE, 0, VERSIONS[5]), conflict)
     packed = "".join("c410" + "00" * 15 + f"{n:02x}" for n in (1, 2, 3))
     body = "92c410" + CORRELATION.hex() + "919393" + packed + "0506"
     size = f"{len(body) // 2:02x}000000"
     assert sent.hex() == "050000000e000000" + size * 2 + "00" + body
 
 
-def test_who_identifies_in_version_4_is_answered_in_it():
+def test_who_identifies_in_version_4_gets_a_response_in_it():
     received = Received(None, None, Operation.IDENTIFY, 0, VERSIONS[4])
-    sent = ServerConnection(LIMITS).answer(received, Identified())
+    sent = ServerConnection(LIMITS).response(received, Identified())
     assert sent == bytes.fromhex("04000000 10000000 05000000 05000000 00 0000000000")
     landed = Received(None, None, Operation.WRITE, 0, VERSIONS[4])
-    sent = ServerConnection(LIMITS).answer(landed, Appended((7,)))
+    sent = ServerConnection(LIMITS).response(landed, Appended((7,)))
     assert sent == bytes.fromhex("04000000 03000000 0a000000 0a000000 00 00 01 0700000000000000")

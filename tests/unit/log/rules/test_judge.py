@@ -84,11 +84,11 @@ def head_of(result: AdmittedChanges | Rejection) -> Head:
 # --- the shape of parts: W2
 
 
-def test_a_part_without_events_is_refused_before_its_state_is_looked_at() -> None:
+def test_a_part_without_events_is_rejected_before_its_state_is_looked_at() -> None:
     assert judge(part(at=99, create=False), uncommitted=Uncommitted()) == NoEvents(KEY)
 
 
-def test_event_type_zero_is_refused_naming_its_sequence() -> None:
+def test_event_type_zero_is_rejected_naming_its_sequence() -> None:
     reserved = Event.new(0, b"", client_seq=6, event_id=None)
     bad = Part(KEY, (*part(1).events, reserved), 99, True, True)
     assert judge(bad, uncommitted=Uncommitted()) == ReservedType(KEY, 6)
@@ -149,7 +149,7 @@ def test_a_sequence_passes_above_the_highest_one_only(seq: int) -> None:
         assert result == SequenceTaken(KEY, 5, seq)
 
 
-def test_without_enforcement_no_sequence_is_refused() -> None:
+def test_without_enforcement_no_sequence_is_rejected() -> None:
     uncommitted = Uncommitted(LIVE, highest_seq=5, in_flight=9)
     for seq in (0, 5, 9, 2**64 - 1):
         assert type(judge(part(seq, enforce=False), uncommitted=uncommitted, jump=10)) is tuple
@@ -228,7 +228,7 @@ def test_a_recreate_that_starts_again_starts_at_one() -> None:
     assert head == Head(Lifecycle.LIVE, 2, 1, 2, 1, False, False, 500, CLIENT, USER)
 
 
-def test_the_first_failing_part_is_the_answer_and_good_parts_change_nothing() -> None:
+def test_the_first_failing_part_is_the_response_and_good_parts_change_nothing() -> None:
     good = part(6)
     taken, stale = part(5)._replace(key=OTHER), part(6, at=0)
     uncommitted = Uncommitted(LIVE, highest_seq=5)

@@ -51,7 +51,7 @@ def test_a_request_without_aggregates_has_nothing_to_route_by() -> None:
         assert (answer.is_nothing, answer.num_shards) == (True, 1)
 
 
-def test_a_key_named_twice_is_refused() -> None:
+def test_a_key_named_twice_is_rejected() -> None:
     twice = DeletePart(key(1, 1, 1), None, False, False)
     for request in (write(key(1, 1, 1), key(1, 1, 1)), Delete(CLIENT, (twice, twice))):
         answer = check_routing(request, Limits())

@@ -34,7 +34,7 @@ def test_a_write_of_one_part() -> None:
     assert Write.to(KEY, [event], client_id=UUID(int=7), expected_version=3).user_id is None
 
 
-def test_an_answer_equals_only_its_own_kind() -> None:
+def test_a_response_equals_only_its_own_kind() -> None:
     assert SequenceTaken(KEY, 1, 1) != SequenceInFlight(KEY, 1, 1)
     assert (SequenceTaken(KEY, 1, 1) == SequenceInFlight(KEY, 1, 1)) is False
     assert SequenceTaken(KEY, 1, 1) == SequenceTaken(KEY, 1, 1)

@@ -77,7 +77,7 @@ class Peer:
         self.writer.write(data)
         await self.writer.drain()
 
-    async def answer(self):
+    async def response(self):
         """The answer to the oldest request that has none yet."""
         operation, correlation = self._send_read.popleft()
         while (answered := self.wire.next_response(operation)) is NEED_DATA:
@@ -87,14 +87,14 @@ class Peer:
             self.wire.receive(data)
         if answered.correlation is not None:
             assert correlation == answered.correlation
-        return answered.answer
+        return answered.response
 
     async def answers(self, count: int) -> list:
-        return [await self.answer() for _ in range(count)]
+        return [await self.response() for _ in range(count)]
 
     async def ask(self, request: WireRequest):
         await self.send(request)
-        return await self.answer()
+        return await self.response()
 
     async def rest(self) -> bytes:
         """What came beyond the answers, until the server closes; b"" also after a reset."""

@@ -90,7 +90,7 @@ async def test_a_key_pair_is_known_by_its_public_half(tmp_path, capsys):
         assert access.by_key(Identify(api_key=public)) == Failure(KEY_UNKNOWN)
 
 
-async def test_a_caller_of_one_organisation_watches_and_is_refused_the_feed_once(
+async def test_a_caller_of_one_organisation_watches_and_is_rejected_the_feed_once(
     tmp_path, monkeypatch
 ):
     """Guards against a record of refusals in which those that matter are not seen."""
@@ -184,7 +184,7 @@ async def test_a_request_before_the_key_is_not_carried_out(tmp_path):
         dial(scene.port) as peer,
     ):
         await peer.send(write(1, 1), GetDetails(key(1)))
-        assert (await peer.answer()).code == 10004
+        assert (await peer.response()).code == 10004
         assert await peer.rest() == b"", "nothing behind it is answered"
         assert scene.server.log_position == 0
 
@@ -324,12 +324,12 @@ def test_an_address_is_what_one_host_has_for_itself(address, network):
         ({"rights": "all"}, "rights"),
     ],
 )
-def test_a_file_that_makes_no_sense_is_refused_when_the_server_starts(tmp_path, lines, words):
+def test_a_file_that_makes_no_sense_is_rejected_when_the_server_starts(tmp_path, lines, words):
     with pytest.raises(ConfigurationError, match=words):
         Access(callers(tmp_path, **lines))
 
 
-def test_a_file_that_others_may_write_is_refused(tmp_path):
+def test_a_file_that_others_may_write_is_rejected(tmp_path):
     """Guards against a user of the machine who lets himself in."""
     path = callers(tmp_path)
     path.chmod(0o664)
@@ -361,7 +361,7 @@ def test_a_socket_that_is_in_use_is_not_taken_over(tmp_path):
     bind_unix(path).close()
 
 
-async def test_a_renewed_certificate_that_is_refused_leaves_the_old_one_in_place(tmp_path):
+async def test_a_renewed_certificate_that_is_rejected_leaves_the_old_one_in_place(tmp_path):
     """Guards against a server that nobody can connect to after a mistake in a file."""
     authority = Authority(tmp_path)
     old, new = authority.issue("log.example"), authority.issue("renewed.example")
@@ -425,7 +425,7 @@ async def test_a_client_that_does_not_say_goodbye_is_closed_once(tmp_path):
 
 
 @pytest.mark.parametrize("key", ["", "A" * 2000, f"{KEY}\n"])
-async def test_a_key_that_cannot_be_one_is_refused_before_anything_is_dialled(key):
+async def test_a_key_that_cannot_be_one_is_rejected_before_anything_is_dialled(key):
     """Guards against a pool that dials on and on with a key that does not fit into a request."""
     with pytest.raises(ConfigurationError, match="must be one line"):
         await landed.connect("landed+tls://127.0.0.1:1", api_key=key)
@@ -448,7 +448,7 @@ async def test_with_a_key_and_a_key_pair_the_key_gives_the_rights_and_the_pair_t
     wrong_key = base64.b64encode(bytes(32)).decode()
     assert access.by_key(proof._replace(api_key=wrong_key)) == Failure(KEY_UNKNOWN)
     caller = access.by_key(proof)
-    assert access.still_knows(caller)
+    assert access.is_current(caller)
     callers(tmp_path, client_id="any", may="read")
     access.reload()
-    assert not access.still_knows(caller)
+    assert not access.is_current(caller)

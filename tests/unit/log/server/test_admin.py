@@ -14,10 +14,10 @@ from tests.unit.log.server.peer import dial, write
 async def ask(port: int, request: bytes) -> bytes:
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     writer.write(request)
-    answer = await reader.read()
+    response = await reader.read()
     writer.close()
     await writer.wait_closed()
-    return answer
+    return response
 
 
 def get(path: str) -> bytes:
@@ -73,7 +73,7 @@ async def test_it_is_alive_from_the_start_and_ready_until_the_server_closes():
         (b"GET / HTTP/1.1\r\nX: " + b"x" * 10_000, b" 431 "),
     ],
 )
-async def test_what_it_does_not_serve_is_refused(request_, status):
+async def test_what_it_does_not_serve_is_rejected(request_, status):
     async with running() as scene:
         admin = await serve_admin(
             pages(scene.server, EventCounts(scene.note)), host="127.0.0.1", port=0

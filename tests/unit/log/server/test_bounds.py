@@ -38,7 +38,7 @@ def header(version: int = 3, type: int = 3, size: int = 0, compression: int = 0)
         pytest.param(header(size=4) + b"\xff\xff\xff\xff", PROTOCOL_ERROR, id="undecodable"),
     ],
 )
-async def test_garbage_ends_its_connection_after_the_answers_before_it(garbage, farewell):
+async def test_garbage_ends_its_connection_after_the_responses_before_it(garbage, farewell):
     async with running() as scene, dial(scene.port) as peer, dial(scene.port) as other:
         await peer.send_bytes(peer.frames([write(1), Read(key(1)), write(1)]) + garbage)
         first, page, second = await peer.answers(3)
@@ -50,10 +50,10 @@ async def test_garbage_ends_its_connection_after_the_answers_before_it(garbage, 
         assert 0 == scene.server.admission.held
 
 
-async def test_a_farewell_survives_all_that_its_client_still_sends():
+async def test_a_protocol_error_survives_all_that_its_client_still_sends():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send_bytes(peer.frames([write(1)]) + header(type=13) + bytes(900_000))
-        assert Appended((1,)) == await peer.answer()
+        assert Appended((1,)) == await peer.response()
         assert PROTOCOL_ERROR == await peer.rest()
 
 
@@ -112,10 +112,10 @@ async def test_a_request_that_begins_late_has_its_whole_time():
         await peer.send_bytes(frame[:10])
         await asyncio.sleep(20)
         await peer.send_bytes(frame[10:])
-        assert Appended((1,)) == await peer.answer()
+        assert Appended((1,)) == await peer.response()
 
 
-async def test_waiting_for_an_answer_is_not_idleness():
+async def test_waiting_for_a_response_is_not_idleness():
     limits = Limits(feed_wait_max_s=120)
     async with running(limits) as scene, dial(scene.port) as writer, dial(scene.port) as reader:
         scene.engine.gate.hold()
@@ -123,8 +123,8 @@ async def test_waiting_for_an_answer_is_not_idleness():
         await reader.send(FeedRead(after=0, wait_ms=110_000))
         await asyncio.sleep(100)
         scene.engine.gate.release()
-        assert Appended((1,)) == await writer.answer()
-        assert 1 == len((await reader.answer()).entries)
+        assert Appended((1,)) == await writer.response()
+        assert 1 == len((await reader.response()).entries)
 
 
 # --- those who do not read ------------------------------------------------------------------------
@@ -166,7 +166,7 @@ async def test_a_client_that_reads_a_little_now_and_then_is_kept():
             await asyncio.sleep(0.002)
             slow.writer.transport.pause_reading()
         slow.writer.transport.resume_reading()
-        page = await slow.answer()
+        page = await slow.response()
         assert isinstance(page, Page)
         assert 10 == len(page.batches)
 
@@ -196,8 +196,8 @@ async def test_too_much_unsent_over_all_connections_drops_the_one_that_was_choke
         for peer in slow:
             peer.writer.transport.resume_reading()
         with pytest.raises(EOFError):
-            await slow[0].answer()
-        assert isinstance(await slow[-1].answer(), Page)
+            await slow[0].response()
+        assert isinstance(await slow[-1].response(), Page)
 
 
 # --- those who send too much ----------------------------------------------------------------------
@@ -248,7 +248,7 @@ async def test_half_sent_requests_of_many_clients_stay_within_the_bound_and_all_
                 for at in range(0, len(frame), 30_000):
                     await peer.send_bytes(frame[at : at + 30_000])
                     await asyncio.sleep(0.01)
-                return await peer.answer()
+                return await peer.response()
 
         watcher = group.create_task(watch())
         clients = [group.create_task(client(number)) for number in range(count)]
@@ -285,7 +285,7 @@ async def test_a_full_server_ends_the_connection_that_never_asked_anything():
             await asking.ask(Probe())
 
 
-async def test_a_storm_of_connections_is_answered():
+async def test_a_storm_of_connections_gets_a_response():
     async with running() as scene:
 
         async def client(number: int):

@@ -10,7 +10,7 @@ from tests.unit.log.server.harness import running, until
 from tests.unit.log.server.peer import dial, key, write
 
 
-async def test_what_was_received_whole_is_answered_and_what_comes_later_is_not_begun():
+async def test_what_was_received_whole_gets_a_response_and_what_comes_later_is_not_begun():
     async with running() as scene, dial(scene.port) as peer:
         scene.engine.gate.hold()
         await peer.send(write(1), Read(key(1)), write(1))
@@ -24,7 +24,7 @@ async def test_what_was_received_whole_is_answered_and_what_comes_later_is_not_b
         assert [Appended((1,)), Appended((2,))] == [first, second]
         assert [1] == [batch.version for batch in page.batches]
         with pytest.raises(EOFError):
-            await peer.answer()
+            await peer.response()
         await peer.close()
         await closing
         assert 2 == scene.engine.position
@@ -42,7 +42,7 @@ async def test_nobody_is_accepted_while_it_closes():
                 pass
         assert not scene.server.is_ready
         scene.engine.gate.release()
-        await peer.answer()
+        await peer.response()
         await peer.close()
         await closing
 

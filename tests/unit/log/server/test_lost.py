@@ -69,7 +69,7 @@ async def test_a_lost_connection_waits_for_no_feed():
         assert 1 == scene.engine.position
 
 
-async def test_a_half_closed_client_gets_every_answer_and_then_the_end():
+async def test_a_half_closed_client_gets_every_response_and_then_the_end():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(write(), Read(key(1)), write())
         await peer.send_bytes(peer.frames([write()])[:-1])  # never complete
@@ -90,15 +90,15 @@ async def test_a_half_closed_client_still_waits_for_a_slow_flush():
         peer.writer.write_eof()
         await asyncio.sleep(5)
         scene.engine.gate.release()
-        assert Appended((1,)) == await peer.answer()
+        assert Appended((1,)) == await peer.response()
         assert b"" == await peer.rest()
 
 
 async def settled(peer, request):
     """The answer once nothing of it is in flight any more."""
-    while (answer := await peer.ask(request)).__class__.__name__ == "SequenceInFlight":
+    while (response := await peer.ask(request)).__class__.__name__ == "SequenceInFlight":
         await asyncio.sleep(0.01)
-    return answer
+    return response
 
 
 async def test_after_the_process_stood_still_its_clients_are_not_taken_for_idle(monkeypatch):

@@ -49,7 +49,7 @@ async def test_a_read_waits_for_the_flush_of_the_write_before_it():
         assert [1] == [batch.version for batch in page.batches]
 
 
-async def test_a_write_behind_a_read_waits_for_its_answer():
+async def test_a_write_behind_a_read_waits_for_its_response():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(write(1), write(2))
         await peer.answers(2)
@@ -62,7 +62,7 @@ async def test_a_write_behind_a_read_waits_for_its_answer():
         assert 2 == refused.first_version
 
 
-async def test_writes_of_one_connection_share_a_flush_and_their_answers_a_write():
+async def test_writes_of_one_connection_share_a_flush_and_their_responses_a_write():
     async with running() as scene, dial(scene.port) as peer:
         await peer.ask(write(99))
         flushes, writes = scene.count("writer.committed"), scene.server.counters.writes
@@ -72,7 +72,7 @@ async def test_writes_of_one_connection_share_a_flush_and_their_answers_a_write(
         assert writes + 1 == scene.server.counters.writes
 
 
-async def test_an_early_refusal_waits_for_the_answers_before_it():
+async def test_an_early_rejection_waits_for_the_responses_before_it():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(write(1, 5), write(1, 5), write(1, expected=9))
         landed, in_flight, conflict = await peer.answers(3)
@@ -82,7 +82,7 @@ async def test_an_early_refusal_waits_for_the_answers_before_it():
         assert SequenceTaken(None, 5, 5) == await peer.ask(write(1, 5))
 
 
-async def test_answers_keep_their_order_although_a_later_one_is_ready_first():
+async def test_responses_keep_their_order_although_a_later_one_is_ready_first():
     async with running(Limits(group_writes_max=1)) as scene, dial(scene.port) as peer:
         await peer.send(write(1), write(2), write(3), write(3, expected=9), write(4))
         *landed, conflict, last = await peer.answers(5)  # each is matched by its correlation id
@@ -98,16 +98,16 @@ async def test_a_request_split_at_every_byte_is_one_request():
             await peer.send_bytes(bytes([byte]))
             if at % 16 == 0:
                 await asyncio.sleep(0.01)
-        assert Appended((1,)) == await peer.answer()
+        assert Appended((1,)) == await peer.response()
 
 
-async def test_identify_is_answered_first_and_a_violation_later():
+async def test_identify_gets_a_response_first_and_a_violation_later():
     async with running() as scene, dial(scene.port) as peer:
         assert Identified() == await peer.ask(Identify())
         await peer.send(write())
         again = peer_frame_of_identify()
         await peer.send_bytes(again)
-        assert Appended((1,)) == await peer.answer()
+        assert Appended((1,)) == await peer.response()
         assert PROTOCOL_ERROR == await peer.rest()
 
 
@@ -140,7 +140,7 @@ async def test_a_feed_that_waits_holds_up_its_own_connection_only():
         assert 1 == facts.position
 
 
-async def test_a_raw_read_from_zero_is_refused_with_the_first_version():
+async def test_a_raw_read_from_zero_is_rejected_with_the_first_version():
     async with running() as scene, dial(scene.port) as peer:
         await peer.ask(write())
         refused = await peer.ask(Read(key(1), ReadFilters(from_version=0)))
@@ -155,7 +155,7 @@ async def test_a_failed_flush_is_unknown_and_the_connection_stays():
         assert Appended((1,)) == await peer.ask(write(1, 1))
 
 
-async def test_a_commit_in_doubt_drops_every_connection_without_an_answer():
+async def test_a_commit_with_unknown_outcome_drops_every_connection_without_a_response():
     async with running() as scene, dial(scene.port) as peer, dial(scene.port) as other:
         await other.ask(Probe())
         scene.engine.gate.fails_next = storage_error(is_outcome_known=False)

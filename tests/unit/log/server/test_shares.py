@@ -126,7 +126,7 @@ async def test_a_full_server_ends_a_connection_of_who_has_most_of_them(tmp_path)
         await until(lambda: scene.server.connections == 8)
 
 
-async def test_a_refusal_a_delete_and_a_trim_are_on_record_with_who_and_what(tmp_path):
+async def test_a_rejection_a_delete_and_a_trim_are_on_record_with_who_and_what(tmp_path):
     """Guards against a log that was deleted, and nobody knows by whom."""
     async with (
         running(access=access(tmp_path, till=1)) as scene,
@@ -149,7 +149,7 @@ async def test_a_refusal_a_delete_and_a_trim_are_on_record_with_who_and_what(tmp
     assert "audit.deleted" not in PROVOKED, "one delete would hide another"
 
 
-async def test_what_was_sent_before_the_end_is_answered_however_long_it_took(tmp_path):
+async def test_what_was_sent_before_the_end_gets_a_response_however_long_it_took(tmp_path):
     """Guards against a request that is forgotten because the one before it was expensive."""
     async with (
         running(access=access(tmp_path, till=0)) as scene,
@@ -162,4 +162,4 @@ async def test_what_was_sent_before_the_end_is_answered_however_long_it_took(tmp
         till.writer.write_eof()
         await asyncio.sleep(1)
         scene.engine.gate.release()
-        assert [type(answer) for answer in await till.answers(2)] == [Appended, Deleted]
+        assert [type(response) for response in await till.answers(2)] == [Appended, Deleted]

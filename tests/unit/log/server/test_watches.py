@@ -25,7 +25,7 @@ ME = ClientId(CLIENT)
 
 def frame(*changes: Change) -> bytes:
     watched = Received(None, None, Operation.WATCH, 0, VERSIONS[3])
-    return ServerConnection(Limits()).answer(watched, Changes(changes))
+    return ServerConnection(Limits()).response(watched, Changes(changes))
 
 
 def test_changes_are_written_byte_for_byte() -> None:
@@ -50,7 +50,7 @@ async def heard(peer: Peer) -> bytes:
     return head + await peer.reader.readexactly(HEADER.unpack(head)[2])
 
 
-async def test_a_watcher_is_told_what_changed_and_that_it_is_heard() -> None:
+async def test_a_watcher_receives_changes_and_keep_alives() -> None:
     """Guards against a published client that waits for news which never come."""
     async with running() as scene, dial(scene.port) as peer, dial(scene.port) as writer:
         await writer.ask(write(1, 1))
@@ -81,7 +81,7 @@ async def test_changes_within_the_latency_come_together() -> None:
         assert await heard(peer) == frame(Change(key(1), ChangeKind.WRITTEN, 1, 5))
 
 
-async def test_what_was_created_anew_is_told_behind_its_delete() -> None:
+async def test_what_was_created_anew_is_reported_behind_its_delete() -> None:
     """Guards against a client that takes an aggregate for gone, since several changes came together."""
     async with running() as scene, dial(scene.port) as peer, dial(scene.port) as writer:
         await peer.send(WatchChanges(latency_ms=1_000))
@@ -111,7 +111,7 @@ async def test_a_watcher_that_speaks_or_leaves_is_forgotten() -> None:
         await until(lambda: not scene.server._shared.watches._all)
 
 
-async def test_a_watch_that_cannot_be_is_refused() -> None:
+async def test_a_watch_that_cannot_be_is_rejected() -> None:
     async with running() as scene, dial(scene.port) as peer:
         for wanted, code in ((WatchChanges(latency_ms=2_001), 8001), (WatchChanges(shard=3), 9002)):
             await peer.send(wanted)

@@ -161,7 +161,7 @@ class PoolConnection(asyncio.BufferedProtocol):
         try:
             self._take_responses()
         except RemoteProtocolError as error:
-            self._break("protocol", str(error), culprit=True)
+            self._break("protocol", str(error), malformed=True)
         if self.state is PoolConnectionState.RETIRING:
             self._retire(self.reason)
         self._on_settled(self)
@@ -194,16 +194,16 @@ class PoolConnection(asyncio.BufferedProtocol):
         queue, next_response = self._queue, self._wire.next_response
         while queue:
             exchange = queue[0]
-            answered = next_response(exchange.operation)
-            if answered is NEED_DATA:
+            decoded = next_response(exchange.operation)
+            if decoded is NEED_DATA:
                 return
-            is_farewell = type(answered.answer) is NotUnderstood
-            if answered.correlation != exchange.correlation and not is_farewell:
+            is_farewell = type(decoded.response) is NotUnderstood
+            if decoded.correlation != exchange.correlation and not is_farewell:
                 raise RemoteProtocolError("the response has another request's correlation ID")
             queue.popleft()
             self.pending -= 1
             self.pending_bytes -= exchange.size
-            exchange.end(answered)
+            exchange.end(decoded)
             if is_farewell:
                 self._break(
                     "protocol", "the node could not decode an earlier request on this connection"
@@ -220,15 +220,15 @@ class PoolConnection(asyncio.BufferedProtocol):
         if not any(exchange.is_awaited for exchange in self._queue):
             self.abort(reason)
 
-    def _break(self, reason: str, detail: str, *, culprit: bool = False) -> None:
+    def _break(self, reason: str, detail: str, *, malformed: bool = False) -> None:
         """Close the connection. Pending requests have an unknown outcome."""
         if self.state is PoolConnectionState.CLOSED:
             return
         self._leave_open(PoolConnectionState.CLOSED, reason)
         broken, self._queue = self._queue, deque()
         for exchange in broken:
-            exchange.end(ResponseLost(reason, detail, is_culprit=culprit))
-            culprit = False
+            exchange.end(ResponseLost(reason, detail, is_malformed=malformed))
+            malformed = False
         if self._transport is not None:
             self._transport.abort()
 

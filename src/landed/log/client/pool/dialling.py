@@ -73,40 +73,40 @@ class Dialler:
         Raises:
             IdentityRejectedError: The node rejected the credentials.
         """
-        told: asyncio.Future[RequestEnd] = self._loop.create_future()
-        asking = Identify()
+        result: asyncio.Future[RequestEnd] = self._loop.create_future()
+        identify = Identify()
         if self._key_pair is not None:
-            asking = self._key_pair.proof(time.time_ns() // 1_000_000)
-        asking = asking._replace(api_key=self._options.api_key)
-        frame = ClientConnection(self._limits, version).request(asking, None)
+            identify = self._key_pair.proof(time.time_ns() // 1_000_000)
+        identify = identify._replace(api_key=self._options.api_key)
+        frame = ClientConnection(self._limits, version).request(identify, None)
         ends_at = self._loop.time() + self._options.connect_timeout_s
-        asked = PendingRequest(
-            *(Operation.IDENTIFY, Sharing.ALONE, frame, None, told),
+        request = PendingRequest(
+            *(Operation.IDENTIFY, Sharing.ALONE, frame, None, result),
             wait_until=ends_at,
             response_timeout_s=self._options.connect_timeout_s,
             give_up_at=ends_at,
         )
-        connection.send(asked, self._loop.time())
+        connection.send(request, self._loop.time())
         connection.flush()
         try:
-            ended = await told
+            ended = await result
         except asyncio.CancelledError:  # possibly just as the response arrived
             connection.abort("cancelled")
             raise
         connection.carried = 0
-        if isinstance(ended, ResponseReceived) and isinstance(ended.answer, Identified):
+        if isinstance(ended, ResponseReceived) and isinstance(ended.response, Identified):
             return None
         connection.abort("identity")
-        if isinstance(ended, ResponseReceived) and isinstance(ended.answer, Failure):
-            raise self._identity_error(ended.answer, asking)
+        if isinstance(ended, ResponseReceived) and isinstance(ended.response, Failure):
+            raise self._identity_error(ended.response, identify)
         return (
             ended.detail
             if isinstance(ended, ResponseLost)
             else "the node did not understand the request"
         )
 
-    def _identity_error(self, failure: Failure, asked: Identify) -> IdentityRejectedError:
-        is_silent = asked.api_key is None and asked.public_key is None
+    def _identity_error(self, failure: Failure, request: Identify) -> IdentityRejectedError:
+        is_silent = request.api_key is None and request.public_key is None
         said = "requires a key" if is_silent else "rejected the key"
         detail = text_of(failure.fields, "detail")
         what = detail or "set LANDED_API_KEY to a key from `landed log keygen`"

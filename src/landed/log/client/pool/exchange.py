@@ -27,7 +27,7 @@ class ResponseLost(NamedTuple):
     reason: str
     """timeout, eof, reset, protocol or closing."""
     detail: str
-    is_culprit: bool = False
+    is_malformed: bool = False
     """For reason "protocol": whether this response was invalid, rather than an earlier one."""
 
 

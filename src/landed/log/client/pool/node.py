@@ -155,7 +155,7 @@ class Node:
             next_due = min(next_due, connection.expire(now))
             has_timeout |= was_open and not connection.is_open
         for connection in list(self._connections):
-            if connection.is_open and not connection.unanswered:
+            if connection.is_open and not connection.pending:
                 # A firewall may have silently dropped all idle connections. Each would cost a timeout.
                 if has_timeout or is_stale(connection, now, self._terms.idle_s):
                     connection.close("expired")
@@ -289,8 +289,8 @@ class Node:
         try:
             async with asyncio.timeout(self._options.connect_timeout_s):
                 connection = await self._dialler.connect()
-        except IdentityRejectedError as refused:
-            text = str(refused)
+        except IdentityRejectedError as rejected:
+            text = str(rejected)
             self._dial_failed(lambda: IdentityRejectedError(text))
         except TimeoutError:
             text = (

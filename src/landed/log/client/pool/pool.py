@@ -55,16 +55,16 @@ class Pool(Log):
     async def ask(self, request: LogRequest, expected: type[T], timeout_s: float | None, /) -> T:
         """Send a request and return its response, retrying only when that is safe."""
         call = self._cluster.begin(self._policy, timeout_s)
-        answer: object
+        response: object
         if isinstance(request, Mutation):
-            answer = await send_mutation(self._cluster, request, call)
+            response = await send_mutation(self._cluster, request, call)
         else:
             kind, wait_s = Sharing.READ, 0.0
             if isinstance(request, FeedRead):
                 kind, wait_s = Sharing.ALONE, request.wait_ms / 1000
-            answer = await send_read(self._cluster, request, kind, call, wait_s=wait_s)
-        assert isinstance(answer, expected)
-        return answer
+            response = await send_read(self._cluster, request, kind, call, wait_s=wait_s)
+        assert isinstance(response, expected)
+        return response
 
     def read_all(self, read: Read) -> AsyncIterator[Batch]:
         """Iterate over all matching batches. See ``Log.read_all``.

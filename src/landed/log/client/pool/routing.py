@@ -83,8 +83,8 @@ async def send_mutation(cluster: Cluster, request: Mutation, call: PoolCall) -> 
     """
     first = cluster.book.leader
     ended = await cluster.exchange(first, request, _CHANGE, call)
-    if type(ended) is ResponseReceived and isinstance(ended.answer, _DONE):
-        return ended.answer  # fast path
+    if type(ended) is ResponseReceived and isinstance(ended.response, _DONE):
+        return ended.response  # fast path
     search = LeaderSearch(cluster.book, first)
     search_until = min(cluster.now() + cluster.options.leader_search_timeout_s, call.ends_at)
     wait_s = SEARCH_FIRST_S
@@ -178,12 +178,12 @@ def _classify_result(ended: RequestEnd, request: Mutation) -> MutationResponse |
         return ended.error
     if isinstance(ended, ResponseLost):
         error = OutcomeUnknownError(ended.reason, detail=ended.detail)
-        if ended.is_culprit:
+        if ended.is_malformed:
             error.__cause__ = RemoteProtocolError(ended.detail)
         return error
-    if isinstance(ended.answer, _DONE):
-        return ended.answer
-    return error_of(operation_of(request), ended.answer)
+    if isinstance(ended.response, _DONE):
+        return ended.response
+    return error_of(operation_of(request), ended.response)
 
 
 def _no_leader_error(call: PoolCall) -> NotSentError:
@@ -257,9 +257,9 @@ async def _try_read_nodes(
         ended = await _send_read(cluster, address, request, kind, call, wait_s=wait_s)
         is_named = False
         if isinstance(ended, ResponseReceived):
-            if isinstance(ended.answer, _SEEN):
-                return ended.answer
-            last = call.annotate(error_of(operation_of(request), ended.answer))
+            if isinstance(ended.response, _SEEN):
+                return ended.response
+            last = call.annotate(error_of(operation_of(request), ended.response))
             if not isinstance(last, NotLeaderError):
                 return last
             is_named = _redirected(cluster, search, address, last)
@@ -301,7 +301,7 @@ async def _send_read(
         ended = await cluster.exchange(address, request, kind, call, wait_s=wait_s)
         if _is_hung_up(ended):
             return ResponseReceived(NotUnderstood(), None)
-    if isinstance(ended, ResponseReceived) and isinstance(ended.answer, FeedPage | ProbedLog):
+    if isinstance(ended, ResponseReceived) and isinstance(ended.response, FeedPage | ProbedLog):
         node.has_extensions = True
     return ended
 
@@ -314,6 +314,6 @@ def _is_hung_up(ended: RequestEnd) -> bool:
 def _read_error(broken: ResponseLost) -> LandedError:
     if broken.reason == "timeout":
         return ReadTimeoutError(broken.detail)
-    if broken.is_culprit:
+    if broken.is_malformed:
         return RemoteProtocolError(broken.detail)
     return ConnectionLostError(f"{broken.reason}: {broken.detail}")
