@@ -57,7 +57,7 @@ class Writer:
                         self.attempted += 1
                         waiting += 1
                         await peer.send(self.write(self.attempted))
-                    assert isinstance(await peer.answer(), Appended)
+                    assert isinstance(await peer.response(), Appended)
                     waiting -= 1
                     self.acknowledged += 1
                     acknowledged.release()

@@ -156,8 +156,8 @@ def _unknown(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedEr
 def _busy(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedError:
     seconds = failure.fields.get("retry_after")
     known = isinstance(seconds, (int, float)) and not isinstance(seconds, bool) and seconds >= 0
-    # type: ignore[arg-type]  # checked above
-    return BusyError(retry_after_s=float(seconds) if known else None, code=row.code)
+    retry_after_s = float(seconds) if known else None  # type: ignore[arg-type]  # checked above
+    return BusyError(retry_after_s=retry_after_s, code=row.code)
 
 
 def _not_leader(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedError:
