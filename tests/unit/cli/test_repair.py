@@ -114,7 +114,7 @@ def test_a_log_in_use_is_not_touched(path, capsys):
     with opened(path):
         code, _, err = lower(capsys, path, 2)
     assert code == 1
-    assert "use landed serve" in err
+    assert "use landed log serve" in err
 
 
 def test_a_highest_sequence_is_lowered_and_the_repair_is_listed(path, capsys):

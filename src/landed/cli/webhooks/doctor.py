@@ -108,7 +108,7 @@ def _database(db: OpenedDatabase, open_s: float) -> Answer:
         }
         remarks = list(registry.warnings)
         stranded = db.read(lambda conn: _stranded(conn, registry))
-    needed = keys_needed(db.engine) if held().newest is not None else Counter()
+    needed = keys_needed(db.engine) if get_encryption_keys().newest is not None else Counter()
     total = db.read(lambda conn: Todo(db.app_context.on(conn)).total())
     found = {
         "application": db.app_context.name,

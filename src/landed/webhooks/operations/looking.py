@@ -55,7 +55,7 @@ def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes
 
 def note_stories(db: AppConnection, action: Action, told: Mapping[UUID, str]) -> None:
     """``payload.timeline``: a person reads these stories, by id and kind."""
-    if held().newest is None:
+    if get_encryption_keys().newest is None:
         return
     for id, kind in told.items():
         own = uuid5(action.action_id, f"story/{id}")
