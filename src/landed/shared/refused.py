@@ -60,7 +60,7 @@ class Rejected(LandedError):  # noqa: N818  # a business decision, not a failure
             "detail": self.detail,
             "code": self.code,
         }
-        return msgspec.json.encode({**self.extensions, **told})
+        return msgspec.json.encode({**self.extensions, **document})
 
     @classmethod
     def from_document(cls, body: bytes, *, retryable: bool = False) -> Rejected:
