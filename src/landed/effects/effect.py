@@ -152,6 +152,11 @@ class Effect(Task[Result], Generic[P]):
                 f"    {api}.stripe.v1.refunds.create(...)\n"
                 f"    stripe.Refund.create(..., idempotency_key={api}.key)"
             )
+        if self._provider.public_only and not uses_parameter(function, api):
+            raise ConfigurationError(
+                f"effect {self.name} never uses `{api}`, and public_only=True checks only the requests "
+                f"that are sent through it. Use {api}.post(url, ...)"
+            )
         contract = self._provider.contract
         needs_headers = contract.expiry is not None or (contract.fence and self._order_key)
         if needs_headers and (self._single_write or not uses_parameter(function, api)):

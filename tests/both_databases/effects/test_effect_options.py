@@ -5,6 +5,7 @@ import json
 from collections import Counter
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
+from enum import Enum
 from typing import Any
 
 import httpx
@@ -522,6 +523,10 @@ def with_contract(**fields: Any) -> Callable[[Landed], Any]:
         ),
         (with_contract(statuses=StatusMap(rejections=tuple(range(200, 300)))), "no success status"),
         (with_contract(statuses=StatusMap(rejections=(409,), in_flight=(409,))), "409 is in both"),
+        (
+            lambda landed: landed.effect(Api("hooks", public_only=True))(lambda api, url: None),
+            "public_only=True checks only",
+        ),
         (with_contract(timeout_s=-1), "timeout_s=-1 is invalid"),
         (with_contract(key=Key(length_max=32)), "too short"),
         (with_contract(lookup=Lookup(absence=Finality.EXPIRY)), "relies on expiry="),
@@ -551,3 +556,22 @@ async def test_an_option_that_cannot_be_applied_fails_at_startup(
 
     with pytest.raises(ConfigurationError, match=message):
         await start()
+
+
+class Region(Enum):
+    EU = "eu"
+
+
+@sqlite_only
+async def test_an_enum_key_finds_the_effect_that_it_enqueued(ledger_db: LedgerDb) -> None:
+    app = Program(ledger_db)
+
+    @app.landed.effect()
+    async def provision(api: Any, region: Region) -> None: ...
+
+    async with app:
+        with app.sessions.begin() as db:
+            provision.later(db, Region.EU)
+            assert provision.reschedule(db, Region.EU, after=HOUR)
+            assert provision.cancel(db, Region.EU)
+        assert (await provision.get(Region.EU)).state == "cancelled"
