@@ -32,7 +32,7 @@ class FakeRecipients:
     faults: deque[str] = field(default_factory=deque)
     fault: str | None = None
     """A fault of every request, when the queue is empty."""
-    acted: Counter[str] = field(default_factory=Counter)
+    executions: Counter[str] = field(default_factory=Counter)
     """Effects by key: the number that must never exceed one."""
     answers: dict[str, bytes] = field(default_factory=dict)
     fences: dict[tuple[str, str], tuple[int, str]] = field(default_factory=dict)
