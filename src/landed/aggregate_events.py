@@ -244,7 +244,7 @@ class AggregateHandlers:
 
     async def is_behind(self) -> bool:
         """Return whether the log has events that are not in the inbox yet."""
-        info = await self._log.ask(lambda log: log.info())
+        info = await self._log.run_on_log(lambda log: log.info())
         cursor = _decode_cursor(await self._runtime.query(lambda db: cursors.load(db.conn, SOURCE)))
         return bool(cursor.backfills) or cursor.after < info.position
 
