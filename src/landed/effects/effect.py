@@ -605,6 +605,7 @@ class Effect(Task[Result], Generic[P]):
             contract,
             key=effect.idempotency_key,
             timeout_s=timeout_s,
+            attempt_no=begun.attempt_no,
             headers=headers,
             slot=slot,
         )
@@ -633,7 +634,7 @@ class Effect(Task[Result], Generic[P]):
             )
         return conclude_attempt(
             recorder,
-            begun,
+            effect,
             self.api,
             single_write=self._single_write,
             returned=returned,

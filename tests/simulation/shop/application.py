@@ -234,7 +234,7 @@ async def _look_up(api: ApiClient) -> Found | NotFound:
 
 def _label(api: ApiClient) -> dict[str, int]:
     """Label a request with its attempt, for the checks only."""
-    return {"attempt_no": api._recorder.call.attempt_no}
+    return {"attempt_no": api._recorder.attempt_no}
 
 
 async def _ignore_incident(_incident: object) -> None:

@@ -52,6 +52,7 @@ class Recorder:
         contract: The contract that the effect is bound to.
         key: The effect's idempotency key.
         timeout_s: The time left for the attempt.
+        attempt_no: The attempt's number, from 1. It is 0 for a lookup or tombstone.
         headers: The key, fence and expiry headers to set on the write.
         slot: The attempt's share of the per-host concurrency limit.
     """
@@ -63,6 +64,7 @@ class Recorder:
         *,
         key: UUID,
         timeout_s: float,
+        attempt_no: int = 0,
         headers: Mapping[str, str] | None = None,
         slot: Slot | None = None,
     ) -> None:
@@ -70,6 +72,7 @@ class Recorder:
         self.contract = contract
         self.key = str(key)
         self.timeout_s = timeout_s
+        self.attempt_no = attempt_no
         self._headers = headers or {}
         self._slot = slot
         self.writes: list[Exchange] = []

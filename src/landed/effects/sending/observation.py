@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import msgspec
 
-from landed.effects.records.beginning import BegunAttempt
+from landed.effects.records.effect_view import EffectView
 from landed.effects.rules.answers import (
     AttemptAnswer,
     NotExecuted,
@@ -33,7 +33,7 @@ _LOG: Final = logging.getLogger("landed")
 
 def conclude_attempt(
     recorder: Recorder,
-    begun: BegunAttempt,
+    effect: EffectView,
     provider: Api | None,
     *,
     single_write: bool,
@@ -44,14 +44,14 @@ def conclude_attempt(
 
     Args:
         recorder: The attempt's record.
-        begun: The attempt as it was stored.
+        effect: The effect as it was when the attempt began.
         provider: The declared provider, if there is one.
         single_write: See ``Attempt``.
         returned: The function's return value.
         error: The exception that the function raised, or its timeout.
     """
     sends, contract = recorder.close(), recorder.contract
-    first_unknown = begun.effect.first_unknown_attempt
+    first_unknown = effect.first_unknown_attempt
     if error is None:
         unrecorded = classify_returned(provider, contract, returned)
     else:
@@ -60,8 +60,8 @@ def conclude_attempt(
     answer = classify_attempt(
         Attempt(
             contract=contract,
-            number=begun.attempt_no,
-            follows_unknown=first_unknown is not None and first_unknown < begun.attempt_no,
+            number=recorder.attempt_no,
+            follows_unknown=first_unknown is not None and first_unknown < recorder.attempt_no,
             single_write=single_write,
             sends=sends,
             blocked=recorder.blocked,
