@@ -33,6 +33,7 @@ from landed.effects.rules.ordering import OrderPolicy
 from landed.effects.rules.states import EffectState, Finality
 from landed.effects.sending.api import Api
 from landed.effects.sending.client import ApiClient, BlockedWriteError, SyncApiClient
+from landed.effects.topic import Topic
 from landed.shared.signing_key import SigningKey
 from landed.webhooks.deliveries.producers import Invalid
 from landed.webhooks.deliveries.signatures import HmacScheme, StandardScheme
@@ -102,6 +103,7 @@ __all__ = [
     "SyncApiClient",
     "Tombstone",
     "Tombstoned",
+    "Topic",
     "TransportRef",
     "Twilio",
     "Webhook",

@@ -1,0 +1,160 @@
+"""Compare the public surface with a checked-in snapshot, so that every change to it is deliberate.
+
+After an intended change, run ``UPDATE_SNAPSHOT=1 pytest tests/project/test_public_api.py`` and review the diff.
+"""
+
+from __future__ import annotations
+
+import ast
+import dataclasses
+import enum
+import inspect
+import os
+import re
+from collections.abc import Iterator
+from importlib import import_module
+from pathlib import Path
+from typing import Any
+
+import sqlalchemy
+
+import landed
+from landed.cli.app import app, run
+from landed.idempotency import RejectionReason
+
+PUBLIC_MODULES = (
+    "landed",
+    "landed.aggregates",
+    "landed.idempotency",
+    "landed.log",
+    "landed.offline",
+    "landed.providers",
+    "landed.sinks",
+    "landed.testing",
+    "landed.webhooks",
+)
+SNAPSHOT = Path(__file__).with_name("public_api.txt")
+
+
+def parameters(function: Any) -> str:
+    """Return the parameter names, with the markers for keyword-only and variadic ones."""
+    try:
+        signature = inspect.signature(function)
+    except (TypeError, ValueError):
+        return ""
+    bare = [
+        p.replace(annotation=p.empty, default=p.empty)
+        for p in signature.parameters.values()
+        if p.name not in ("self", "cls")
+    ]
+    return str(inspect.Signature(bare))
+
+
+def is_from_landed(value: Any) -> bool:
+    return getattr(value, "__module__", "").partition(".")[0] == "landed"
+
+
+def members(cls: type, exported: dict[int, str]) -> Iterator[str]:
+    """Yield the public members of a class. Those of an exported base class are listed there."""
+    names = (
+        {field.name for field in dataclasses.fields(cls)}
+        if dataclasses.is_dataclass(cls)
+        else set()
+    )
+    for base in cls.__mro__:
+        if base is not cls and id(base) in exported:
+            break
+        if is_from_landed(base):
+            names |= set(vars(base))
+    for name in sorted(name for name in names if not name.startswith("_")):
+        member = getattr(cls, name, None)
+        if isinstance(member, enum.Enum) and isinstance(member, cls):
+            yield f"{name} = {member.value!r}"
+        else:
+            yield name + (parameters(member) if inspect.isroutine(member) else "")
+
+
+def python_names() -> Iterator[str]:
+    values = {
+        f"{module}.{name}": getattr(import_module(module), name)
+        for module in PUBLIC_MODULES
+        for name in import_module(module).__all__
+    }
+    first_names = {id(value): name for name, value in reversed(values.items())}
+    for name, value in values.items():
+        if not (inspect.isclass(value) or inspect.isfunction(value)) or not is_from_landed(value):
+            yield name
+        elif first_names[id(value)] != name:
+            yield f"{name} = {first_names[id(value)]}"
+        else:
+            yield name + ("" if isinstance(value, enum.EnumType) else parameters(value))
+            if inspect.isclass(value):
+                yield from (f"{name}.{member}" for member in members(value, first_names))
+
+
+def commands(command: Any, path: str) -> Iterator[str]:
+    words = [
+        "/".join([*p.opts, *p.secondary_opts])
+        if p.param_type_name == "option"
+        else p.metavar or p.name.upper()
+        for p in command.params
+    ]
+    yield " ".join([path, *words])
+    if hasattr(command, "list_commands"):
+        for name in command.list_commands(None):
+            yield from commands(command.get_command(None, name), f"{path} {name}")
+
+
+def error_codes(sources: list[str]) -> Iterator[str]:
+    """Yield the codes of the problem documents that routes, webhooks and the browser gateway return."""
+    yield from (reason.value for reason in RejectionReason)
+    for source in sources:
+        if "Rejected" not in source:
+            continue
+        for call in ast.walk(ast.parse(source)):
+            match call:
+                case ast.Call(ast.Name("Rejected"), [ast.Constant(str(code)), *_]):
+                    yield code
+                case ast.Call(ast.Name("RejectedDelivery"), _, keywords):
+                    yield from (
+                        keyword.value.value
+                        for keyword in keywords
+                        if keyword.arg == "reason" and isinstance(keyword.value, ast.Constant)
+                    )
+
+
+def tables(text: str, database: Path) -> Iterator[str]:
+    """Yield the tables that ``landed migrate`` creates, and the PostgreSQL tables that are written in SQL."""
+    assert run(["migrate", "--database", f"sqlite:///{database}"]) == 0
+    engine = sqlalchemy.create_engine(f"sqlite:///{database}", poolclass=sqlalchemy.NullPool)
+    for (_, table), columns in sqlalchemy.inspect(engine).get_multi_columns().items():
+        yield f"{table}({', '.join(column['name'] for column in columns)})"
+    for table, body in re.findall(r"CREATE TABLE landed\.(\w+) \((.*?)\n *\)", text, re.DOTALL):
+        yield f"{table}({', '.join(re.findall(r'(?m)^ +([a-z_]+) [a-z]', body))})"
+
+
+def metrics(text: str) -> Iterator[str]:
+    yield from re.findall(r"# TYPE (landed_\w+) ", text)
+    for kind, name in re.findall(r'yield (gauge|total|_help)\(\s*"(\w+)"', text):
+        yield f"landed_{name}{'_total' if kind == 'total' else ''}"
+
+
+def test_the_public_surface_matches_the_snapshot(tmp_path: Path) -> None:
+    sources = [path.read_text() for path in Path(landed.__file__).parent.rglob("*.py")]
+    text = "\n".join(sources)
+    sections = {
+        "Python names": python_names(),
+        "Commands": commands(app, "landed"),
+        "Error codes": error_codes(sources),
+        "Tables": tables(text, tmp_path / "app.sqlite"),
+        "Metrics": metrics(text),
+        "Environment variables": re.findall(r"\bLANDED_(?!TEST)[A-Z_]+", text),
+    }
+    lines = []
+    for title, entries in sections.items():
+        found = sorted(set(entries))
+        assert found, f"No entry was found for {title}. Update the search for them in this file."
+        lines += [f"# {title}", *found, ""]
+    if os.environ.get("UPDATE_SNAPSHOT") == "1":
+        SNAPSHOT.write_text("\n".join(lines))
+    assert lines == SNAPSHOT.read_text().split("\n")
