@@ -22,11 +22,11 @@ class Rejected(LandedError):  # noqa: N818  # a business decision, not a failure
     with the same idempotency key.
 
     Args:
-        code: for programs, as ``sold_out``.
-        detail: for people.
-        status: of HTTP.
-        retryable: nothing is decided yet. The same request may be sent again, and then acts.
-        extensions: members of the answer, as ``left=3``.
+        code: A machine-readable error code, such as ``sold_out``.
+        detail: A human-readable message.
+        status: The HTTP status code.
+        retryable: If true, the response is not stored, so a retry runs the function again.
+        extensions: Extra members of the response body, such as ``left=3``.
     """
 
     outcome = Outcome.REJECTED

@@ -57,12 +57,12 @@ def _recorded(trace: Any, name: str, attributes: dict[str, object]) -> Iterator[
         name, attributes=_named(attributes)
     ) as current:
 
-        def tell(*, error: str | None = None, **attributes: object) -> None:
+        def update(*, error: str | None = None, **attributes: object) -> None:
             current.set_attributes(_named(attributes))
             if error is not None:
                 current.set_status(trace.StatusCode.ERROR, error)
 
-        yield tell
+        yield update
 
 
 def _named(attributes: dict[str, object]) -> dict[str, str | int | list[str]]:

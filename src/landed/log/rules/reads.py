@@ -56,7 +56,7 @@ class FeedRead(NamedTuple):
     limit: U64 = 1_000
     """Maximum number of entries. The page size limit in bytes also applies."""
     wait_ms: U64 = 0
-    """How long to wait for an entry if there is none yet. The server bounds it."""
+    """Milliseconds to wait if there is no new entry, capped by the server."""
 
 
 def selects_batch(filters: ReadFilters, batch: Batch) -> bool:

@@ -31,7 +31,7 @@ def record(
         case Deleted() | Trimmed():
             kind = type(response).__name__.lower()
         case _:
-            kind = "refused"
+            kind = "rejected"
     keys = [part.key for part in getattr(request, "parts", ())] or [getattr(request, "key", None)]
     fields = {
         "who": who,

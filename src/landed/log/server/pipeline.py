@@ -247,8 +247,8 @@ class RequestPipeline:
             self.owed_s += REQUEST_S + cost_s
         elif cost_s > LIGHT_S:
             self.owed_s += cost_s
-        if shared.access is not None and (told := self._authorize(shared.access, received)):
-            self._begin(received).done(told)
+        if shared.access is not None and (early := self._authorize(shared.access, received)):
+            self._begin(received).done(early)
         elif isinstance(received.request, Write):
             exchange = self._begin(received)
             done = exchange.done if cost_s < TURN_S else self._weighed(exchange, cost_s)
@@ -361,8 +361,8 @@ class RequestPipeline:
         if wanted.shard:
             exchange.done(Misrouted(True, 1, "all changes are reported on shard 0"))
         elif latency_ms > LATENCY_MAX_MS:
-            told = {"requested_ms": latency_ms, "max_ms": LATENCY_MAX_MS}
-            exchange.done(Failure(LATENCY_TOO_HIGH, told))
+            details = {"requested_ms": latency_ms, "max_ms": LATENCY_MAX_MS}
+            exchange.done(Failure(LATENCY_TOO_HIGH, details))
         elif not self._shared.watches.has_room(wanted, owner):
             exchange.done(Busy())
         else:
