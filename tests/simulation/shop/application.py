@@ -13,8 +13,19 @@ import httpx
 from sqlalchemy import insert
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.util.concurrency import await_only, in_greenlet
 
-from landed import Api, ApiClient, Contract, Found, Landed, NotFound, ReceivedEvent, Tombstoned
+from landed import (
+    Api,
+    ApiClient,
+    Contract,
+    Found,
+    Landed,
+    NotFound,
+    ReceivedEvent,
+    SyncApiClient,
+    Tombstoned,
+)
 from landed.effects.database.session import AppContext
 from landed.effects.sending.context import WorkerContext
 from landed.providers import CloudEvents
@@ -56,6 +67,7 @@ class Shop:
         take: Callable[[OutgoingMessage], SendResult],
     ) -> None:
         self._recipients = recipients
+        self._is_async = scenario.is_async
         self._before_handling = before_handling
         file = database_file()
         sessions: Any = (
@@ -97,16 +109,25 @@ class Shop:
 
     def _api(self, name: str, contract: Contract) -> Api:
         api = Api(name, f"https://{name}", contract=contract)
-        api.transport = httpx.MockTransport(self._recipients.handle)
+        api.transport = httpx.MockTransport(self._respond)
         return api
 
+    def _respond(self, request: httpx.Request) -> Any:
+        """Pass a request to the recipients. A synchronous effect blocks until they respond."""
+        response = self._recipients.handle(request)
+        return await_only(response) if in_greenlet() else response
+
     def _invoice_effect(self, provider: Api, name: str) -> Any:
-        @self.landed.effect(provider, name=name, key="invoice/{id}")
-        async def send(api: ApiClient, id: str, cents: int) -> httpx.Response:
+        def send_sync(api: SyncApiClient, id: str, cents: int) -> httpx.Response:
+            return api.post(f"/{name}", json={"id": id, "cents": cents}, extensions=_label(api))
+
+        async def send_async(api: ApiClient, id: str, cents: int) -> httpx.Response:
             return await api.post(
                 f"/{name}", json={"id": id, "cents": cents}, extensions=_label(api)
             )
 
+        register = self.landed.effect(provider, name=name, key="invoice/{id}")
+        send = register(send_async if self._is_async else send_sync)
         if provider.contract.lookup is not None:
 
             @send.lookup
@@ -232,7 +253,7 @@ async def _look_up(api: ApiClient) -> Found | NotFound:
     return NotFound() if response.status_code == 404 else Found(response)
 
 
-def _label(api: ApiClient) -> dict[str, int]:
+def _label(api: ApiClient | SyncApiClient) -> dict[str, int]:
     """Label a request with its attempt, for the checks only."""
     return {"attempt_no": api._recorder.attempt_no}
 

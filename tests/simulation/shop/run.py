@@ -15,7 +15,9 @@ from unittest.mock import patch
 from uuid import UUID
 
 from sqlalchemy import delete, select
+from sqlalchemy.util.concurrency import greenlet_spawn
 
+from landed.effects import effect as effect_module
 from landed.effects.database import receiving_time
 from landed.effects.database.session import AppContext, transact
 from landed.effects.database.tables import effects, schedule
@@ -296,6 +298,7 @@ def run(scenario: Scenario) -> tuple[Observations, list[tuple[str, str]]]:
     try:
         with (
             patch.object(running, "on_thread", _on_thread),
+            patch.object(effect_module, "on_thread", _on_greenlet),
             patch.object(
                 logging.getLogger("landed"), "disabled", new=True
             ),  # the faults are intended
@@ -318,6 +321,11 @@ def _run_on_loop(main: Coroutine[Any, Any, R]) -> R:
         if left:
             loop.run_until_complete(asyncio.gather(*left, return_exceptions=True))
         loop.close()
+
+
+async def _on_greenlet(work: Callable[[], R], *, name: str) -> R:
+    """Run a synchronous effect so that it can block in virtual time, which a thread cannot."""
+    return await greenlet_spawn(work)
 
 
 async def _on_thread(work: Callable[[], R], *, name: str) -> R:
