@@ -105,7 +105,7 @@ async def test_a_role_that_lacks_one_right_is_refused_at_the_start_with_what_to_
     with role(postgres_place, "reporter", *allowed, log=url) as limited:
         with pytest.raises(ConfigurationError, match=r"lacks privileges\. Run: GRANT") as refused:
             await landed.connect(limited)
-        ask_server(url, str(refused.value).partition("rights: ")[2])
+        ask_server(url, str(refused.value).partition("Run: ")[2])
         async with opened(limited) as engine:
             assert await submit_request(engine, write(key(), 2)) == Appended((2,))
             ask_server(url, "REVOKE UPDATE ON landed.landed_log_heads FROM reporter")

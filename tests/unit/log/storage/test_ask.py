@@ -8,16 +8,14 @@ from tests.conformance.suite.trial import key, write
 from tests.unit.log.storage.scripted import open_scripted
 
 
-async def test_answers_come_in_the_order_of_the_requests_whatever_order_they_were_given_in() -> (
-    None
-):
+async def test_responses_are_returned_in_request_order() -> None:
     writer, _ = await open_scripted()
     answers = await submit_all(writer, [write(key(1), 1), GetDetails(key(2)), write(key(1), 2)])
     assert answers == [Appended((1,)), AggregateMissing(key(2)), Appended((2,))]
     await writer.close()
 
 
-async def test_no_requests_are_answered_at_once() -> None:
+async def test_an_empty_request_list_completes_immediately() -> None:
     writer, _ = await open_scripted()
     assert await submit_all(writer, []) == []
     await writer.close()

@@ -37,7 +37,7 @@ def known(head: Head) -> UncommittedState:
     return uncommitted
 
 
-def test_the_short_way_takes_no_write_that_the_rules_refuse_and_makes_the_same_head():
+def test_the_fast_path_agrees_with_the_general_rules():
     """Guards against a second way in that has rules of its own."""
     taken = 0
     heads = (
@@ -78,7 +78,7 @@ def test_the_short_way_takes_no_write_that_the_rules_refuse_and_makes_the_same_h
     assert taken, "the commonest write takes it"
 
 
-async def test_it_keeps_the_short_way_to_a_new_or_evicted_aggregate_and_behind_one(monkeypatch):
+async def test_the_fast_path_also_applies_after_a_lookup(monkeypatch):
     monkeypatch.setattr(
         "landed.log.storage.group_commit.writer.validate_write", lambda *_, **__: None
     )

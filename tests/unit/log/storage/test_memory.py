@@ -80,7 +80,7 @@ async def test_a_read_is_bounded_by_the_head_it_is_given() -> None:
         (delete(key(1)), AggregateMissing(key(1))),
     ],
 )
-async def test_a_page_whose_batches_were_dropped_meanwhile_is_refused_and_not_told_with_a_hole(
+async def test_a_page_with_concurrently_reclaimed_batches_is_rejected(
     change: Trim | Delete, refusal: BelowFirstVersion | AggregateMissing
 ) -> None:
     """The explorer's find (seed 4409): dropped behind the commit, before readers saw the commit."""
@@ -123,7 +123,7 @@ async def test_what_is_not_stored_was_never_written() -> None:
     assert stored.sequences == {(key(1), A): 1}
 
 
-def test_other_placement_is_refused() -> None:
+def test_different_sharding_settings_are_rejected() -> None:
     store = MemoryStore(replace(Limits(), num_shards=2), log_id=UUID(int=1))
     store.check_settings(replace(Limits(), num_shards=2))
     with pytest.raises(IncompatibleStorageError):

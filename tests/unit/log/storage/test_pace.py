@@ -191,7 +191,7 @@ async def test_no_write_shares_a_stamp_from_before_the_change_ahead_of_it() -> N
     assert [staged.head.last_ms for staged in disk.commits[-1]] == [2000, 3000, 4000, 6000]
 
 
-async def test_a_caller_that_fails_at_its_refusal_holds_up_no_other() -> None:
+async def test_a_callback_that_raises_on_rejection_blocks_no_other() -> None:
     faults: list[object] = []
     asyncio.get_running_loop().set_exception_handler(lambda _, context: faults.append(context))
     async with opened(Disk()) as writer:
@@ -210,7 +210,7 @@ async def test_a_new_aggregate_is_looked_up_on_the_loops_thread_once_that_is_fas
         assert [disk.lookups[0] == mine, disk.lookups[-1] == mine] == [False, True]
 
 
-async def test_answers_do_not_wait_behind_the_next_commit_on_the_loops_thread() -> None:
+async def test_responses_do_not_wait_for_the_next_inline_commit() -> None:
     """Guards against a client and a server that take turns where both could work."""
     disk = Disk()
     async with opened(disk, group_writes_max=1) as writer:
@@ -223,7 +223,7 @@ async def test_answers_do_not_wait_behind_the_next_commit_on_the_loops_thread() 
         assert await asyncio.gather(*map(commits_when_answered, (41, 42, 43))) == [41, 42, 43]
 
 
-async def test_flushing_goes_on_after_a_fault_between_two_commits() -> None:
+async def test_flushing_continues_after_a_fault_between_two_commits() -> None:
     def fail(_group: object) -> None:
         del writer._revalidate
         raise RuntimeError("a refusal was not taken")
@@ -260,7 +260,7 @@ async def test_no_commit_runs_beside_the_dropping_of_dead_batches() -> None:
         assert disk.threads[-1] != mine
 
 
-async def test_a_failure_on_the_loops_thread_is_told_as_one_on_the_other() -> None:
+async def test_inline_and_threaded_commits_report_failures_alike() -> None:
     disk, mine = Disk(), threading.get_ident()
     async with opened(disk) as writer:
         await write_many(writer, 1, 40)
@@ -285,9 +285,7 @@ def test_a_slow_commit_is_remembered_for_a_while_and_not_for_ever() -> None:
     assert 15 < needed < 30
 
 
-async def test_who_shared_a_flush_shares_the_next_one_though_they_arrive_over_several_turns() -> (
-    None
-):
+async def test_clients_of_one_flush_share_the_next_across_loop_iterations() -> None:
     disk = Disk()
     async with opened(disk) as writer:
         await write_many(writer, 1, 40)  # from now on commits are known to be fast
@@ -303,7 +301,7 @@ async def test_who_shared_a_flush_shares_the_next_one_though_they_arrive_over_se
         assert commits[1:] == [commits[0] + 1, commits[0] + 2]
 
 
-async def test_a_lone_write_waits_for_nobody_who_shared_the_last_flush_but_one_turn() -> None:
+async def test_a_single_write_waits_at_most_one_loop_iteration() -> None:
     disk = Disk()
     async with opened(disk) as writer:
         await write_many(writer, 1, 40)  # by then commits are known to be fast, so on this thread
@@ -317,9 +315,7 @@ async def test_a_lone_write_waits_for_nobody_who_shared_the_last_flush_but_one_t
         assert isinstance(await answer, Appended)
 
 
-def test_a_group_waits_only_while_each_turn_brings_more_and_never_beyond_the_last_ones_size() -> (
-    None
-):
+def test_a_group_waits_only_while_it_grows_and_up_to_the_previous_size() -> None:
     company = CommitDelay()
     company.begin()
     assert not company.is_arriving(1)  # nobody shared a flush before

@@ -52,7 +52,7 @@ def forget_recent(writer: GroupCommitWriter) -> None:
 # --- groups
 
 
-async def test_what_arrives_in_one_turn_shares_a_flush_and_a_lone_write_has_its_own() -> None:
+async def test_writes_of_one_loop_iteration_share_a_flush() -> None:
     writer, store = await open_scripted()
     await submit_request(writer, write(key(1), 1))
     assert len(store.commits) == 1
@@ -61,7 +61,7 @@ async def test_what_arrives_in_one_turn_shares_a_flush_and_a_lone_write_has_its_
     await writer.close()
 
 
-async def test_those_answered_together_flush_together_again() -> None:
+async def test_clients_acknowledged_together_share_the_next_flush() -> None:
     writer, store = await open_scripted()
     await warm(writer, *range(8))
     store.commits.clear()
@@ -110,7 +110,7 @@ async def test_positions_rise_over_groups_and_are_not_reused_after_a_failed_one(
 # --- lookups
 
 
-async def test_one_turn_is_one_lookup_and_unenforced_writes_look_up_no_highest_sequence() -> None:
+async def test_cache_misses_share_a_lookup_and_unenforced_writes_load_no_sequence() -> None:
     writer, store = await open_scripted()
     await submit_all(
         writer,
@@ -246,7 +246,7 @@ async def test_the_least_recently_used_head_is_evicted_first() -> None:
     await writer.close()
 
 
-async def test_a_lookup_that_fails_refuses_changes_and_fails_reads_and_nothing_more() -> None:
+async def test_a_lookup_that_fails_rejects_changes_and_fails_reads_and_nothing_more() -> None:
     facts = Recorded()
     writer, store = await open_scripted(facts=facts)
     store.fail["load"] = StorageError("cannot read")
@@ -258,7 +258,7 @@ async def test_a_lookup_that_fails_refuses_changes_and_fails_reads_and_nothing_m
     await writer.close()
 
 
-async def test_damage_is_told_to_those_who_need_what_is_damaged_and_to_nobody_else() -> None:
+async def test_corruption_fails_only_requests_for_the_corrupt_aggregate() -> None:
     """And not as busy: sent again it would only be found again."""
     facts = Recorded()
     writer, store = await open_scripted(facts=facts)
@@ -318,7 +318,7 @@ async def test_resubmitting_on_a_failed_lookup_does_not_spin() -> None:
 # --- failures
 
 
-async def test_a_known_failure_is_noted_and_the_writer_goes_on() -> None:
+async def test_a_known_failure_is_logged_and_the_writer_continues() -> None:
     facts = Recorded()
     writer, store = await open_scripted(facts=facts)
     await warm(writer, 1)
@@ -379,7 +379,7 @@ async def test_a_read_that_fails_does_not_spoil_its_neighbours() -> None:
 
 
 @pytest.mark.real_loop
-async def test_one_done_that_raises_keeps_nobody_from_his_answer() -> None:
+async def test_a_callback_that_raises_does_not_block_other_responses() -> None:
     writer, _ = await open_scripted()
     await warm(writer, 1)
     raised: list[object] = []
@@ -417,7 +417,7 @@ async def test_after_a_lookup_that_failed_nothing_is_remembered_for_it() -> None
 # --- opening and closing
 
 
-async def test_what_the_store_says_at_open_is_raised() -> None:
+async def test_a_store_error_on_open_is_raised() -> None:
     limits = Limits()
     store = ScriptedStore(limits)
     store.fail["open"] = IncompatibleStorageError("not a log")
@@ -431,7 +431,7 @@ def test_placement_that_cannot_work_is_a_configuration_error(setting: str) -> No
         with_settings(Limits(), [setting])
 
 
-async def test_after_close_everything_is_refused_and_waiting_feeds_have_ended() -> None:
+async def test_after_close_everything_is_rejected_and_waiting_feeds_have_ended() -> None:
     writer, _ = await open_scripted()
     waiting = submit_request(writer, FeedRead(0, wait_ms=30_000))
     pending = submit_request(writer, write(key(1), 1))
@@ -443,7 +443,7 @@ async def test_after_close_everything_is_refused_and_waiting_feeds_have_ended() 
     assert await submit_request(writer, Read(key(1))) == Busy()
 
 
-async def test_a_store_that_fails_to_close_says_so_once() -> None:
+async def test_a_store_error_on_close_is_raised_once() -> None:
     writer, store = await open_scripted()
     store.fail["close"] = StorageError("cannot sync")
     with pytest.raises(StorageError):
@@ -487,7 +487,7 @@ async def test_a_page_that_was_being_reclaimed_is_decided_again() -> None:
     await writer.close()
 
 
-async def test_a_feed_read_is_told_nothing_that_is_not_published() -> None:
+async def test_a_feed_read_returns_only_published_entries() -> None:
     writer, _ = await open_scripted()
     await submit_all(writer, [write(key(1), seq) for seq in (1, 2, 3)])
     forget_recent(writer)
@@ -499,7 +499,7 @@ async def test_a_feed_read_is_told_nothing_that_is_not_published() -> None:
     await writer.close()
 
 
-async def test_feed_reads_that_wait_for_the_same_entry_share_one_look() -> None:
+async def test_feed_reads_that_wait_for_the_same_entry_share_one_query() -> None:
     writer, store = await open_scripted()
     forget_recent(writer)
     looks = 0
@@ -519,7 +519,7 @@ async def test_feed_reads_that_wait_for_the_same_entry_share_one_look() -> None:
     await writer.close()
 
 
-async def test_the_newest_entries_are_told_as_the_store_tells_them() -> None:
+async def test_buffered_feed_entries_match_the_store() -> None:
     """Guards against a second feed that tells what was trimmed or deleted, or ends elsewhere."""
     draw = Random(7)
     writer, store = await open_scripted(replace(Limits(), max_response_size=4_000))
@@ -572,7 +572,7 @@ async def test_a_slice_under_way_at_close_is_finished_and_the_last() -> None:
 
 
 @pytest.mark.parametrize("when", ["while an empty slice runs", "long before its flush"])
-async def test_what_dies_beside_a_look_for_the_dead_is_dropped_after_a_while(when: str) -> None:
+async def test_batches_trimmed_during_a_reclaim_step_are_reclaimed_later(when: str) -> None:
     writer, store = await open_scripted()
     await submit_all(writer, [write(key(1), seq) for seq in range(1, 4)])
     if when == "long before its flush":
@@ -591,7 +591,7 @@ async def test_what_dies_beside_a_look_for_the_dead_is_dropped_after_a_while(whe
     await writer.close()
 
 
-async def test_dead_batches_are_dropped_after_a_while_without_being_asked() -> None:
+async def test_unreadable_batches_are_reclaimed_automatically() -> None:
     facts = Recorded()
     writer, store = await open_scripted(facts=facts)
     await submit_all(writer, [write(key(1), seq) for seq in range(1, 11)])

@@ -40,7 +40,7 @@ async def run(connections: Connections, statement: Any, **options: Any) -> Any:
 
 
 @pytest.mark.parametrize("repeats", [100, pytest.param(1000, marks=pytest.mark.long)])
-async def test_a_waiter_that_is_cancelled_when_its_turn_comes_takes_no_connection_with_it(
+async def test_a_cancelled_waiter_does_not_leak_a_connection(
     postgres_url: str, repeats: int
 ) -> None:
     async with opened(postgres_url) as connections:
@@ -63,7 +63,7 @@ async def test_a_waiter_that_is_cancelled_when_its_turn_comes_takes_no_connectio
         assert len(connections._idle) == 1
 
 
-async def test_a_caller_that_finds_every_connection_busy_is_told_so_and_sent_nothing(
+async def test_a_call_times_out_unsent_when_all_connections_are_busy(
     postgres_url: str,
 ) -> None:
     async with opened(postgres_url) as connections:
@@ -76,7 +76,7 @@ async def test_a_caller_that_finds_every_connection_busy_is_told_so_and_sent_not
         assert await run(connections, "SELECT 1", timeout_s=2.0) == (1,)
 
 
-async def test_a_server_that_stands_still_holds_nobody_beyond_his_limit(
+async def test_a_stalled_server_does_not_block_calls_beyond_their_timeout(
     postgres_url: str,
 ) -> None:
     async with opened(postgres_url) as connections:

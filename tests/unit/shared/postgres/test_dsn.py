@@ -47,7 +47,7 @@ def test_our_own_options_are_taken_off_and_libpqs_pass_through() -> None:
         "postgresql://db/x?sslpassword=s3cret",
     ],
 )
-def test_a_password_in_a_url_is_refused_and_never_shown(url: str) -> None:
+def test_a_password_in_a_url_is_rejected_and_never_shown(url: str) -> None:
     with pytest.raises(ConfigurationError) as refused:
         parse_dsn(url)
     assert "PGPASSFILE" in str(refused.value)

@@ -54,13 +54,13 @@ def failing(connection: psycopg.Connection[Any], *statements: str) -> psycopg.Er
         (["SET default_transaction_read_only = on", "CREATE TABLE t ()"], FailureKind.NOT_SENT),
     ],
 )
-def test_an_error_that_the_server_answers_is_never_unknown(connection, statements, kind) -> None:
+def test_an_error_response_from_the_server_is_never_unknown(connection, statements, kind) -> None:
     error = failing(connection, *statements)
     assert {classify_error(error, phase).kind for phase in (WORKING, COMMITTING)} == {kind}
     assert storage_error(error, COMMITTING).is_outcome_known
 
 
-def test_a_server_that_says_it_does_not_know_is_believed(connection) -> None:
+def test_an_unknown_outcome_reported_by_the_server_is_unknown(connection) -> None:
     error = failing(connection, "DO $$ BEGIN RAISE EXCEPTION 'x' USING ERRCODE = '08007'; END $$")
     assert classify_error(error, COMMITTING).kind is FailureKind.UNKNOWN
 
@@ -115,7 +115,7 @@ def test_a_connection_that_was_not_had_sent_nothing(
     assert "\n" not in str(storage_error(failed.value, CONNECTING, doing="here"))
 
 
-def test_what_the_driver_itself_refuses_was_not_sent_in_any_phase(connection) -> None:
+def test_what_the_driver_itself_rejects_was_not_sent_in_any_phase(connection) -> None:
     with pytest.raises(psycopg.ProgrammingError) as failed:
         connection.execute("SELECT %s", (object(),))
     assert classify_error(failed.value, COMMITTING).kind is FailureKind.REJECTED

@@ -106,7 +106,7 @@ def test_tables_that_are_there_need_no_right_to_make_any(postgres_url: str) -> N
         assert migrate(connection, "a", STEPS) == ()
 
 
-def test_a_server_is_refused_for_being_old_or_taking_no_writes(postgres_url: str) -> None:
+def test_an_old_or_read_only_server_is_rejected(postgres_url: str) -> None:
     with open_connection(parse_dsn(postgres_url)) as connection:
         server = query_settings(connection)
     check_server(server)

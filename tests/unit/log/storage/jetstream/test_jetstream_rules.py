@@ -15,7 +15,7 @@ from landed.shared.errors import ConfigurationError
 MIB = 1 << 20
 
 
-def test_after_a_doubt_only_another_message_proves_that_ours_did_not_land() -> None:
+def test_only_another_message_resolves_an_unknown_publish_as_failed() -> None:
     """Guards against a write called refused that an earlier try has stored or will store."""
     for result, found in product(PublishResult, SequenceOwner):
         outcome = rules.classify_publish(result, found, was_unknown=True)
@@ -33,13 +33,13 @@ def test_a_message_of_ours_with_its_sequence_has_landed() -> None:
     assert found is Outcome.LANDED
 
 
-def test_a_node_claims_after_a_whole_lease_without_news() -> None:
+def test_a_node_claims_leadership_after_a_lease_without_messages() -> None:
     """Guards against a second writer while the first one still answers reads."""
     assert not rules.may_claim(newest_since_s=10.0, now_s=12.9, lease_s=3.0)
     assert rules.may_claim(newest_since_s=10.0, now_s=13.0, lease_s=3.0)
 
 
-def test_only_a_commit_is_answered_late() -> None:
+def test_only_commit_results_are_sent_after_the_lease() -> None:
     """Guards against a deposed writer that tells an old version, or refuses for one."""
     late = {"committed_s": 10.0, "now_s": 12.75, "lease_s": 3.0}
     for proven in (Appended((1,)), Unknown("")):
@@ -53,7 +53,7 @@ def test_only_a_commit_is_answered_late() -> None:
     ("name", "value"),
     [("num_replicas", 2), ("max_age", 86_400), ("discard", "old"), ("max_msgs", 1_000)],
 )
-def test_a_stream_that_may_drop_messages_is_refused(name: str, value: object) -> None:
+def test_a_stream_that_may_drop_messages_is_rejected(name: str, value: object) -> None:
     """Guards against a log that forgets by itself what it acknowledged."""
     config = {**rules.STREAM, "subjects": ["landed.orders"]}
     assert rules.find_config_problems(config, ["landed.orders"]) == []
@@ -85,7 +85,7 @@ def test_a_snapshot_is_due_by_what_changed_and_by_time() -> None:
         ("//a/orders", {"file": "x", "lease_s": "0"}, "lease_s"),
     ],
 )
-def test_an_address_that_cannot_work_is_refused_with_what_to_write(
+def test_an_invalid_address_is_rejected_with_the_correct_form(
     address: str, options: dict[str, str], told: str
 ) -> None:
     """Guards against a mistake in the URL that shows at the first write."""

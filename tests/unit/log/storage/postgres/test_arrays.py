@@ -36,6 +36,6 @@ def test_uuids_are_read_back(values: list[UUID | None]) -> None:
     assert read_back(uuids([value and value.bytes for value in values]), UUIDS) == values
 
 
-def test_a_number_beyond_the_column_is_refused() -> None:
+def test_a_number_beyond_the_column_is_rejected() -> None:
     with pytest.raises(struct.error):
         ints([2**63])

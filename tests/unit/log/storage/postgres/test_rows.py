@@ -42,7 +42,7 @@ def head(**changes: object) -> tuple[object, ...]:
 
 
 @pytest.mark.parametrize("column", ENTRY_COLUMNS)
-def test_an_entry_with_any_column_changed_is_refused(column: str) -> None:
+def test_an_entry_with_any_column_changed_is_rejected(column: str) -> None:
     assert decode_entry(entry()).version == 4
     at = ENTRY_COLUMNS.index(column)
     for other in (changed(entry()[at]), None):
@@ -51,7 +51,7 @@ def test_an_entry_with_any_column_changed_is_refused(column: str) -> None:
 
 
 @pytest.mark.parametrize("column", HEAD_COLUMNS)
-def test_a_head_with_any_column_changed_is_refused(column: str) -> None:
+def test_a_head_with_any_column_changed_is_rejected(column: str) -> None:
     assert decode_head(head()).head.version == 4
     at = HEAD_COLUMNS.index(column)
     for other in (changed(head()[at]), None):
@@ -68,11 +68,11 @@ def changed(value: object) -> object:
     return value[:-1] + bytes([value[-1] ^ 1])
 
 
-def test_a_statement_s_name_is_made_of_its_text() -> None:
+def test_statement_names_are_derived_from_their_sql() -> None:
     assert Statement("SELECT 1").name == Statement("SELECT 1").name != Statement("SELECT 2").name
 
 
-def test_a_point_lookup_is_answered_from_the_metadata() -> None:
+def test_a_point_lookup_uses_only_metadata() -> None:
     """Log rule R7: no payload of another batch is read."""
     filters = ReadFilters(min_client_seq=5, max_client_seq=5, include_client=A)
     call = page_call(Read(key(), filters), 1_000)

@@ -37,7 +37,7 @@ def findings(
     return "\n".join(report.findings)
 
 
-def test_a_sound_log_has_no_findings_and_is_counted(path: Path) -> None:
+def test_an_intact_log_has_no_findings_and_is_counted(path: Path) -> None:
     told: list[tuple[int, int]] = []
     report = verify(path, progress=lambda done, all_: told.append((done, all_)))
     assert [] == report.findings
@@ -74,7 +74,7 @@ def test_a_missing_head_is_found(path: Path) -> None:
     )
 
 
-def test_a_wrong_anchor_is_found_and_misleads_nobody(path: Path) -> None:
+def test_a_wrong_anchor_is_detected_and_does_not_affect_reads(path: Path) -> None:
     assert "an anchor of aggregate number 1" in findings(
         path, "UPDATE anchors SET position = position + 2 WHERE aggregate = 1 AND version = 64"
     )
@@ -96,7 +96,7 @@ def test_a_check_changes_nothing_and_needs_the_log_closed(path: Path) -> None:
         pass
 
 
-def test_what_is_no_log_is_told_so(tmp_path: Path) -> None:
+def test_verify_rejects_a_file_that_is_not_a_log(tmp_path: Path) -> None:
     with pytest.raises(ConfigurationError, match="there is no log"):
         verify(tmp_path / "log.db")
     (tmp_path / "log.db").touch()

@@ -202,14 +202,14 @@ PLACES = [
 
 
 @pytest.mark.parametrize("place", PLACES)
-def test_a_flipped_bit_in_a_record_never_changes_an_answer(path: Path, place: str) -> None:
+def test_a_flipped_bit_in_a_record_never_changes_a_response(path: Path, place: str) -> None:
     flip(path, place, 12, random.Random(place))
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("place", PLACES)
-def test_many_flipped_bits_in_records_never_change_an_answer(
+def test_many_flipped_bits_in_records_never_change_a_response(
     path: Path, place: str, seed: int
 ) -> None:
     flip(path, place, 200, random.Random(f"{place}/{seed}"))

@@ -149,7 +149,7 @@ def setting(path: Path) -> str:
         return str(value)
 
 
-def test_a_slice_that_cannot_be_written_refuses_the_commit_and_is_paid_later(
+def test_a_failed_head_write_back_fails_the_commit_and_is_retried(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("landed.log.storage.sqlite.dirty_heads.WRITE_BACK_SLICE", 1)
@@ -197,7 +197,7 @@ def test_a_log_closes_though_what_it_owes_cannot_be_written(
         assert expected == known(log)
 
 
-def test_a_batch_is_not_dropped_before_the_highest_sequence_that_only_it_tells_is_written(
+def test_a_batch_is_not_reclaimed_before_its_highest_sequence_is_written_back(
     path: Path,
 ) -> None:
     with opened(path) as log:

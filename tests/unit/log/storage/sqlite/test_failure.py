@@ -50,7 +50,7 @@ def fill_up(log: LogFile) -> int:
     return seq
 
 
-def test_a_full_file_refuses_whole_groups_and_goes_on_when_there_is_room(path: Path) -> None:
+def test_a_full_file_rejects_whole_groups_and_recovers(path: Path) -> None:
     with opened(path) as log:
         writer = log.store._writer
         assert writer is not None
@@ -97,7 +97,7 @@ def small_disk(folder: Path, size: int) -> Iterator[Path]:
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or sys.platform != "linux", reason="mounts a small disk")
-def test_a_full_disk_refuses_whole_groups_and_goes_on_when_there_is_room(tmp_path: Path) -> None:
+def test_a_full_disk_rejects_whole_groups_and_recovers(tmp_path: Path) -> None:
     with small_disk(tmp_path / "disk", 2 * MIB) as disk:
         ballast = disk / "ballast"
         ballast.write_bytes(bytes(MIB // 2))
@@ -138,7 +138,7 @@ except Exception as error:
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="limits the size of a file")
-def test_an_error_at_commit_is_not_called_a_refusal(path: Path) -> None:
+def test_an_error_at_commit_is_not_reported_as_a_rejection(path: Path) -> None:
     """A write that the system refuses half-way, in a process of its own."""
     child = forked.run([sys.executable, "-c", WRITE_UNTIL_IT_FAILS, str(path)], timeout=120)
     seq, is_known, kind = child.stdout.split()
@@ -208,7 +208,7 @@ async def test_rows_that_were_undone_before_their_flush_are_not_called_durable(p
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("on_each_thread")
 @pytest.mark.parametrize("lands", [False, True])
-async def test_a_commit_in_doubt_stops_the_engine_and_a_restart_tells_what_happened(
+async def test_an_unknown_commit_outcome_stops_the_engine_until_a_restart_resolves_it(
     path: Path, lands: bool
 ) -> None:
     writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
@@ -258,7 +258,7 @@ async def test_a_damaged_aggregate_is_not_served_and_its_neighbours_are(path: Pa
 
 
 @pytest.mark.parametrize("where", ["append.encode_events", "format.heads._states_of"])
-def test_a_value_no_row_can_hold_is_refused_and_leaves_no_doubt(
+def test_an_unstorable_value_fails_with_a_known_outcome(
     path: Path, monkeypatch: pytest.MonkeyPatch, where: str
 ) -> None:
     def refuse(*_: object) -> bytes:
@@ -280,7 +280,7 @@ def test_a_value_no_row_can_hold_is_refused_and_leaves_no_doubt(
 
 
 @pytest.mark.parametrize("lands", [False, True])
-def test_no_sequence_is_forgotten_by_reclaiming_after_a_commit_in_doubt(
+def test_reclaiming_after_an_unknown_commit_outcome_loses_no_sequence(
     path: Path, lands: bool
 ) -> None:
     """Guards against a write that lands twice: only the dead batches still knew its sequence."""
@@ -299,7 +299,7 @@ def test_no_sequence_is_forgotten_by_reclaiming_after_a_commit_in_doubt(
 
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("on_each_thread")
-async def test_the_loop_goes_on_while_another_program_has_the_file_locked(path: Path) -> None:
+async def test_the_loop_is_not_blocked_while_another_process_locks_the_file(path: Path) -> None:
     writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
     await submit_request(writer, Write(A, (Part(key(1), (event(1),), ANY, True, True),)))
     await writer.reclaim()  # which does wait for locks

@@ -35,7 +35,7 @@ def _forget_locks(path: Path) -> None:
 
 
 @pytest.mark.real_loop
-async def test_a_copy_by_the_owner_and_a_look_by_another_program_cost_nothing(
+async def test_a_backup_by_the_owner_and_a_read_by_another_process_are_harmless(
     tmp_path: Path,
 ) -> None:
     """Guards against losing acknowledged writes because a lock was dropped unnoticed."""
@@ -62,7 +62,7 @@ async def test_a_copy_by_the_owner_and_a_look_by_another_program_cost_nothing(
     ],
     ids=["remove the write-ahead log", "move the log", "remove the index"],
 )
-async def test_a_log_whose_files_are_taken_away_stops_and_says_unknown(
+async def test_a_log_whose_files_are_removed_stops_and_returns_unknown(
     tmp_path: Path, take_away: Callable[[Path], object]
 ) -> None:
     """Guards against acknowledging writes that go into a file without a name."""

@@ -63,7 +63,7 @@ def test_another_application_s_database_is_left_alone(path: Path) -> None:
 
 
 @pytest.mark.parametrize("version", [SCHEMA_VERSION - 1, SCHEMA_VERSION + 1])
-def test_a_file_of_another_schema_is_refused_in_one_sentence(path: Path, version: int) -> None:
+def test_a_file_with_another_schema_version_is_rejected(path: Path, version: int) -> None:
     """A file whose tables this version does not know must not be read by guesswork."""
     with opened(path):
         pass
@@ -87,9 +87,7 @@ def test_shards_and_routing_are_frozen_by_the_first_start(path: Path) -> None:
         assert [1] == log.versions(key(1))
 
 
-def test_a_file_that_cannot_be_opened_is_told_plainly(
-    path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_an_unreadable_file_has_a_clear_error(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with opened(path):
         pass
 
@@ -101,7 +99,7 @@ def test_a_file_that_cannot_be_opened_is_told_plainly(
     assert "Permission denied. The log must be readable and writable" in message
 
 
-def test_a_lock_file_that_cannot_be_made_is_told_plainly(path: Path) -> None:
+def test_a_lock_file_that_cannot_be_created_has_a_clear_error(path: Path) -> None:
     path.with_name("log.db.lock").mkdir()
     assert "Cannot create the lock file" in refusal(path, ConfigurationError)
 
@@ -122,7 +120,7 @@ def test_a_file_cut_off_in_the_middle_is_damaged(path: Path) -> None:
     assert "landed log verify" in refusal(path, StorageDamagedError)
 
 
-def test_a_lost_file_whose_write_ahead_log_is_left_is_not_begun_anew(path: Path) -> None:
+def test_a_missing_file_with_a_leftover_wal_is_not_recreated(path: Path) -> None:
     path.with_name("log.db-wal").write_bytes(bytes(5000))
     assert "Restore the log file" in refusal(path, StorageDamagedError)
     assert not path.exists()
@@ -134,7 +132,7 @@ def test_what_is_no_regular_file_is_not_replaced_by_one(path: Path) -> None:
     assert path.is_fifo()
 
 
-def test_a_file_with_two_names_is_refused_for_each_would_have_a_lock_of_its_own(
+def test_a_file_with_hard_links_is_rejected(
     path: Path,
 ) -> None:
     with opened(path):
@@ -148,12 +146,12 @@ def test_a_file_with_two_names_is_refused_for_each_would_have_a_lock_of_its_own(
         log.write(key(1), 1)
 
 
-def test_a_path_that_no_file_can_have_is_told_plainly() -> None:
+def test_an_invalid_path_has_a_clear_error() -> None:
     for impossible in ("a\0b", "x" * 5000):
         assert "Invalid log path" in refusal(Path(impossible), ConfigurationError)
 
 
-def test_a_creation_that_was_cut_short_is_begun_anew(path: Path) -> None:
+def test_an_interrupted_creation_is_restarted(path: Path) -> None:
     path.touch()
     path.with_name("log.db.new").write_bytes(b"half")
     with opened(path) as log:
@@ -161,7 +159,7 @@ def test_a_creation_that_was_cut_short_is_begun_anew(path: Path) -> None:
     assert {"log.db", "log.db.lock"} == {file.name for file in path.parent.iterdir()}
 
 
-def test_a_damaged_setting_is_not_believed(path: Path) -> None:
+def test_a_corrupt_setting_is_detected(path: Path) -> None:
     with opened(path):
         pass
     with raw(path) as connection:
@@ -201,7 +199,7 @@ def test_a_log_keeps_its_identity(path: Path) -> None:
 # --- one owner
 
 
-def test_a_second_opening_in_the_same_process_is_refused(path: Path) -> None:
+def test_a_second_opening_in_the_same_process_is_rejected(path: Path) -> None:
     with opened(path) as log:
         message = refusal(path, StorageInUseError)
         assert f"log.db is in use by pid {os.getpid()}: use landed serve" in message
@@ -217,7 +215,7 @@ def test_a_link_to_an_open_log_is_the_same_log(path: Path) -> None:
         refusal(link, StorageInUseError)
 
 
-def test_another_process_is_told_who_has_it_and_takes_over_when_that_one_is_killed(
+def test_another_process_sees_the_lock_owner_and_takes_over_after_a_kill(
     path: Path,
 ) -> None:
     script = (
@@ -242,7 +240,7 @@ def test_another_process_is_told_who_has_it_and_takes_over_when_that_one_is_kill
             log.write(key(1), 1)
 
 
-def test_closing_twice_takes_nobody_s_lock_away(path: Path) -> None:
+def test_closing_twice_does_not_release_a_later_lock(path: Path) -> None:
     store = SqliteStore(path, limits=Limits())
     store.open()
     store.close()

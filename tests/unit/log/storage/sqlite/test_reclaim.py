@@ -50,7 +50,7 @@ def count(path: Path) -> int:
     return sum(entry.kind == FeedKind.WRITTEN for pack in packs for entry in pack.entries())
 
 
-def test_reclaiming_changes_no_answer_and_the_file_shrinks(path: Path) -> None:
+def test_reclaiming_changes_no_response_and_shrinks_the_file(path: Path) -> None:
     with opened(path) as log:
         for lifecycle in range(3):
             log.fill(
@@ -100,9 +100,7 @@ def test_a_trim_far_into_a_long_history_is_found_from_its_anchor(
         assert list(range(51, 1_001)) == log.versions(key(1))
 
 
-def test_reclaiming_goes_on_where_a_closed_log_left_off(
-    path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_reclaiming_resumes_after_reopening(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("landed.log.storage.sqlite.reclaim.SLICE", 7)
     with opened(path) as log:
         log.fill(key(1), seqs=range(1, 31))

@@ -98,7 +98,7 @@ def test_repairs_are_on_record_with_their_reason(path: Path) -> None:
         (3, "  ", "requires a reason"),
     ],
 )
-def test_what_makes_no_sense_is_refused(path: Path, to: int, reason: str, message: str) -> None:
+def test_invalid_repairs_are_rejected(path: Path, to: int, reason: str, message: str) -> None:
     trim_poison(path)
     with pytest.raises(ConfigurationError, match=message):
         lower(path, A, to, reason)
@@ -117,7 +117,7 @@ def test_a_repair_needs_the_log_closed(path: Path) -> None:
         lower(path, A, 3)
 
 
-def test_a_restored_log_says_so_to_every_projection(path: Path) -> None:
+def test_a_restore_is_visible_to_every_projection(path: Path) -> None:
     with opened(path) as log:
         identity = log.store.identity
     assert Change(0, 1) == raise_restore_epoch(path, reason="backup of May", at_ms=AT)
@@ -129,7 +129,7 @@ def test_a_restored_log_says_so_to_every_projection(path: Path) -> None:
         raise_restore_epoch(path, reason="", at_ms=AT)
 
 
-def test_a_repaired_log_is_sound(path: Path) -> None:
+def test_a_repaired_log_passes_verification(path: Path) -> None:
     with opened(path) as log:
         log.write(key(1), 2, client=A, enforce=False)
         log.trim(key(1), 9)

@@ -295,7 +295,7 @@ def test_what_is_filtered_by_metadata_is_what_is_filtered_by_events(path: Path) 
             assert found
 
 
-def test_a_page_shows_nothing_above_the_head_it_was_asked_for(path: Path) -> None:
+def test_a_page_contains_nothing_above_the_requested_head(path: Path) -> None:
     with opened(path) as log:
         log.write(key(1), 1)
         head = log.head(key(1))
@@ -305,7 +305,7 @@ def test_a_page_shows_nothing_above_the_head_it_was_asked_for(path: Path) -> Non
         assert [1] == [batch.version for batch in answer.batches]
 
 
-def test_a_read_that_a_trim_or_delete_overtook_is_refused_not_shortened(path: Path) -> None:
+def test_a_read_that_a_trim_or_delete_overtook_is_rejected_not_shortened(path: Path) -> None:
     with opened(path) as log:
         log.fill(key(1), key(2), key(3), seqs=range(1, 11))
         heads = {number: log.head(key(number)) for number in (1, 2, 3)}
@@ -372,7 +372,7 @@ def test_a_first_version_survives_later_writes_and_a_restart(path: Path) -> None
 # --- the feed
 
 
-def test_the_feed_tells_what_is_readable_and_every_trim_and_delete_in_order(path: Path) -> None:
+def test_the_feed_returns_readable_batches_trims_and_deletes_in_order(path: Path) -> None:
     with opened(path) as log:
         log.fill(key(1), key(2), seqs=(1, 2, 3))
         log.trim(key(1), 3)
