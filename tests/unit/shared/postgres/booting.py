@@ -20,7 +20,7 @@ async def boot(url: str) -> tuple[int, ...]:
         url, name="p", client_id=ClientId(UUID(int=1)), state_type=int, config={"window": 90}
     )
     async with projection.running():
-        await projection.meet(log_id=UUID(int=2), restore_epoch=0)
+        await projection.bind_log(log_id=UUID(int=2), restore_epoch=0)
     with open_connection(parse_dsn(url)) as connection:
         return migrate(connection, "slow", SLOW)
 
