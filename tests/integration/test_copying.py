@@ -342,8 +342,8 @@ def test_what_is_no_place_for_a_copy_is_one_line(new_log, capsys, tmp_path):
     asyncio.run(filled(source))
     for arguments, text in (
         ((source, source), "are the same"),
-        ((source, "memory:"), "a log is copied from and to"),
-        ((source, "landed://host"), "a log is copied from and to"),
+        ((source, "memory:"), "The log URL must be"),
+        ((source, "landed://host"), "The log URL must be"),
         ((f"sqlite:///{tmp_path}/none.db", new_log("sqlite")), "there is no log"),
         ((new_log("postgres"), new_log("sqlite")), "there is no log"),
     ):

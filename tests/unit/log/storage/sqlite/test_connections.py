@@ -250,5 +250,5 @@ def test_timestamps_advance_after_a_clock_that_was_ahead_is_corrected() -> None:
     stored = WallMs(1_000 + 365 * 86_400_000)
     time = ServerTime(clock, not_below=stored)
     assert time.stamp() == stored
-    clock.turn(5)
+    clock.advance(5)
     assert time.stamp() == stored + 5_000

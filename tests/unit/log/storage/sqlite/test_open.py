@@ -202,7 +202,7 @@ def test_a_log_keeps_its_identity(path: Path) -> None:
 def test_a_second_opening_in_the_same_process_is_rejected(path: Path) -> None:
     with opened(path) as log:
         message = refusal(path, StorageInUseError)
-        assert f"log.db is in use by pid {os.getpid()}: use landed serve" in message
+        assert f"log.db is in use by pid {os.getpid()}: use landed log serve" in message
         log.write(key(1), 1)
     with opened(path) as log:
         assert [1] == log.versions(key(1))

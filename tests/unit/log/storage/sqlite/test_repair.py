@@ -48,7 +48,7 @@ def test_a_highest_sequence_is_not_lowered_below_a_sequence_that_is_still_readab
     with pytest.raises(ConfigurationError, match=f"Sequence {POISON} .* is still readable"):
         lower(path, A, 3)
     trim_poison(path)
-    with pytest.raises(ConfigurationError, match=r"sequence 2 .* is still readable"):
+    with pytest.raises(ConfigurationError, match=r"Sequence 2 .* is still readable"):
         lower(path, A, 1)
     with opened(path) as log:
         assert log.stored_highest_seq(key(1), A) == POISON
