@@ -127,7 +127,7 @@ def test_a_file_in_use_is_one_line_and_exit_code_1(tmp_path):
         assert (1, "") == (ended.returncode, ended.stdout)
         assert str(serving.process.pid) in ended.stderr
         assert 1 == ended.stderr.count("\n")
-        assert "landed serve" in ended.stderr
+        assert "landed log serve" in ended.stderr
 
 
 async def test_the_operators_port_tells_what_happened():
