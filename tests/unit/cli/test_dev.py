@@ -12,7 +12,7 @@ def test_sending_an_event_tells_what_became_of_it_step_by_step(
     """Guards against an error of one function that reads as if the event had not been sent."""
     steps = [("Received", ""), ("paid handled it", ""), ("thank fails", "no mail server")]
     story = [{"text": text, "detail": detail} for text, detail in steps]
-    event = {"state": "failed", "says": "no mail server", "story": story}
+    event = {"state": "failed", "description": "no mail server", "timeline": story}
     monkeypatch.setattr(httpx, "post", lambda *_, **__: httpx.Response(200, json=event))
     assert run(["dev", "shop:app", "--send", "stripe:paid"]) == 0
     said = ["sent stripe:paid", "  Received", "  paid handled it", "  thank fails: no mail server"]
