@@ -138,10 +138,10 @@ async def test_the_operators_port_tells_what_happened():
             await peer.answers(3)
             status, text = await asyncio.to_thread(serving.get, "/metrics")
         assert 200 == status
-        assert 'landed_requests_total{operation="write"} 2\n' in text
-        assert 'landed_requests_total{operation="read"} 1\n' in text
-        assert "\nlanded_connections 1\n" in text
-        assert 'landed_events_total{name="writer.committed"} 1\n' in text
+        assert 'landed_requests_total{operation="write"} 2.0\n' in text
+        assert 'landed_requests_total{operation="read"} 1.0\n' in text
+        assert "\nlanded_connections 1.0\n" in text
+        assert 'landed_events_total{name="writer.committed"} 1.0\n' in text
         assert (200, "ok\n") == await asyncio.to_thread(serving.get, "/healthz")
         assert (200, "ready\n") == await asyncio.to_thread(serving.get, "/readyz")
         assert 404 == (await asyncio.to_thread(serving.get, "/"))[0]

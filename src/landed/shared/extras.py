@@ -15,6 +15,7 @@ EXTRA_OF: Final = {
     "starlette": _FASTAPI,
     "uvicorn": _FASTAPI,
     "nats": "nats",
+    "prometheus_client": "metrics",
     "psycopg": "postgres",
     "uvloop": "speed",
     "zstandard": "celeriant",

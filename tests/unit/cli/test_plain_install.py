@@ -3,10 +3,12 @@
 import json
 import subprocess
 import sys
+import tomllib
 
 import pytest
 
 from landed.shared.extras import EXTRA_OF
+from tests.unit.cli.plain_install import PROJECT
 
 
 def run(*arguments: str) -> subprocess.CompletedProcess[str]:
@@ -56,13 +58,8 @@ def test_a_package_that_needs_an_extra_names_it(package):
 
 def test_the_table_of_extras_is_that_of_the_package():
     """The sentence must name an extra that exists and brings the package."""
-    from importlib.metadata import requires
-
-    declared = [text.replace("-py", "") for text in requires("landed") or ()]
+    extras = tomllib.loads(PROJECT.read_text())["project"]["optional-dependencies"]
     for module, extra in EXTRA_OF.items():
         if module == "starlette":  # comes with fastapi
             continue
-        assert any(
-            text.startswith(module) and f"extra == '{extra}'" in text.replace('"', "'")
-            for text in declared
-        ), module
+        assert any(text.replace("-", "_").startswith(module) for text in extras[extra]), module

@@ -145,7 +145,7 @@ def serve(
             "--admin",
             envvar="LANDED_ADMIN",
             metavar="HOST:PORT",
-            help="Serve /metrics, /healthz and /readyz on this address.",
+            help="Serve /metrics, /healthz and /readyz on this address. Needs landed[metrics].",
         ),
     ] = None,
     insecure: Annotated[

@@ -1,4 +1,4 @@
-"""What a server counts about itself; the metrics page is printed from it."""
+"""Counters that the log server updates while it runs."""
 
 from __future__ import annotations
 
@@ -9,21 +9,28 @@ from landed.log.protocol.messages import Operation
 
 @dataclass(slots=True)
 class Counters:
-    """Totals since the start. Plain numbers, because some of them move with every request."""
+    """Totals since the server started.
+
+    These are plain integers because several change with every request, and a
+    ``prometheus_client.Counter`` takes a lock for each increment. ``metrics.py`` exports them.
+    """
 
     connections_opened: int = 0
     connections_refused: int = 0
-    """Closed at once, because there were ``connections_max`` already."""
+    """Connections closed immediately because a connection limit was reached."""
     requests: dict[Operation, int] = field(default_factory=lambda: dict.fromkeys(Operation, 0))
-    """Received whole, by what they asked for."""
-    answers: int = 0
-    """Put into a transport; fewer than the requests by what was dropped and what is running."""
+    """Completely received requests, by operation."""
+    responses: int = 0
+    """Responses written to a transport."""
     received_bytes: int = 0
     sent_bytes: int = 0
     writes: int = 0
-    """Calls to a transport: one a connection and loop turn, however many answers it carries."""
+    """Socket writes.
+
+    One write carries all responses of a connection in one event loop iteration.
+    """
     violations: int = 0
     dropped_slow: int = 0
-    """Clients that did not take their answers."""
+    """Clients disconnected because they read too slowly."""
     dropped_idle: int = 0
-    """Connections without a whole request for too long, the dripping ones included."""
+    """Connections closed because no complete request arrived in time."""

@@ -261,7 +261,7 @@ class Session(asyncio.BufferedProtocol):
         self._written += len(data)
         self._since = shared.now
         counters = shared.counters
-        counters.answers += len(frames)
+        counters.responses += len(frames)
         counters.sent_bytes += len(data)
         counters.writes += 1
         if self._is_choked:

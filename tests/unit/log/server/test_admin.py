@@ -36,13 +36,13 @@ async def test_the_pages_say_what_the_counters_and_the_facts_say():
         assert f"Content-Length: {len(body)}".encode() in head
         lines = body.decode().splitlines()
         for line in (
-            'landed_requests_total{operation="write"} 2',
-            'landed_requests_total{operation="probe"} 1',
-            'landed_events_total{name="writer.committed"} 1',
-            "landed_connections 1",
-            "landed_log_position 2",
-            "landed_admitted_bytes 0",
-            "landed_responses_total 3",
+            'landed_requests_total{operation="write"} 2.0',
+            'landed_requests_total{operation="probe"} 1.0',
+            'landed_events_total{name="writer.committed"} 1.0',
+            "landed_connections 1.0",
+            "landed_log_position 2.0",
+            "landed_admitted_bytes 0.0",
+            "landed_responses_total 3.0",
         ):
             assert line in lines
         named = {line.split()[2] for line in lines if line.startswith("# TYPE")}

@@ -42,7 +42,7 @@ async def test_a_read_waits_for_the_flush_of_the_write_before_it():
         await peer.send(write(), Read(key(1)))
         await until(lambda: scene.server.admission.held > 0)
         await other.ask(Probe())  # the server has long looked at everything it received
-        assert 1 == scene.server.counters.answers
+        assert 1 == scene.server.counters.responses
         scene.engine.gate.release()
         landed, page = await peer.answers(2)
         assert Appended((1,)) == landed
