@@ -1,9 +1,10 @@
-"""Events for logs, as lines on standard error."""
+"""Log events, formatted as lines on standard error."""
 
 from __future__ import annotations
 
 import atexit
 import json
+import logging
 import sys
 import threading
 from collections import Counter
@@ -11,7 +12,8 @@ from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from enum import StrEnum
-from functools import partial
+from functools import cache, partial
+from logging.handlers import QueueHandler, QueueListener
 from queue import Full, Queue
 from typing import Final, TextIO
 
@@ -27,7 +29,7 @@ FREQUENT: Final = frozenset(
         "loop.ended",
     }
 )
-"""Events that come with every flush or every request: printed with ``--verbose`` only."""
+"""Events emitted for every commit or request. They are logged only with ``--verbose``."""
 
 
 PROVOKED: Final = frozenset(
@@ -43,14 +45,14 @@ PROVOKED: Final = frozenset(
         "server.request_unfinished",
     }
 )
-"""Events that clients can cause as often as they like: one line a second tells of all of a kind."""
+"""Events that clients can trigger at will. Each is limited to one line per second."""
 WAITING_MAX: Final = 10_000
-"""Lines that wait for a slow reader; what comes then is dropped, and counted."""
+"""Lines buffered for a slow reader. Further lines are dropped and counted."""
 FLUSHED_WITHIN_S: Final = 1.0
 
 
 class LogFormat(StrEnum):
-    """The form of a line."""
+    """The format of a log line."""
 
     TEXT = "text"
     JSON = "json"
@@ -60,24 +62,24 @@ class LogFormat(StrEnum):
 def log_to(
     form: LogFormat, clock: Clock, *, is_verbose: bool = False, out: TextIO | None = None
 ) -> EventCallback:
-    """Make a ``Note`` that prints one line for each event."""
+    """Return an event callback that logs one line per event, to ``out`` or else to standard error."""
     if form is LogFormat.NONE:
         return ignore_event
     line_of = _json_line if form is LogFormat.JSON else _text_line
-    write = LineWriter().write if out is None else partial(_print, out)
-    told_ms: dict[str, float] = {}
-    untold: Counter[str] = Counter()
+    write = _start_logger().info if out is None else partial(_print, out)
+    logged_ms: dict[str, float] = {}
+    suppressed: Counter[str] = Counter()
 
     def note(name: str, fields: Mapping[str, object]) -> None:
         if name in FREQUENT and not is_verbose:
             return
         if name in PROVOKED and not is_verbose:
             now_ms = clock.monotonic_ms()
-            if now_ms < told_ms.get(name, -1_000) + 1_000:
-                untold[name] += 1
+            if now_ms < logged_ms.get(name, -1_000) + 1_000:
+                suppressed[name] += 1
                 return
-            told_ms[name] = now_ms
-            if count := untold.pop(name, 0):
+            logged_ms[name] = now_ms
+            if count := suppressed.pop(name, 0):
                 fields = {**fields, "and_more": count}
         at = datetime.fromtimestamp(clock.wall_ms() / 1000, UTC).isoformat(timespec="milliseconds")
         write(line_of(at, name, fields))
@@ -85,43 +87,54 @@ def log_to(
     return note
 
 
-class LineWriter:
-    """Writes lines on a thread of its own: a reader that stands still must not stop a server."""
+class _DroppingQueueHandler(QueueHandler):
+    """A handler that drops and counts records when its queue is full, so that logging never blocks."""
 
-    def __init__(self) -> None:
-        self._lines: Queue[str] = Queue(WAITING_MAX)
-        self._dropped = 0
-        self._thread: threading.Thread | None = None
+    _dropped = 0
 
-    def write(self, line: str) -> None:
-        """Never waits."""
-        if self._thread is None:
-            self._thread = threading.Thread(target=self._run, name="log lines", daemon=True)
-            self._thread.start()
-            atexit.register(self.flush)
+    def enqueue(self, record: logging.LogRecord) -> None:
+        if self._dropped:
+            record.msg += (
+                f"\n{self._dropped} log lines were dropped because standard error was not read."
+            )
         try:
-            self._lines.put_nowait(line)
+            self.queue.put_nowait(record)
         except Full:
             self._dropped += 1
+        else:
+            self._dropped = 0
 
-    def flush(self) -> None:
-        """Wait until everything is written, but not for a reader that stands still."""
-        flushing = threading.Thread(target=self._lines.join, daemon=True)
-        flushing.start()
-        flushing.join(FLUSHED_WITHIN_S)
 
-    def _run(self) -> None:
-        while True:
-            line = self._lines.get()
-            dropped, self._dropped = self._dropped, 0
-            if dropped:
-                line += f"\nlog lines dropped, since nobody read them: {dropped}"
-            _print(sys.stderr, line)
-            self._lines.task_done()
+class _StderrListener(QueueListener):
+    """A listener that writes records to standard error.
+
+    It uses no ``StreamHandler``, whose lock ``logging.shutdown`` would wait for if the pipe is full.
+    """
+
+    def handle(self, record: logging.LogRecord) -> None:
+        _print(sys.stderr, record.getMessage())
+
+
+@cache
+def _start_logger() -> logging.Logger:
+    """Return a logger whose lines are written by a background thread."""
+    records: Queue[logging.LogRecord] = Queue(WAITING_MAX)
+    # Outside the logger hierarchy, so that an application's logging setup cannot disable it.
+    logger = logging.Logger("landed.events")  # noqa: LOG001
+    logger.addHandler(_DroppingQueueHandler(records))
+    _StderrListener(records).start()
+
+    @atexit.register
+    def flush() -> None:
+        waiting = threading.Thread(target=records.join, daemon=True)
+        waiting.start()
+        waiting.join(FLUSHED_WITHIN_S)
+
+    return logger
 
 
 def _print(out: TextIO, line: str) -> None:
-    with suppress(OSError):  # a closed pipe must not stop the program
+    with suppress(OSError):  # a closed pipe must not stop the process
         print(line, file=out, flush=True)
 
 
