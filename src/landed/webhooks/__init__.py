@@ -12,8 +12,8 @@ except ModuleNotFoundError as error:
 
 from landed.effects.declaring.events import ReceivedEvent, TransportRef
 from landed.effects.declaring.findings import Found, InProgress, NotFound, Tombstoned
-from landed.effects.effect import Effect, Enqueued, Result
-from landed.effects.job import Job
+from landed.effects.effect import Effect, Result
+from landed.effects.job import Enqueued, Job
 from landed.effects.records.effects import EffectRef
 from landed.effects.rules.contract import (
     Ambiguity,

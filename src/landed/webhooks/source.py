@@ -476,7 +476,9 @@ class Intake:
 
     async def app(self) -> WebhookApp:
         """Return the ASGI application, which has one path for each source. Starts Landed if necessary."""
-        return self._app or await asyncio.to_thread(self.app_sync)
+        if self._app is not None:
+            return self._app
+        return await asyncio.to_thread(self.app_sync)
 
     def app_sync(self) -> WebhookApp:
         """Call ``app`` without an event loop."""
