@@ -99,7 +99,7 @@ class Shop:
         """Let what is tried again be tried now, for the last time."""
 
         def work(conn: Any) -> None:
-            conn.execute(update(outbox).where(outbox.c.state == "queued").values(tries=9))
+            conn.execute(update(outbox).where(outbox.c.state == "queued").values(attempts=9))
             conn.execute(update(schedule).where(schedule.c.ready_at > 0).values(ready_at=1))
 
         transact(self.landed.runtime.engine, work)
