@@ -256,9 +256,9 @@ def time_commits(writer: GroupCommitWriter, into: list[float]) -> None:
 
     def took(ms: float) -> None:
         into.append(ms / 1000)
-        CommitTiming.took(timing, ms)
+        CommitTiming.record(timing, ms)
 
-    timing.took = took  # type: ignore[method-assign]
+    timing.record = took  # type: ignore[method-assign]
 
 
 class Engine:

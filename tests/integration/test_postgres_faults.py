@@ -378,7 +378,7 @@ async def test_a_group_is_two_exchanges_of_six_statements_whatever_its_size(
 
     monkeypatch.setattr(StatementPipeline, "run", counting)
     async with opened(postgres_place.new_log()) as engine:
-        for size in (1, 300):
+        for size in (1, 256):  # at most LOCKS_MAX aggregates share a group
             writes = [write(key(n), size) for n in range(size)]
             assert all(isinstance(a, Appended) for a in await submit_all(engine, writes))
     assert exchanges == [4, 2] * 2

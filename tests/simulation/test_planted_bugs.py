@@ -113,9 +113,9 @@ def test_a_writer_that_answers_before_the_flush_is_found(monkeypatch):
 
     def claims_success(self, error):
         for group in list(self._groups):
-            for done, answer in zip(group.dones, group.answers, strict=True):
+            for done, answer in zip(group.callbacks, group.responses, strict=True):
                 done(answer)
-            group.dones.clear()
+            group.callbacks.clear()
         roll_back(self, error)
 
     monkeypatch.setattr(writer.GroupCommitWriter, "_roll_back", claims_success)
