@@ -261,7 +261,7 @@ async def test_the_same_event_with_another_payload_is_kept_as_evidence_once(ledg
 
 async def test_a_declared_volatile_member_makes_no_conflict(ledger_db: LedgerDb):
     class Counting(StandardWebhooks):
-        changing = (("delivery", "attempt"),)
+        volatile_paths = (("delivery", "attempt"),)
 
     async with door(ledger_db, Counting(whsec())) as at:
         for attempt in (1, 2):
