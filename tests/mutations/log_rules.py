@@ -143,7 +143,7 @@ def acknowledged_before_durable(swap: Swap) -> None:
 )
 def nothing_rolled_back(swap: Swap) -> None:
     def nothing(self: UncommittedState) -> None:
-        self._flying.clear()
+        self._pending.clear()
 
     swap(UncommittedState, "roll_back", nothing)
 
@@ -181,7 +181,7 @@ def conflict_consumes_its_sequence(swap: Swap) -> None:
                 known = state.highest_seq if state.client == pair[1] else 0
                 known = max(known, self._uncommitted._sequences.pop(pair, 0))
                 highest = max(event.client_seq for event in part.events)
-                self._uncommitted._keep_sequence(
+                self._uncommitted._cache_sequence(
                     state, part.key, change.client_id, max(known, highest)
                 )
         refuse(self, change, refusal, done, is_revalidation=is_revalidation)

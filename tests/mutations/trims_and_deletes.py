@@ -230,9 +230,9 @@ def head_dropped_in_flight(swap: Swap) -> None:
     evict = UncommittedState.evict
 
     def by_age(self: UncommittedState, needed: Any) -> None:
-        flying, self._flying = self._flying, deque()
+        flying, self._pending = self._pending, deque()
         evict(self, needed)
-        self._flying = flying
+        self._pending = flying
 
     swap(UncommittedState, "evict", by_age)
 
