@@ -257,7 +257,7 @@ class AggregateHandlers:
             info = await log.info()
         except NoFeedError:
             raise ConfigurationError(
-                "@landed.on needs the log's feed, which this server does not have. Use `landed serve`, "
+                "@landed.on needs the log's feed, which this server does not have. Use `landed log serve`, "
                 "PostgreSQL or SQLite as the log."
             ) from None
 

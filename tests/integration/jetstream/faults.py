@@ -15,7 +15,7 @@ LEASE_S = 1.0
 
 
 class Cluster:
-    """``landed serve`` three times, on three servers."""
+    """``landed log serve`` three times, on three servers."""
 
     def __init__(self, servers: NatsServers, folder: Path) -> None:
         self.servers = servers

@@ -183,8 +183,8 @@ print("went on")
 async def test_a_commit_in_doubt_ends_the_process_with_a_reason(monkeypatch, capsys):
     opened = []
 
-    async def open_engine(_url, *, limits, clock, note):
-        opened.append(await open_memory(limits=limits, clock=clock, on_event=note))
+    async def open_engine(_url, *, limits, clock, on_event):
+        opened.append(await open_memory(limits=limits, clock=clock, on_event=on_event))
         return opened[0]
 
     monkeypatch.setattr(sys.modules["landed.log.connect"], "open_engine", open_engine)
@@ -200,6 +200,7 @@ async def test_a_commit_in_doubt_ends_the_process_with_a_reason(monkeypatch, cap
     serving = asyncio.ensure_future(cli_serve._serve(options))
     printed = ""
     while "metrics" not in printed:
+        assert not serving.done(), serving.exception()
         await asyncio.sleep(0.01)
         printed += capsys.readouterr().out
     first, second = printed.splitlines()
