@@ -120,7 +120,7 @@ def give_up(program: Program, approver: str | None) -> None:
     def press(conn: Any) -> None:
         db = program.db.on(conn)
         press = Press(
-            do="drop",
+            do="discard",
             approver=approver,
             why="not needed",
             who="ann",
