@@ -74,7 +74,7 @@ def test_a_run_and_what_it_sets_aside_are_decided_with_commands(landed, tmp_path
     approve = (
         "replay",
         "approve",
-        draft["run_id"],
+        draft["replay_id"],
         "--plan",
         draft["plan_digest"],
         "--actor",
@@ -83,22 +83,22 @@ def test_a_run_and_what_it_sets_aside_are_decided_with_commands(landed, tmp_path
     # With the variable set as well, a run that was done is told as done.
     monkeypatch.setenv("LANDED_DATABASE_URL", "sqlite:///app.db")
     assert landed(*approve)[0] == 0
-    code, report = landed("replay", "start", draft["run_id"], *declared)
+    code, report = landed("replay", "start", draft["replay_id"], *declared)
     assert (code, report["state"], report["accepted"], report["quarantined"]) == (
         0,
         "completed",
         1,
         2,
     )
-    assert [row["run_id"] for row in landed("replay", "report")[1]] == [draft["run_id"]]
+    assert [row["replay_id"] for row in landed("replay", "report")[1]] == [draft["replay_id"]]
 
     again = ("replay", "create", "shop", *declared, "--kind", "rerun", "--since", "2020-01-01")
     again = (*again, "--reason", "the function is corrected")
     foreseen = {"events": 1, "effects": [], "failures": []}
     assert landed(*again, "--dry-run") == (0, foreseen)
     _, draft = landed(*again)
-    assert landed("replay", "approve", draft["run_id"], "--plan", draft["plan_digest"])[0] == 0
-    assert landed("replay", "start", draft["run_id"], *declared)[1]["accepted"] == 1
+    assert landed("replay", "approve", draft["replay_id"], "--plan", draft["plan_digest"])[0] == 0
+    assert landed("replay", "start", draft["replay_id"], *declared)[1]["accepted"] == 1
 
     (incident,) = landed("incidents", "list")[1]["incidents"]
     assert (incident["kind"], incident["count"]) == ("set_aside", 2)
