@@ -65,7 +65,7 @@ def migrate(
 
 def _log_of(app: Landed) -> str | None:
     """Return the URL of the application's log, or ``None`` if it uses no aggregates."""
-    return None if app._log is None else app._log._found()
+    return None if app._log is None else app._log._resolve_url()
 
 
 def _make_log(database: str) -> None:
