@@ -101,7 +101,7 @@ def test_a_run_and_what_it_sets_aside_are_decided_with_commands(landed, tmp_path
     assert landed("replay", "start", draft["replay_id"], *declared)[1]["accepted"] == 1
 
     (incident,) = landed("incidents", "list")[1]["incidents"]
-    assert (incident["kind"], incident["count"]) == ("set_aside", 2)
+    assert (incident["kind"], incident["count"]) == ("quarantined", 2)
     (shown,) = landed("incidents", "show", "e2", "--reveal", "--reason", "ticket 7")[1]
     assert [json.loads(payload)["id"] for payload in shown["payloads"]] == ["e2"]
     discard = (
