@@ -81,9 +81,15 @@ def test_beyond_loopback_it_listens_only_if_told_aloud(capsys, flag, address):
         (["--engine", "memory:", "--set", "nonsense=1"], "idle_timeout_s"),
         (["--engine", "memory:", "--set", "idle_timeout_s=soon"], "idle_timeout_s"),
         (["--engine", "memory:", "--set", "num_shards=0"], "shards"),
-        (["--engine", "memory:", "--set", "readers_max=0"], "readers_max is 1 or more"),
-        (["--engine", "memory:", "--set", "connections_max=0"], "connections_max is 1 or more"),
-        (["--engine", "memory:", "--set", "queued_writes_max=0"], "queued_writes_max is 1"),
+        (["--engine", "memory:", "--set", "readers_max=0"], "readers_max must be at least 1"),
+        (
+            ["--engine", "memory:", "--set", "connections_max=0"],
+            "connections_max must be at least 1",
+        ),
+        (
+            ["--engine", "memory:", "--set", "queued_writes_max=0"],
+            "queued_writes_max must be at least 1",
+        ),
         (["--engine", "memory:", "--loop", "gevent"], "uvloop"),
     ],
 )
