@@ -15,12 +15,14 @@ from collections.abc import Iterator
 from importlib import import_module
 from pathlib import Path
 from typing import Any
+from unittest.mock import MagicMock
 
 import sqlalchemy
 
 import landed
 from landed.cli.app import app, run
 from landed.idempotency import RejectionReason
+from landed.log.server import metrics as server_metrics
 
 PUBLIC_MODULES = (
     "landed",
@@ -134,9 +136,16 @@ def tables(text: str, database: Path) -> Iterator[str]:
 
 
 def metrics(text: str) -> Iterator[str]:
+    """Yield the application's metrics, and those of the log server's collector."""
     yield from re.findall(r"# TYPE (landed_\w+) ", text)
-    for kind, name in re.findall(r'yield (gauge|total|_help)\(\s*"(\w+)"', text):
-        yield f"landed_{name}{'_total' if kind == 'total' else ''}"
+    (collector,) = (
+        value
+        for value in vars(server_metrics).values()
+        if is_from_landed(value) and hasattr(value, "collect")
+    )
+    server = MagicMock(started_at=0)
+    for family in collector(server, MagicMock()).collect():
+        yield family.name + ("_total" if family.type == "counter" else "")
 
 
 def test_the_public_surface_matches_the_snapshot(tmp_path: Path) -> None:
