@@ -21,12 +21,12 @@ from benchmarks.bench_engine import check
 from benchmarks.report import Figure, Plan, Report, micros, ratios
 from benchmarks.workload import Aggregates, calm_collector
 
+from landed._internal.clock import SystemClock
 from landed.log.limits import Limits
-from landed.log.rules import Write
-from landed.log.storage.ask import submit_all, submit_request
+from landed.log.model import Write
 from landed.log.storage.group_commit.writer import GroupCommitWriter
+from landed.log.storage.interface import submit_all, submit_request
 from landed.log.storage.sqlite import open_sqlite
-from landed.shared.clock import SystemClock
 
 SHORT: Final = 10
 """Events of an ordinary history."""

@@ -22,16 +22,15 @@ from typing import Any, Final, NamedTuple
 from benchmarks.report import Figure, Plan, Report, interleaved, micros, per_s, ratios
 from benchmarks.workload import Aggregates, NewAggregates, calm_collector
 
+from landed._internal.clock import SystemClock
 from landed.log.limits import Limits
-from landed.log.rules import Appended, LogResponse
-from landed.log.storage.ask import submit_all, submit_request
-from landed.log.storage.group_commit.timing import CommitTiming
+from landed.log.model import Appended, LogResponse
+from landed.log.storage.group_commit.scheduling import CommitTiming
 from landed.log.storage.group_commit.writer import GroupCommitWriter
+from landed.log.storage.interface import submit_all, submit_request
 from landed.log.storage.sqlite import SqliteStore, open_sqlite
 from landed.log.storage.sqlite.file import WAL_PAGES
-from landed.log.storage.sqlite.format.packs import DecodedPack, newest_packs, whole_packs
-from landed.log.storage.sqlite.format.schema import PAGE_BYTES
-from landed.shared.clock import SystemClock
+from landed.log.storage.sqlite.format import PAGE_BYTES, DecodedPack, newest_packs, whole_packs
 
 AGGREGATES: Final = 100_000
 COMMIT: Final = 1024

@@ -18,12 +18,12 @@ from benchmarks.bench_engine import COMMIT, check, open_as_killed, time_commits
 from benchmarks.report import Figure, Plan, Report, interleaved
 from benchmarks.workload import Aggregates, calm_collector
 
+from landed._internal.clock import SystemClock
 from landed.log.limits import Limits
-from landed.log.rules import LogResponse
-from landed.log.storage.ask import submit_all
+from landed.log.model import LogResponse
 from landed.log.storage.group_commit.writer import GroupCommitWriter
+from landed.log.storage.interface import submit_all
 from landed.log.storage.sqlite import open_sqlite
-from landed.shared.clock import SystemClock
 
 TENTHS: Final = 10
 SLICE: Final = 64

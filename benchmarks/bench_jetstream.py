@@ -24,22 +24,21 @@ from benchmarks.report import Figure, Plan, Report, interleaved, per_s, ratios
 from benchmarks.workload import CLIENT, PAYLOAD, Aggregates, calm_collector
 
 from landed import connect
+from landed._internal.clock import SystemClock
+from landed._internal.errors import LandedError
+from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
-from landed.log.rules import ANY, Event, Write
-from landed.log.storage.ask import submit_all
+from landed.log.model import ANY, Event, Write
+from landed.log.postgres.dsn import parse_dsn
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.log.storage.interface import Engine
+from landed.log.storage.interface import Engine, submit_all
 from landed.log.storage.jetstream import fit_limits
 from landed.log.storage.jetstream.address import StreamAddress, parse_address
-from landed.log.storage.jetstream.making import make_snapshot
-from landed.log.storage.jetstream.snapshots import Snapshots
+from landed.log.storage.jetstream.snapshot_writer import make_snapshot
 from landed.log.storage.jetstream.store import JetStreamStore
+from landed.log.storage.jetstream.stream import Snapshots
 from landed.log.storage.postgres import OPTIONS, open_postgres
 from landed.log.storage.sqlite import open_sqlite
-from landed.shared.clock import SystemClock
-from landed.shared.errors import LandedError
-from landed.shared.ids import AggregateKey
-from landed.shared.postgres.dsn import parse_dsn
 from tests.integration.fleet.servers import Pair, ground
 from tests.integration.jetstream.faults import LEASE_S, Cluster
 from tests.support.jetstream import NatsServers, nats_servers

@@ -18,25 +18,23 @@ from typing import Any, Final
 from benchmarks.report import Figure, Plan, Report
 from benchmarks.workload import Aggregates, calm_collector
 
+from landed._internal.clock import SystemClock
 from landed.log.limits import Limits
+from landed.log.model import Appended, LogResponse, Request, Write
+from landed.log.model.requests import PlainWrite
 from landed.log.protocol import codec
 from landed.log.protocol.connection import (
     ClientConnection,
     ReceivedPlain,
     ServerConnection,
 )
-from landed.log.protocol.frames import HEADER_SIZE
-from landed.log.protocol.messages import Probe
-from landed.log.rules import Appended, LogResponse, Request, Write
-from landed.log.rules.writes import PlainWrite
+from landed.log.protocol.messages import HEADER_SIZE, Probe
 from landed.log.server.pipeline import RequestPipeline
-from landed.log.server.shared import Shared
-from landed.log.storage.ask import submit_all
+from landed.log.server.state import Shared
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.log.storage.interface import LogIdentity, ResponseCallback, Staged
+from landed.log.storage.interface import LogIdentity, ResponseCallback, Staged, submit_all
 from landed.log.storage.sqlite import SqliteStore
-from landed.log.storage.sqlite.append import Transaction
-from landed.shared.clock import SystemClock
+from landed.log.storage.sqlite.writes import Transaction
 
 AGGREGATES: Final = 100_000
 GROUP: Final = 1024

@@ -21,11 +21,11 @@ from benchmarks.report import Figure, Plan, Report, interleaved, per_s, ratios
 from benchmarks.workload import calm_collector
 
 from landed import Aggregate, Landed, connect, event
-from landed.aggregates import Done, SafeLoop, ServiceIdentity
-from landed.aggregates.projections import MemoryProjection
-from landed.log.client.log import Log, for_decisions
-from landed.log.rules import Event, Write
-from landed.shared.ids import EventId
+from landed.log.aggregates import Done, SafeLoop, ServiceIdentity
+from landed.log.client.base import Log, for_decisions
+from landed.log.ids import EventId
+from landed.log.model import Event, Write
+from landed.log.projections import MemoryProjection
 from tests.simulation.fleet.bank.decide import command_of
 from tests.simulation.fleet.bank.domain import (
     Accounts,

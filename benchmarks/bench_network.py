@@ -24,11 +24,11 @@ from benchmarks.report import Figure, Plan, Report, interleaved, ratios
 from benchmarks.workload import PAYLOAD
 
 import landed
+from landed._internal.sockets import client_context
+from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import EVENTS_MAX
-from landed.log.rules import Event, Read, ReadFilters, Write
+from landed.log.model import Event, Read, ReadFilters, Write
 from landed.log.server.access import hashed
-from landed.shared.ids import AggregateKey, ClientId
-from landed.shared.tls import client_context
 from tests.support.certificates import Authority
 
 WATCHERS: Final = 1_000

@@ -19,12 +19,12 @@ from benchmarks.report import Figure, Plan, Report, interleaved, per_s, ratios
 from benchmarks.workload import CLIENT, ORG, PAYLOAD, TYPE, calm_collector
 
 from landed import connect
-from landed.log.client.log import Log
-from landed.log.rules import ANY, Event, Write
-from landed.offline import AsyncQueue, QueueLimits
-from landed.offline.store import QueueStore
-from landed.shared.clock import SystemClock
-from landed.shared.ids import AggregateKey
+from landed._internal.clock import SystemClock
+from landed.log.client.base import Log
+from landed.log.ids import AggregateKey
+from landed.log.model import ANY, Event, Write
+from landed.log.offline import AsyncQueue, QueueLimits
+from landed.log.offline.store import QueueStore
 
 KEY: Final = AggregateKey(ORG, TYPE, UUID(int=6))
 RUN: Final = QueueLimits().run_events_max

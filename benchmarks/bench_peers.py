@@ -33,11 +33,11 @@ from benchmarks.report import Figure, Plan, Report, interleaved, per_s, ratios
 from benchmarks.workload import PAYLOAD, Aggregates, calm_collector
 
 from landed import connect
+from landed._internal.clock import SystemClock
 from landed.log.limits import Limits
-from landed.log.storage.ask import submit_all
 from landed.log.storage.group_commit.writer import GroupCommitWriter
+from landed.log.storage.interface import submit_all
 from landed.log.storage.sqlite import open_sqlite
-from landed.shared.clock import SystemClock
 
 THREADS: Final = (1, 8, 32)
 WRITERS: Final = 32

@@ -31,10 +31,14 @@ from benchmarks.bench_peers import THREADS, Insert, best_of, inserting, threaded
 from benchmarks.report import Figure, Plan, Report, interleaved, micros, per_s, ratios
 from benchmarks.workload import CLIENT, PAYLOAD, Aggregates, calm_collector
 
+from landed._internal.clock import SystemClock
+from landed.log.ids import ClientId
 from landed.log.limits import Limits
+from landed.log.model import Event, Head, Lifecycle, Write
+from landed.log.postgres.connections import open_connection, query_settings
+from landed.log.postgres.dsn import Dsn, parse_dsn
+from landed.log.postgres.migrations import migrate
 from landed.log.protocol.codec import encode_events
-from landed.log.rules import Event, Head, Lifecycle, Write
-from landed.log.storage.ask import submit_all, submit_request
 from landed.log.storage.copy import (
     RECORDS,
     CopiedEntry,
@@ -42,15 +46,10 @@ from landed.log.storage.copy import (
     CopiedSequence,
     ShardingSettings,
 )
-from landed.log.storage.interface import LogIdentity
+from landed.log.storage.interface import LogIdentity, submit_all, submit_request
 from landed.log.storage.postgres import OPTIONS, PostgresEngine, open_postgres
 from landed.log.storage.postgres.copy import TablesTarget
 from landed.log.storage.postgres.schema import PART, STEPS
-from landed.shared.clock import SystemClock
-from landed.shared.ids import ClientId
-from landed.shared.postgres.checks import open_connection, query_settings
-from landed.shared.postgres.dsn import Dsn, parse_dsn
-from landed.shared.postgres.migrate import migrate
 from tests.support import postgres
 
 AGGREGATES: Final = 8_192

@@ -30,12 +30,12 @@ import psutil
 from benchmarks.report import Figure, Plan, Report, interleaved, micros, ratios
 from benchmarks.workload import PAYLOAD
 
+from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
+from landed.log.model import Event, Write
 from landed.log.protocol.connection import ClientConnection
-from landed.log.rules import Event, Write
-from landed.log.storage.group_commit.timing import CommitDelay
+from landed.log.storage.group_commit.scheduling import CommitDelay
 from landed.log.storage.sqlite.file import WAL_PAGES
-from landed.shared.ids import AggregateKey
 
 HEADER = struct.Struct("<IIIIB")
 FIRST_SEQ = 2**20

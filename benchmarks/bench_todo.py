@@ -16,15 +16,15 @@ from typing import Final
 from benchmarks.report import Figure, Plan, Report
 from sqlalchemy import Connection, Engine, text
 
-from landed.effects.database.metadata import prepare
-from landed.effects.database.session import AppContext, is_postgres, open_engine, read, transact
-from landed.effects.database.tables import outbox, receipts
-from landed.effects.queue import outbox as outbox_rows
-from landed.effects.queue import schedule
-from landed.shared.clock import SystemClock
-from landed.webhooks.operations import invariants
-from landed.webhooks.records.receipts import keep
-from landed.webhooks.todo import Todo
+from landed._internal.clock import SystemClock
+from landed.db.connection import AppContext, is_postgres, open_engine, read, transact
+from landed.db.migrations import prepare
+from landed.db.tables import outbox, receipts
+from landed.inbox.receipts import keep
+from landed.ops import invariants
+from landed.ops.incidents import Todo
+from landed.worker import queue as schedule
+from landed.worker import tasks as outbox_rows
 from tests.both_databases import worker_lives
 from tests.support import postgres
 

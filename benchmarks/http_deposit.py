@@ -19,8 +19,8 @@ from fastapi import FastAPI, Request, Response
 
 from demo.accounts import AccountService, Settings
 from landed import connect
-from landed.aggregates import RetryPolicy, ServiceIdentity
-from landed.log.client.log import Log
+from landed.log.aggregates import RetryPolicy, ServiceIdentity
+from landed.log.client.base import Log
 
 COUNTED: Final = 20
 _BODY: Final = b'{"amountCents":5}'

@@ -20,7 +20,7 @@ from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeElapsedColumn
 from rich.table import Table
 
-from landed.shared.clock import SystemClock
+from landed._internal.clock import SystemClock
 
 _STYLES: Final = {"": "", "met": "", "unclear": "dim", "missed": "yellow"}
 RESULTS: Final = Path(__file__).parent / "results"

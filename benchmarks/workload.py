@@ -9,8 +9,8 @@ from contextlib import contextmanager
 from typing import Final
 from uuid import UUID
 
-from landed.log.rules import Event, Write
-from landed.shared.ids import AggregateKey
+from landed.log.ids import AggregateKey
+from landed.log.model import Event, Write
 
 PAYLOAD: Final = b"p" * 160
 """With its numbers an event has some 200 bytes."""

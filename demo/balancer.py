@@ -16,13 +16,8 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Final, NamedTuple
 
 from demo.http import BadRequestError, RequestHead, answer, parse_head, without_hop_headers
-from landed.shared.instrumentation import EventCallback, ignore_event
-from landed.shared.listening import (
-    ACCEPTED_AT_ONCE,
-    MISDIRECTED,
-    is_direct_host,
-    raise_backlog,
-)
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed._internal.sockets import ACCEPTED_AT_ONCE, MISDIRECTED, is_direct_host, raise_backlog
 
 HEAD_BYTES_MAX: Final = 32 * 1024
 """Request line and headers; twice what uvicorn takes, so that the replica refuses first."""

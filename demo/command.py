@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 if TYPE_CHECKING:
-    from landed.shared.instrumentation import EventCallback
+    from landed._internal.instrumentation import EventCallback
 
 FOLDER = Path(".landed-demo")
 
@@ -55,8 +55,8 @@ def _check_extras() -> None:
 
 async def _demo(port: int, *, is_verbose: bool) -> None:
     from demo.run import HOST, run_demo
-    from landed.cli.log_lines import LogFormat, log_to
-    from landed.shared.clock import SystemClock
+    from landed._internal.clock import SystemClock
+    from landed.cli.options import LogFormat, log_to
 
     loop = asyncio.get_running_loop()
     ending: asyncio.Future[None] = loop.create_future()

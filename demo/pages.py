@@ -6,7 +6,7 @@ from importlib import resources
 from typing import Final
 
 from demo.http import RequestHead, answer, whole_answer
-from landed.shared.static_files import PAGE_HEADERS, shared_files, static_file
+from landed._internal.static_files import PAGE_HEADERS, shared_files, static_file
 
 PAGES: Final = {
     "/": "accounts.html",

@@ -12,7 +12,7 @@ from enum import Enum
 from pathlib import Path
 from typing import Final
 
-from landed.shared.instrumentation import EventCallback, ignore_event
+from landed._internal.instrumentation import EventCallback, ignore_event
 
 READY_TIMEOUT_S: Final = 60.0
 """A cold start on a slow machine, imports included."""

@@ -15,9 +15,9 @@ from demo.http import RequestHead
 from demo.pages import page
 from demo.people import CLIENT_ID, open_accounts, write_names
 from demo.processes import FAILURES, Child, State, landed, module
-from landed.shared.errors import ConfigurationError, ListenFailedError, StorageError
-from landed.shared.instrumentation import EventCallback, ignore_event
-from landed.shared.listening import bind
+from landed._internal.errors import ConfigurationError, ListenFailedError, StorageError
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed._internal.sockets import bind
 
 HOST: Final = "127.0.0.1"
 REPLICAS: Final = ("replica-a", "replica-b")

@@ -19,10 +19,13 @@ from sqlalchemy import create_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, sessionmaker
 
 from landed import Landed
-from landed.effects.database.session import configure_sqlite
-from landed.shared.http_server import serve
-from landed.shared.listening import bind
-from landed.webhooks import Api, ReceivedEvent, Result, Svix
+from landed._internal.http_server import serve
+from landed._internal.sockets import bind
+from landed.db.connection import configure_sqlite
+from landed.effects.api import Api
+from landed.effects.effect import Result
+from landed.providers.standards import Svix
+from landed.worker.registry import ReceivedEvent
 
 READY: Final = "demo shop: listening on"
 SECRET: Final = "no secret: everything of the demo listens on loopback"  # noqa: S105

@@ -13,7 +13,7 @@ from uuid import UUID
 
 import landed
 from landed.log import AggregateKey
-from landed.offline import DeviceQueue, QueueTransaction
+from landed.log.offline import DeviceQueue, QueueTransaction
 
 WEIR = AggregateKey(org=UUID(int=1), type=UUID(int=6), id=UUID(int=1))
 NOTED = 1

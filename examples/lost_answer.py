@@ -10,7 +10,8 @@ import asyncio
 from uuid import UUID, uuid4
 
 import landed
-from landed.aggregates import (
+from landed.log import AggregateKey, Appended, Event
+from landed.log.aggregates import (
     Command,
     Done,
     NewEvent,
@@ -19,7 +20,6 @@ from landed.aggregates import (
     ServiceIdentity,
     fingerprint,
 )
-from landed.log import AggregateKey, Appended, Event
 
 SEAT = AggregateKey(org=UUID(int=1), type=UUID(int=4), id=UUID(int=12))
 IDENTITY = ServiceIdentity.from_config("c0013700-0000-4000-8000-000000000002")

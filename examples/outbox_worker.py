@@ -13,7 +13,7 @@ from uuid import UUID
 
 import landed
 from landed.log import AggregateKey, Log
-from landed.offline import SequencedWriter, WorkerFunction, assert_restart_stable, from_upstream
+from landed.log.offline import SequencedWriter, WorkerFunction, assert_restart_stable, from_upstream
 
 ORDERS = AggregateKey(org=UUID(int=1), type=UUID(int=8), id=UUID(int=1))
 SERVICE = UUID("c0013700-0000-4000-8000-000000000008")  # from your configuration, never made here

@@ -11,8 +11,8 @@ from uuid import UUID
 from sqlalchemy import Column, Connection, Engine, MetaData, String, Table, create_engine, select
 
 import landed
-from landed.aggregates.projections.tables import TableProjection, cursor_table
 from landed.log import AggregateKey, Event, FeedEntry, Log, Write
+from landed.log.projections.tables import TableProjection, cursor_table
 
 SERVICE = UUID("c0013700-0000-4000-8000-000000000010")  # from your configuration, never made here
 ORDERS = UUID(int=9)

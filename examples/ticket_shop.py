@@ -15,7 +15,9 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 from landed import Landed, Rejected
-from landed.webhooks import Api, ReceivedEvent, Stripe
+from landed.effects.api import Api
+from landed.providers.services import Stripe
+from landed.worker.registry import ReceivedEvent
 
 HOLD = timedelta(minutes=10)
 SITE = os.environ.get("SITE", "http://localhost:8000")

@@ -16,7 +16,7 @@ from uuid import UUID
 import landed
 import landed.log
 from landed.log import AggregateKey, Event, Log, Read
-from landed.offline import AsyncQueue
+from landed.log.offline import AsyncQueue
 
 TRIP = AggregateKey(org=UUID(int=1), type=UUID(int=7), id=UUID(int=1))
 RENAMED, PACKED, UNPACKED = 1, 2, 3

@@ -9,7 +9,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from landed.aggregates.commands.moves import TRANSITIONS, End, Step, Transition
+from landed.log.commands.transitions import TRANSITIONS, End, Step, Transition
 
 PAGE = Path(__file__).parent.parent / "docs" / "reference" / "moves.md"
 

@@ -9,9 +9,8 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 
-from landed.log.protocol.codes import TABLE, Code, CodeClass, error_of
+from landed.log.protocol.codes import TABLE, VALUES, Code, CodeClass, error_of
 from landed.log.protocol.messages import Failure, Operation
-from landed.log.protocol.refusals import VALUES
 
 PAGES = Path(__file__).parent.parent / "docs" / "reference"
 

@@ -17,16 +17,16 @@ from demo.accounts.commands import Commands, OpenLog
 from demo.accounts.history import history_of
 from demo.accounts.problems import ProblemError, problem_of, refuse
 from demo.accounts.settings import Settings
-from landed.aggregates import Done, Fault, StateAt, Unavailable
+from landed._internal.clock import Clock
+from landed._internal.errors import LandedError
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed.log.aggregates import Done, Fault, StateAt, Unavailable
 from landed.log.errors import AggregateMissingError
-from landed.shared.clock import Clock
-from landed.shared.errors import LandedError
-from landed.shared.instrumentation import EventCallback, ignore_event
 from tests.simulation.fleet.bank.decide import AccountAnswer, answer_of, command_of
 from tests.simulation.fleet.bank.domain import BankOrder, account_key
 
 if TYPE_CHECKING:
-    from landed.aggregates.projections.postgres import PostgresProjection
+    from landed.log.projections.postgres import PostgresProjection
 
 COMMENT_EVERY_S: Final = 15.0
 """A live stream is never silent for longer, so that no proxy on the way closes it."""
@@ -218,7 +218,7 @@ class AccountService:
 
 def _shared_states(settings: Settings, note: EventCallback) -> "PostgresProjection[int]":
     """The projection that all replicas share."""
-    from landed.aggregates.projections.postgres import PostgresProjection  # optional: an extra
+    from landed.log.projections.postgres import PostgresProjection  # optional: an extra
 
     assert settings.projection is not None
     return PostgresProjection(

@@ -12,11 +12,11 @@ from contextlib import contextmanager, suppress
 from typing import Final, NamedTuple
 from uuid import UUID
 
-from landed.log.client.log import Log
+from landed._internal.errors import LandedError
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed.log.client.base import Log
 from landed.log.errors import NoFeedError
-from landed.log.rules import FeedEntry, FeedKind, FeedPage, FeedRead
-from landed.shared.errors import LandedError
-from landed.shared.instrumentation import EventCallback, ignore_event
+from landed.log.model import FeedEntry, FeedKind, FeedPage, FeedRead
 from tests.simulation.fleet.bank.domain import is_account
 
 WAIT_S: Final = 2.0

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from landed.cli.addresses import ListenAddress, parse_address
+from landed.cli.options import ListenAddress, parse_address
 
 if TYPE_CHECKING:
     from uuid import UUID
@@ -103,7 +103,7 @@ def accounts(
     _refuse_unknown_callers(address, caller_header, trust_network=trust_network)
     shared = _shared_database(projection)
     from demo.accounts.settings import Settings
-    from landed.aggregates import RetryPolicy, ServiceIdentity
+    from landed.log.aggregates import RetryPolicy, ServiceIdentity
 
     settings = Settings(
         identity=ServiceIdentity.from_config(client_id, other_client_ids=other_client_id or ()),
@@ -125,7 +125,7 @@ def accounts(
 
 def _shared_database(projection: str) -> str | None:
     """The database that replicas share, or None: each keeps states in memory."""
-    from landed.shared.errors import ConfigurationError
+    from landed._internal.errors import ConfigurationError
 
     if projection == "memory":
         return None
@@ -139,11 +139,11 @@ def _shared_database(projection: str) -> str | None:
 
 async def _serve(log: str, settings: Settings, address: ListenAddress, *, is_verbose: bool) -> None:
     from demo.accounts import AccountService
-    from landed.cli.log_lines import LogFormat, log_to
-    from landed.shared.clock import SystemClock
-    from landed.shared.errors import ListenFailedError
-    from landed.shared.http_server import serve
-    from landed.shared.listening import bind
+    from landed._internal.clock import SystemClock
+    from landed._internal.errors import ListenFailedError
+    from landed._internal.http_server import serve
+    from landed._internal.sockets import bind
+    from landed.cli.options import LogFormat, log_to
 
     try:
         listening = bind(address.host, address.port)
@@ -168,7 +168,7 @@ def _refuse_unknown_callers(
     address: ListenAddress, caller_header: str | None, *, trust_network: bool
 ) -> None:
     """Refuse callers that cannot be told apart: each could read another's answer by its key."""
-    from landed.shared.errors import ConfigurationError
+    from landed._internal.errors import ConfigurationError
 
     if caller_header is None and not trust_network and not address.is_local:
         raise ConfigurationError(
@@ -179,7 +179,7 @@ def _refuse_unknown_callers(
 
 def _header_text(text: str, flag: str) -> str:
     """What goes into a header holds visible characters only."""
-    from landed.shared.errors import ConfigurationError
+    from landed._internal.errors import ConfigurationError
 
     if not (text.isascii() and text.isprintable() and text.strip() == text):
         raise ConfigurationError(f"{flag} must be plain printable text: {text!r}")
@@ -188,7 +188,7 @@ def _header_text(text: str, flag: str) -> str:
 
 def _read_names(path: Path) -> dict[UUID, str]:
     from demo.accounts.settings import parse_names
-    from landed.shared.errors import ConfigurationError
+    from landed._internal.errors import ConfigurationError
 
     try:
         return parse_names(path.read_bytes())

@@ -31,18 +31,18 @@ from demo.accounts.problems import (
     refuse,
     respond,
 )
-from landed.aggregates import Command, CommandOutcome, Done, ResponseSource, SafeLoop
-from landed.aggregates.projections.memory import MemoryProjection
+from landed._internal.idempotency_key import BadKeyError
+from landed.log.aggregates import Command, CommandOutcome, Done, ResponseSource, SafeLoop
 from landed.log.connect import connect
-from landed.shared.idempotency_key import BadKeyError
+from landed.log.projections.memory import MemoryProjection
 from tests.simulation.fleet.bank.domain import Accounts
 
 if TYPE_CHECKING:
     from demo.accounts.settings import Settings
-    from landed.aggregates.projections.interface import Projection
-    from landed.log.client.log import Log
-    from landed.shared.clock import Clock
-    from landed.shared.instrumentation import EventCallback
+    from landed._internal.clock import Clock
+    from landed._internal.instrumentation import EventCallback
+    from landed.log.client.base import Log
+    from landed.log.projections.base import Projection
 
 OpenLog = Callable[[], Awaitable["Log"]]
 """Opens the log when the app starts, inside its event loop."""
@@ -149,7 +149,7 @@ class Commands:
             body: makes the 200 body of what was done; by default the result of the first target.
 
         Raises:
-            ProblemError: every outcome but ``Done``, by the table in problems.py.
+            ProblemError: every outcome but ``Done``, by the table in inbox/asgi.py.
         """
         outcome = await self._execute(command)
         if not isinstance(outcome, Done):

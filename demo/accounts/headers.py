@@ -9,9 +9,9 @@ from uuid import uuid4
 from starlette.datastructures import Headers, MutableHeaders
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from landed.aggregates import ServiceIdentity
-from landed.shared.idempotency_key import BadKeyError, key_text, parse_key_header
-from landed.shared.ids import EventId
+from landed._internal.idempotency_key import BadKeyError, key_text, parse_key_header
+from landed.log.aggregates import ServiceIdentity
+from landed.log.ids import EventId
 
 KEY_HEADER: Final = "idempotency-key"
 _STATE: Final = "landed_request"

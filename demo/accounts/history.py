@@ -8,10 +8,10 @@ from uuid import UUID
 
 import msgspec
 
-from landed.aggregates import StateAt
-from landed.log.client.log import Log
+from landed.log.aggregates import StateAt
+from landed.log.client.base import Log
 from landed.log.errors import TrimmedError
-from landed.log.rules import Batch, Read, ReadFilters
+from landed.log.model import Batch, Read, ReadFilters
 from tests.simulation.fleet.bank.domain import BankEventType, account_key, decode
 
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)

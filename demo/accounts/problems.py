@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 from fastapi import Response
 
-from landed.aggregates import (
+from landed.log.aggregates import (
     Applied,
     CommandOutcome,
     CommandRejected,

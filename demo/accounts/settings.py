@@ -9,7 +9,7 @@ from uuid import UUID
 
 import msgspec
 
-from landed.aggregates import FINGERPRINT_VERSION, RetryPolicy, ServiceIdentity
+from landed.log.aggregates import FINGERPRINT_VERSION, RetryPolicy, ServiceIdentity
 from tests.simulation.fleet.bank.domain import ACCOUNT, ORG
 
 

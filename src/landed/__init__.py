@@ -10,35 +10,27 @@ What needs more than that is loaded when it is asked for.
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from landed.shared.errors import (
+from landed._internal.errors import (
     ConfigurationError,
     LandedError,
     NotSentError,
     Outcome,
     OutcomeUnknownError,
+    Rejected,
+    missing_extra_error,
 )
-from landed.shared.extras import missing_extra_error
-from landed.shared.refused import Rejected
 
 if TYPE_CHECKING:
-    from landed.aggregate_events import AggregateEvent
-    from landed.aggregates import Aggregate, event
     from landed.app import Landed
+    from landed.effects.api import Api
+    from landed.effects.client import ApiClient, BlockedWriteError, SyncApiClient
+    from landed.effects.contracts import Contract, Fence
+    from landed.effects.effect import Result
+    from landed.effects.findings import Found, InProgress, NotFound, Tombstoned
+    from landed.log.aggregates import Aggregate, event
     from landed.log.connect import connect
-    from landed.webhooks import (
-        Api,
-        ApiClient,
-        BlockedWriteError,
-        Contract,
-        Fence,
-        Found,
-        InProgress,
-        NotFound,
-        ReceivedEvent,
-        Result,
-        SyncApiClient,
-        Tombstoned,
-    )
+    from landed.log.integration.handlers import AggregateEvent
+    from landed.worker.registry import ReceivedEvent
 
 __version__ = "0.1.0"
 
@@ -71,23 +63,23 @@ __all__ = [
 
 
 _LOADED_LATER = {
-    "Aggregate": "landed.aggregates",
-    "AggregateEvent": "landed.aggregate_events",
-    "event": "landed.aggregates",
+    "Aggregate": "landed.log.aggregates",
+    "AggregateEvent": "landed.log.integration.handlers",
+    "event": "landed.log.aggregates",
     "Landed": "landed.app",
     "connect": "landed.log.connect",
-    "Api": "landed.webhooks",
-    "ApiClient": "landed.webhooks",
-    "BlockedWriteError": "landed.webhooks",
-    "SyncApiClient": "landed.webhooks",
-    "Found": "landed.webhooks",
-    "InProgress": "landed.webhooks",
-    "NotFound": "landed.webhooks",
-    "Tombstoned": "landed.webhooks",
-    "Contract": "landed.webhooks",
-    "Fence": "landed.webhooks",
-    "ReceivedEvent": "landed.webhooks",
-    "Result": "landed.webhooks",
+    "Api": "landed.effects.api",
+    "ApiClient": "landed.effects.client",
+    "BlockedWriteError": "landed.effects.client",
+    "SyncApiClient": "landed.effects.client",
+    "Found": "landed.effects.findings",
+    "InProgress": "landed.effects.findings",
+    "NotFound": "landed.effects.findings",
+    "Tombstoned": "landed.effects.findings",
+    "Contract": "landed.effects.contracts",
+    "Fence": "landed.effects.contracts",
+    "ReceivedEvent": "landed.worker.registry",
+    "Result": "landed.effects.effect",
 }
 
 

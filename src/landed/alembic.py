@@ -11,9 +11,9 @@ from collections.abc import Iterator, Mapping
 from types import ModuleType
 from typing import Any, Final
 
-from landed.effects.database import migrations, tables
-from landed.effects.database.schema import SCHEMA
-from landed.idempotency.tables import metadata as of_idempotency
+from landed.db import migrations, tables
+from landed.db.types import SCHEMA
+from landed.idempotency.models import metadata as of_idempotency
 
 __all__ = ["include_name", "setup"]
 

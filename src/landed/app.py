@@ -26,28 +26,13 @@ from sqlalchemy import Engine
 from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession
 from sqlalchemy.orm import Session
 
-from landed.aggregate_events import AggregateHandlers
-from landed.aggregates.aggregate import Aggregate
-from landed.aggregates.deciding import Change
-from landed.aggregates.program_log import ApplicationLog
-from landed.decisions import (
-    NO_LOG,
-    aggregates_of,
-    build_aggregate_function,
-    default_django_log_url,
-    default_log_url,
-)
-from landed.effects.database.engines import check_worker_engine, watch_engine
-from landed.effects.declaring.cron import CronSchedule
-from landed.effects.declaring.limits import LimitOptions
-from landed.effects.declaring.registry import Registry
+from landed._internal.clock import SystemClock
+from landed._internal.errors import ConfigurationError
+from landed._internal.keys import set_encryption_keys
+from landed._internal.retention_periods import InstallationDelays
+from landed.db.engines import check_worker_engine, watch_engine
+from landed.effects import records
 from landed.effects.effect import Effect
-from landed.effects.job import Job
-from landed.effects.queue.agent import GRACE_S
-from landed.effects.records import contracts
-from landed.effects.rules.retention_periods import InstallationDelays
-from landed.effects.runtime import Runtime, Secrets
-from landed.effects.topic import Topic
 from landed.idempotency.key_store import KeyStore
 from landed.idempotency.once import (
     WAIT_S,
@@ -58,14 +43,27 @@ from landed.idempotency.once import (
     Options,
     declare,
 )
-from landed.shared.clock import SystemClock
-from landed.shared.errors import ConfigurationError
-from landed.shared.payload_keys import set_encryption_keys
+from landed.inbox.releases import record_release
+from landed.inbox.source import Intake, OrderBy, Source
+from landed.log.aggregates.base import Aggregate
+from landed.log.aggregates.store import ApplicationLog, Change
+from landed.log.integration.handlers import AggregateHandlers
+from landed.log.integration.once import (
+    NO_LOG,
+    aggregates_of,
+    build_aggregate_function,
+    default_django_log_url,
+    default_log_url,
+)
+from landed.ops.resolution import TodoHook
+from landed.ops.worker import Worker, create_worker
+from landed.outbox.topic import Topic
 from landed.views import check_routes, refuse_routed, view
-from landed.webhooks.records.names import record_release
-from landed.webhooks.source import Intake, OrderBy, Source
-from landed.webhooks.todo.hook import TodoHook
-from landed.webhooks.worker import Worker, create_worker
+from landed.worker.functions import LimitOptions
+from landed.worker.jobs import Job
+from landed.worker.loops import GRACE_S
+from landed.worker.registry import CronSchedule, Registry
+from landed.worker.runtime import Runtime, Secrets
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -74,12 +72,12 @@ if TYPE_CHECKING:
     from starlette.requests import Request
     from starlette.types import ASGIApp
 
-    from landed.effects.publishing.sink import Sink
-    from landed.effects.sending.api import Api
-    from landed.gateway import Gateway
-    from landed.idempotency.contract import Capabilities
+    from landed.effects.api import Api
     from landed.idempotency.key_store import Database
-    from landed.webhooks.vendors import Provider
+    from landed.idempotency.status import Capabilities
+    from landed.inbox.provider import Provider
+    from landed.log.browser import Gateway
+    from landed.outbox.sinks import Sink
 
 F = TypeVar("F", bound=Callable[..., Any])
 R = TypeVar("R")
@@ -274,7 +272,7 @@ class Landed:
             prefix: The path of the key routes.
             caller: Overrides the application's ``caller``. It must match that of the idempotent routes.
         """
-        from landed.fastapi.keys import key_router  # noqa: PLC0415  # needs a web framework
+        from landed.fastapi.setup import key_router  # noqa: PLC0415  # needs a web framework
 
         who = _checked_caller(self._caller if caller is None else caller)
         return key_router(self._key_store, self._once.values(), capabilities, prefix, who)
@@ -597,7 +595,7 @@ class Landed:
         Args:
             name: Stored with each message, so it must not change after deployment.
             url_or_sink: An HTTP URL that receives CloudEvents signed as Standard Webhooks, or your own
-                :class:`landed.sinks.Sink`. By default, the outbox ``stock`` reads ``STOCK_URL`` at startup.
+                :class:`landed.outbox.Sink`. By default, the outbox ``stock`` reads ``STOCK_URL`` at startup.
             secret: The ``whsec_…`` signing secret for a URL, or several during a rotation. By default,
                 ``STOCK_SECRET`` and ``STOCK_SECRET_OLD``.
             on_failure: What a message that cannot be delivered does to later messages with its key.
@@ -646,7 +644,7 @@ class Landed:
         Raises:
             ConfigurationError: nothing says whose queue it is, or where aggregates live.
         """
-        from landed.gateway import Gateway  # noqa: PLC0415  # needs a web framework
+        from landed.log.browser import Gateway  # noqa: PLC0415  # needs a web framework
 
         if self._caller is None:
             raise ConfigurationError(
@@ -773,9 +771,9 @@ class Landed:
                 whose ``is_authenticated``, if it has one, is ``True``. Any other result gets a 403.
                 Without it the dashboard is closed.
             only: one of the two, where the page must not be public; browsers' queues are beside the webhooks.
-            queues: files of ``landed.offline.DeviceQueue`` on this machine; the page lists what they cannot send.
+            queues: files of ``landed.log.offline.DeviceQueue`` on this machine; the page lists what they cannot send.
         """
-        from landed.console import Console  # noqa: PLC0415  # needs a web framework
+        from landed.dashboard import Console  # noqa: PLC0415  # needs a web framework
 
         self._is_mounted = True
         if self._gateway is not None and isinstance(self._database, str):
@@ -798,7 +796,7 @@ class Landed:
             self.name, sessions, auto_migrate=self._auto_migrate, worker_engine=self._worker_engine
         )
         runtime.declarations.append(self._declare_retention)
-        runtime.on_open.append(contracts.register_all)
+        runtime.on_open.append(records.register_all)
         runtime.on_prepare.append(partial(record_release, runtime))
         return runtime
 

@@ -8,12 +8,12 @@ from typing import Any
 import flask
 from werkzeug.exceptions import HTTPException
 
+from landed._internal.errors import PROBLEM_TYPE, Rejected, is_final
+from landed._internal.fingerprint import join_parts
 from landed.idempotency.checks import no_stream
 from landed.idempotency.guard import StoredResponse
+from landed.idempotency.models import request_fingerprint
 from landed.idempotency.once import OnceFunction
-from landed.idempotency.request import request_fingerprint
-from landed.shared.fingerprint import join_parts
-from landed.shared.refused import PROBLEM_TYPE, Rejected, is_final
 
 
 def answer(once: OnceFunction, caller: Callable[..., Any] | str, given: dict[str, Any]) -> Any:

@@ -11,9 +11,9 @@ import sys
 from collections.abc import Callable, Collection, Iterable
 from typing import Any, Final
 
+from landed._internal.errors import ConfigurationError
 from landed.idempotency.checks import is_route_already
 from landed.idempotency.once import OnceFunction
-from landed.shared.errors import ConfigurationError
 
 _LOGGER: Final = logging.getLogger("landed")
 
@@ -40,11 +40,11 @@ def view(once: OnceFunction, caller: Callable[..., Any] | str) -> Callable[..., 
                 _refuse_async(once)
                 return flask.answer(once, caller, given)
         if "django" in sys.modules:
-            from landed import django
+            from landed.django import views
 
-            if django.is_request(once, args):
+            if views.is_request(once, args):
                 _refuse_async(once)
-                return django.answer(once, caller, args, given)
+                return views.answer(once, caller, args, given)
         return call_directly(args, given)
 
     if "fastapi" not in sys.modules:

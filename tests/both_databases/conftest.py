@@ -15,14 +15,8 @@ from typing import TypeVar
 import pytest
 from sqlalchemy import Connection, Engine
 
-from landed.effects.database.metadata import prepare
-from landed.effects.database.session import (
-    AppConnection,
-    AppContext,
-    close_engine,
-    open_engine,
-    transact,
-)
+from landed.db.connection import AppConnection, AppContext, close_engine, open_engine, transact
+from landed.db.migrations import prepare
 from tests.support import postgres
 
 T = TypeVar("T")

@@ -15,9 +15,9 @@ from sqlalchemy import insert
 from sqlalchemy.orm import Session
 
 from landed import Result
-from landed.effects.database.session import AppContext, open_engine
-from landed.effects.rules.contract import Contract, contract_of
-from landed.webhooks.worker import Worker
+from landed.db.connection import AppContext, open_engine
+from landed.effects.contracts import Contract, contract_of
+from landed.ops.worker import Worker
 from tests.both_databases import workers
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.declarations import Shop, bills, shop

@@ -12,15 +12,14 @@ from uuid import UUID
 
 from sqlalchemy import Connection, Engine, event, update
 
-from landed.effects.database import migrations
-from landed.effects.database.session import AppContext, open_engine, transact
-from landed.effects.declaring.registry import Handler, Registry
+from landed.db import migrations
+from landed.db.connection import AppContext, open_engine, transact
+from landed.inbox import retention
+from landed.inbox.classification import EventType, Producer
+from landed.ops import audit as actions
+from landed.ops.replay import DeliveryFile, RunContext, go
 from landed.testing import crash_at
-from landed.webhooks.deliveries.producers import EventType, Producer
-from landed.webhooks.operations import actions
-from landed.webhooks.records import retention
-from landed.webhooks.replays.backfill import RunContext, go
-from landed.webhooks.replays.sources import DeliveryFile
+from landed.worker.registry import Handler, Registry
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.crash_child import _import_path, _processes
 from tests.both_databases.declarations import bills, shop

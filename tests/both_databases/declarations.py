@@ -13,14 +13,12 @@ from sqlalchemy import Column, Engine, Integer, MetaData, Table, Text, create_en
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, ReceivedEvent
-from landed.effects.database.ledger_database import WorkerDatabase
-from landed.effects.database.session import AppContext
-from landed.effects.database.tables import effects, outbox
-from landed.effects.publishing import LogSink
-from landed.effects.queue.outbox import rows
-from landed.effects.records.settle import Delays
-from landed.effects.rules.answers import Success
-from landed.effects.rules.contract import (
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed.db.connection import AppContext
+from landed.db.database import WorkerDatabase
+from landed.db.tables import effects, outbox
+from landed.effects.completion import Delays
+from landed.effects.contracts import (
     Contract,
     Fence,
     Key,
@@ -29,11 +27,13 @@ from landed.effects.rules.contract import (
     SameKey,
     StatusMap,
 )
+from landed.effects.models import Success
+from landed.inbox import receipts
+from landed.inbox.handlers import HandlerAgent
+from landed.inbox.tasks import HandlingSettings
+from landed.outbox.sinks import LogSink
 from landed.providers import StandardWebhooks
-from landed.shared.instrumentation import EventCallback, ignore_event
-from landed.webhooks.handling.handlers import HandlerAgent
-from landed.webhooks.handling.settings import HandlingSettings
-from landed.webhooks.records import receipts
+from landed.worker.tasks import rows
 from tests.both_databases.conftest import LEDGER, LedgerDb
 from tests.both_databases.delivering import TYPE, prepare, whsec
 from tests.both_databases.worker_lives import arrival, attempted

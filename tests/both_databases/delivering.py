@@ -20,11 +20,12 @@ from sqlalchemy.orm import Session, sessionmaker
 from sqlalchemy.pool import NullPool
 
 from landed import Landed, ReceivedEvent
-from landed.effects.database.tables import metadata
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed._internal.keys import SigningKey
+from landed.db.tables import metadata
+from landed.inbox.asgi import WebhookApp
+from landed.inbox.receiver import Receiver, ReceiverLimits
 from landed.providers import CloudEvents, StandardWebhooks
-from landed.shared.instrumentation import EventCallback, ignore_event
-from landed.shared.signing_key import SigningKey
-from landed.webhooks.receiving import Receiver, ReceiverLimits, WebhookApp
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 
 SECRET = b"a secret of the shop's own"

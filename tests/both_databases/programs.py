@@ -11,7 +11,8 @@ from sqlalchemy.orm import sessionmaker
 from sqlalchemy.pool import NullPool
 
 from landed import Landed
-from landed.webhooks import Api, Stripe
+from landed.effects.api import Api
+from landed.providers.services import Stripe
 from tests.both_databases.conftest import LedgerDb
 from tests.support.async_drivers import async_url
 

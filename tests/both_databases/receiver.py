@@ -19,7 +19,7 @@ from typing import Any
 
 from sqlalchemy import event
 
-from landed.effects.database.session import AppContext
+from landed.db.connection import AppContext
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.delivering import cloudevents, door
 from tests.support import forked

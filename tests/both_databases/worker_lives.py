@@ -12,13 +12,16 @@ from uuid import UUID
 
 from sqlalchemy import Connection, RowMapping, event, func, select
 
-from landed.effects.database import tables
-from landed.effects.database.session import AppConnection
-from landed.effects.database.tables import metadata
-from landed.effects.queue.reviews import IS_OPEN
-from landed.effects.records import beginning, effect_view, effects, ending, settle
-from landed.effects.rules.answers import Ambiguous, AttemptAnswer, Success
-from landed.effects.rules.contract import (
+from landed._internal.fingerprint import canonical_json, fingerprint_json
+from landed.db import tables
+from landed.db.connection import AppConnection
+from landed.db.tables import metadata
+from landed.effects import attempts as beginning
+from landed.effects import attempts as ending
+from landed.effects import completion as settle
+from landed.effects import records as effect_view
+from landed.effects import records as effects
+from landed.effects.contracts import (
     Contract,
     Fence,
     Key,
@@ -28,12 +31,13 @@ from landed.effects.rules.contract import (
     StatusMap,
     Tombstone,
 )
-from landed.effects.transactions.tx import Cause
-from landed.shared.fingerprint import canonical_json, fingerprint_json
-from landed.webhooks.deliveries.classify import AcceptedEvent, Disposition, fingerprint_event
-from landed.webhooks.deliveries.events import DeliveredEvent, IdentityRule, Verified
-from landed.webhooks.operations.invariants import check as check_invariants
-from landed.webhooks.records import receipts
+from landed.effects.models import Ambiguous, AttemptAnswer, Success
+from landed.inbox import receipts
+from landed.inbox.classification import AcceptedEvent, Disposition, fingerprint_event
+from landed.inbox.events import DeliveredEvent, IdentityRule, Verified
+from landed.ops.invariants import check as check_invariants
+from landed.worker.incidents import IS_OPEN
+from landed.worker.transactions import Cause
 
 T = TypeVar("T")
 RECIPIENT = "acme"

@@ -14,23 +14,24 @@ from sqlalchemy import select
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, ApiClient, Found, Landed, NotFound, Result, Tombstoned
-from landed.effects.database.session import AppContext
-from landed.effects.database.tables import attempts, reconciliations, reviews
-from landed.effects.database.tables import effects as effect_rows
+from landed._internal.clock import MonotonicMs, WallMs
+from landed._internal.fingerprint import canonical_json
+from landed.db.connection import AppContext
+from landed.db.tables import attempts, reconciliations, reviews
+from landed.db.tables import effects as effect_rows
+from landed.effects import records as contracts
+from landed.effects import records as effect_view
+from landed.effects import records as effects
+from landed.effects.attempts import GRACE_US
+from landed.effects.context import WorkerContext, WorkerSettings
+from landed.effects.contracts import Contract
 from landed.effects.effect import Effect
-from landed.effects.reconciling.reconciler import Reconciler
-from landed.effects.reconciling.rescuer import Rescuer
-from landed.effects.records import contracts, effect_view, effects
-from landed.effects.records.ending import GRACE_US
-from landed.effects.rules.answers import AttemptAnswer
-from landed.effects.rules.contract import Contract
-from landed.effects.rules.ordering import OrderPolicy
-from landed.effects.sending.context import WorkerContext, WorkerSettings
-from landed.effects.sending.executor import Executor
-from landed.effects.sending.rate_limit import RateLimiter
-from landed.shared.clock import MonotonicMs, WallMs
-from landed.shared.fingerprint import canonical_json
-from landed.webhooks.operations.housekeeping import Housekeeper
+from landed.effects.executor import Executor
+from landed.effects.models import AttemptAnswer
+from landed.effects.rate_limit import RateLimiter
+from landed.effects.reconciler import Reconciler, Rescuer
+from landed.effects.transitions import OrderPolicy
+from landed.ops.housekeeping import Housekeeper
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.fake_recipient import FakeRecipients

@@ -16,12 +16,14 @@ from sqlalchemy import create_engine, update
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Landed, connect
-from landed.effects.database.session import transact
-from landed.effects.database.tables import outbox, schedule
+from landed.db.connection import transact
+from landed.db.tables import outbox, schedule
+from landed.effects.api import Api
 from landed.log.errors import InvalidWriteError
-from landed.offline import DeviceQueue, status_of
-from landed.shared.ids import AggregateKey
-from landed.webhooks import Api, ReceivedEvent, Stripe
+from landed.log.ids import AggregateKey
+from landed.log.offline import DeviceQueue, status_of
+from landed.providers.services import Stripe
+from landed.worker.registry import ReceivedEvent
 from tests.support import serving
 
 SECRET = "whsec_of_the_tests_0123456789"

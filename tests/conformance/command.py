@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeVar
 
 import typer
 
-from landed.shared.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError
 
 if TYPE_CHECKING:
     from tests.conformance.suite import Requirement
@@ -94,7 +94,7 @@ def page(results: Iterable[Result]) -> str:
 
 
 def _log_on(database: str) -> MakeLog:
-    from landed.shared.postgres.dsn import parse_dsn
+    from landed.log.postgres.dsn import parse_dsn
 
     dsn = parse_dsn(database, own=("accept_data_loss", "prepare"))
     # Only now: without the driver this cannot be imported, and parsing has just told so.

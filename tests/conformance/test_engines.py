@@ -13,6 +13,7 @@ from uuid import UUID
 
 import pytest
 
+from landed._internal.clock import SystemClock
 from landed.log.limits import Limits
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.jetstream.address import parse_address
@@ -20,7 +21,6 @@ from landed.log.storage.jetstream.store import JetStreamStore
 from landed.log.storage.memory import MemoryStore
 from landed.log.storage.postgres import PostgresEngine, open_postgres
 from landed.log.storage.sqlite import open_sqlite
-from landed.shared.clock import SystemClock
 from tests.conformance.suite import EngineUnderTest, Opener, Requirement, all_requirements
 from tests.support.jetstream import NatsServers
 from tests.support.logs_on_postgres import dsn

@@ -28,7 +28,7 @@ from tests.support import forked
 LIBRARIES = [
     "aiosqlite",
     "landed.app",
-    "landed.console",
+    "landed.dashboard",
     "landed.fastapi",
     "sqlalchemy.dialects.sqlite.aiosqlite",
     "uvicorn.loops.auto",

@@ -13,8 +13,10 @@ import random
 import sys
 from uuid import UUID
 
+from landed._internal.clock import SystemClock
+from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import Limits
-from landed.log.rules import (
+from landed.log.model import (
     ANY,
     Appended,
     Delete,
@@ -27,11 +29,9 @@ from landed.log.rules import (
     Trim,
     Write,
 )
-from landed.log.storage.ask import submit_request
+from landed.log.storage.interface import submit_request
 from landed.log.storage.postgres import open_postgres
 from landed.log.storage.sqlite import open_sqlite
-from landed.shared.clock import SystemClock
-from landed.shared.ids import AggregateKey, ClientId
 from tests.conformance.suite.trial import ControlledEngine
 from tests.support.logs_on_postgres import dsn
 

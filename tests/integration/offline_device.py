@@ -13,9 +13,9 @@ import sys
 from uuid import UUID
 
 from landed.log.client.options import PoolOptions
-from landed.log.client.pool.pool import Pool
-from landed.offline import AsyncQueue, QueueLimits, SendingPolicy
-from landed.shared.ids import AggregateKey
+from landed.log.client.pool import Pool
+from landed.log.ids import AggregateKey
+from landed.log.offline import AsyncQueue, QueueLimits, SendingPolicy
 
 KEYS = [AggregateKey(UUID(int=1), UUID(int=2), UUID(int=n)) for n in range(3)]
 

@@ -15,8 +15,8 @@ from itertools import count
 from sqlalchemy import Connection, create_engine, text
 
 import landed
-from landed.aggregates.projections.tables import TableProjection
-from landed.log.rules import FeedEntry
+from landed.log.model import FeedEntry
+from landed.log.projections.tables import TableProjection
 
 
 async def main(log_url: str, database: str, place: str, last: int) -> None:

@@ -9,7 +9,10 @@ from fastapi import FastAPI
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 
 from landed import Landed
-from landed.webhooks import Api, ReceivedEvent, Result, Stripe
+from landed.effects.api import Api
+from landed.effects.effect import Result
+from landed.providers.services import Stripe
+from landed.worker.registry import ReceivedEvent
 
 landed = Landed("shop", async_sessionmaker(create_async_engine(os.environ["DATABASE_URL"])))
 stripe = landed.webhooks(Stripe())

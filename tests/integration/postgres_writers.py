@@ -13,12 +13,12 @@ import sys
 from typing import Any
 from uuid import UUID
 
+from landed._internal.clock import SystemClock
+from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import Limits
-from landed.log.rules import Appended, Event, LogResponse, Part, Write
-from landed.log.storage.ask import submit_all
+from landed.log.model import Appended, Event, LogResponse, Part, Write
+from landed.log.storage.interface import submit_all
 from landed.log.storage.postgres import open_postgres
-from landed.shared.clock import SystemClock
-from landed.shared.ids import AggregateKey, ClientId
 from tests.support.logs_on_postgres import dsn
 
 

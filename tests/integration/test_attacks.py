@@ -17,12 +17,12 @@ from typing import NamedTuple
 import pytest
 
 import landed
+from landed._internal.sockets import client_context
 from landed.log.limits import MIB, Limits
+from landed.log.model import Appended, Read
 from landed.log.protocol.connection import ClientConnection
 from landed.log.protocol.messages import Identify
-from landed.log.rules import Appended, Read
 from landed.log.server.access import hashed
-from landed.shared.tls import client_context
 from tests.integration.process import Serving
 from tests.support.certificates import Authority
 from tests.unit.log.server.peer import CLIENT, Peer, key, write

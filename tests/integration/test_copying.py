@@ -16,19 +16,18 @@ import httpx
 import pytest
 
 import landed.log.storage.postgres.copy
+from landed._internal.clock import SystemClock
+from landed._internal.errors import StorageError
 from landed.cli import app as door
 from landed.log.connect import open_engine
+from landed.log.ids import AggregateKey, ClientId, UserId
 from landed.log.limits import Limits
-from landed.log.rules import Busy, Details, GetDetails, SequenceTaken, Write
+from landed.log.model import Busy, Details, GetDetails, SequenceTaken, Write
 from landed.log.storage.postgres.copy import TablesSource
+from landed.log.storage.sqlite.copy import FileTarget
 from landed.log.storage.sqlite.file import read_meta
-from landed.log.storage.sqlite.format.packs import DecodedPack, whole_packs
-from landed.log.storage.sqlite.format.schema import HEADS_UNTIL
-from landed.log.storage.sqlite.tools.copy import FileTarget
-from landed.log.storage.sqlite.tools.verify import verify
-from landed.shared.clock import SystemClock
-from landed.shared.errors import StorageError
-from landed.shared.ids import AggregateKey, ClientId, UserId
+from landed.log.storage.sqlite.format import HEADS_UNTIL, DecodedPack, whole_packs
+from landed.log.storage.sqlite.maintenance import verify
 from tests.conformance.suite.trial import A, B, C, EngineUnderTest, key, part, write
 from tests.integration.accounts_process import CLIENT_ID, Process
 from tests.support import forked

@@ -14,12 +14,12 @@ from pathlib import Path
 
 import pytest
 
+from landed._internal.clock import SystemClock
 from landed.log.limits import Limits
-from landed.log.rules import Appended, SequenceInFlight, SequenceTaken, Write
-from landed.log.storage.ask import submit_all, submit_request
+from landed.log.model import Appended, SequenceInFlight, SequenceTaken, Write
+from landed.log.storage.interface import submit_all, submit_request
 from landed.log.storage.sqlite import open_sqlite
-from landed.log.storage.sqlite.tools.verify import verify
-from landed.shared.clock import SystemClock
+from landed.log.storage.sqlite.maintenance import verify
 from tests.integration import engine_child as child
 from tests.integration.engine_audit import audit
 from tests.support import forked

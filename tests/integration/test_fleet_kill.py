@@ -20,7 +20,7 @@ from uuid import UUID
 import httpx
 import pytest
 
-from landed.log.storage.sqlite.tools.verify import verify
+from landed.log.storage.sqlite.maintenance import verify
 from tests.integration.accounts_process import Process, replica
 from tests.integration.audit import audit
 from tests.integration.process import Serving

@@ -15,15 +15,14 @@ from uuid import UUID
 
 import pytest
 
+from landed._internal.clock import SystemClock
+from landed._internal.keys import SigningKey
+from landed._internal.sockets import client_context
+from landed.inbox.signatures import StandardScheme, sign
 from landed.log.limits import Limits
-from landed.log.protocol.connection import ClientConnection
+from landed.log.model import Delete, DeletePart, FeedRead, GetDetails, Read, Trim
+from landed.log.protocol.connection import VERSIONS, ClientConnection
 from landed.log.protocol.messages import Identify, Probe
-from landed.log.protocol.versions import VERSIONS
-from landed.log.rules import Delete, DeletePart, FeedRead, GetDetails, Read, Trim
-from landed.shared.clock import SystemClock
-from landed.shared.signing_key import SigningKey
-from landed.shared.tls import client_context
-from landed.webhooks.deliveries.signatures import StandardScheme, sign
 from tests.integration.accounts_process import CLIENT_ID, Process
 from tests.integration.process import Serving
 from tests.support.certificates import Authority
@@ -47,7 +46,8 @@ import base64
 from sqlalchemy import create_engine
 from sqlalchemy.orm import Session
 from landed import Landed
-from landed.webhooks import ReceivedEvent, StandardWebhooks
+from landed import ReceivedEvent
+from landed.providers import StandardWebhooks
 
 landed = Landed("fuzzed", create_engine("sqlite:///{path}"))
 secret = "whsec_" + base64.b64encode(bytes(range(32))).decode()

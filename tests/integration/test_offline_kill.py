@@ -17,8 +17,8 @@ from uuid import UUID
 import pytest
 
 from landed import connect
-from landed.offline import AsyncQueue, status_of
-from landed.shared.ids import AggregateKey
+from landed.log.ids import AggregateKey
+from landed.log.offline import AsyncQueue, status_of
 from tests.integration.engine_audit import audit
 from tests.integration.process import Serving, run_to_end
 from tests.support import forked

@@ -10,7 +10,7 @@ from typing import Any
 import httpx
 import pytest
 
-from landed.webhooks import Stripe
+from landed.providers.services import Stripe
 from tests.integration.dying_program import client, dying, outside
 
 SECRET = "whsec_of_a_shop_that_dies"

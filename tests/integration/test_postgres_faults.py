@@ -17,9 +17,11 @@ import pytest
 from psycopg import sql
 
 import landed
+from landed._internal.clock import SystemClock
+from landed._internal.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.limits import Limits
-from landed.log.rules import (
+from landed.log.model import (
     AggregateMissing,
     Appended,
     Busy,
@@ -33,12 +35,10 @@ from landed.log.rules import (
     VersionConflict,
     Write,
 )
-from landed.log.storage.ask import submit_all, submit_request
+from landed.log.postgres import connections as checks
+from landed.log.storage.interface import submit_all, submit_request
 from landed.log.storage.postgres import PostgresEngine, open_postgres, sessions
-from landed.log.storage.postgres.pipeline import BoundStatement, StatementPipeline
-from landed.shared.clock import SystemClock
-from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageError
-from landed.shared.postgres import checks
+from landed.log.storage.postgres.sessions import BoundStatement, StatementPipeline
 from tests.conformance.suite.trial import expect, key, part, write
 from tests.support.logs_on_postgres import LogDatabase, dsn, look_into
 

@@ -12,13 +12,13 @@ from dataclasses import replace
 import psycopg
 import pytest
 
+from landed._internal.clock import SystemClock
+from landed._internal.errors import StorageError
 from landed.log.limits import Limits
-from landed.log.rules import Appended, FeedEntry, FeedPage, FeedRead, SequenceTaken, Unknown
-from landed.log.storage.ask import submit_request
+from landed.log.model import Appended, FeedEntry, FeedPage, FeedRead, SequenceTaken, Unknown
+from landed.log.storage.interface import submit_request
 from landed.log.storage.postgres import PostgresEngine, open_postgres
 from landed.log.storage.postgres.schema import MARGIN, ORDINAL_BITS
-from landed.shared.clock import SystemClock
-from landed.shared.errors import StorageError
 from tests.conformance.suite.trial import expect, key, write
 from tests.support.logs_on_postgres import LogDatabase, dsn, look_into
 from tests.support.postgres import Cluster, cluster

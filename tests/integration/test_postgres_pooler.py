@@ -19,11 +19,11 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from landed._internal.clock import SystemClock
 from landed.log.limits import Limits
-from landed.log.rules import Appended, Busy, FeedPage, FeedRead, Read
-from landed.log.storage.ask import submit_all, submit_request
+from landed.log.model import Appended, Busy, FeedPage, FeedRead, Read
+from landed.log.storage.interface import submit_all, submit_request
 from landed.log.storage.postgres import open_postgres
-from landed.shared.clock import SystemClock
 from tests.conformance.suite.trial import expect, key, write
 from tests.support.logs_on_postgres import LogDatabase, dsn
 from tests.support.postgres import NOBODY

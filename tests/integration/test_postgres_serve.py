@@ -8,9 +8,9 @@ from urllib.parse import quote
 import pytest
 
 import landed
+from landed._internal.errors import ConfigurationError
 from landed.log.errors import SequenceTakenError
-from landed.log.rules import FeedRead, Read
-from landed.shared.errors import ConfigurationError
+from landed.log.model import FeedRead, Read
 from tests.conformance.suite.trial import key, write
 from tests.integration.process import Serving, run_to_end
 from tests.support.logs_on_postgres import LogDatabase

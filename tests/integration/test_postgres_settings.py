@@ -9,12 +9,12 @@ import psycopg
 import pytest
 
 import landed
-from landed.aggregates.projections.postgres import PostgresProjection
-from landed.log.rules import Appended, FeedPage, FeedRead, NotLoaded, Page, Read
-from landed.log.storage.ask import submit_request
+from landed._internal.errors import ConfigurationError
+from landed.log.model import Appended, FeedPage, FeedRead, NotLoaded, Page, Read
+from landed.log.projections.postgres import PostgresProjection
+from landed.log.storage.interface import submit_request
 from landed.log.storage.postgres.commit import BEGIN, DEAD, LOAD, LOCK, SETTINGS, TRY_LOCK, WRITE
-from landed.log.storage.postgres.pipeline import BoundStatement, Statement, StatementPipeline
-from landed.shared.errors import ConfigurationError
+from landed.log.storage.postgres.sessions import BoundStatement, Statement, StatementPipeline
 from tests.conformance.suite.trial import expect, key, write
 from tests.integration.test_postgres_faults import ask_server, opened, role
 from tests.support.logs_on_postgres import LogDatabase, look_into

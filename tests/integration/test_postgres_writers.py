@@ -14,11 +14,11 @@ from typing import Any
 
 import pytest
 
+from landed._internal.clock import SystemClock
 from landed.log.limits import Limits
-from landed.log.rules import FeedKind, FeedPage, FeedRead, Page, Read
-from landed.log.storage.ask import submit_request
+from landed.log.model import FeedKind, FeedPage, FeedRead, Page, Read
+from landed.log.storage.interface import submit_request
 from landed.log.storage.postgres import PostgresEngine, open_postgres
-from landed.shared.clock import SystemClock
 from tests.integration.postgres_writers import key
 from tests.support.lines import next_line
 from tests.support.logs_on_postgres import LogDatabase, dsn, look_into

@@ -9,8 +9,8 @@ from typing import Any
 import psycopg
 import pytest
 
-from landed.aggregates.projections.postgres import PostgresProjection
-from landed.shared.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError
+from landed.log.projections.postgres import PostgresProjection
 from tests.integration.test_postgres_pooler import PGBOUNCER, pooler
 from tests.support.logs_on_postgres import LogDatabase
 from tests.unit.aggregates.projections.test_port import CLIENT, look, met, step

@@ -10,8 +10,8 @@ from uuid import UUID
 
 import pytest
 
-from landed.log.rules import ANY, Appended, Event, Part, SequenceInFlight, SequenceTaken, Write
-from landed.shared.ids import AggregateKey, ClientId
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.model import ANY, Appended, Event, Part, SequenceInFlight, SequenceTaken, Write
 from tests.integration.audit import audit
 from tests.integration.process import Serving
 from tests.unit.log.server.peer import ORG, Peer, dial, key

@@ -9,8 +9,7 @@ from contextlib import AsyncExitStack
 import psutil
 import pytest
 
-from landed.log.protocol.messages import Probe
-from landed.log.rules import (
+from landed.log.model import (
     AggregateMissing,
     Appended,
     Details,
@@ -20,6 +19,7 @@ from landed.log.rules import (
     SequenceTaken,
     Unknown,
 )
+from landed.log.protocol.messages import Probe
 from tests.integration.audit import audit
 from tests.integration.process import Serving, run_to_end, slow
 from tests.unit.log.server.peer import dial, key, write

@@ -10,9 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from landed._internal.clock import SystemClock
+from landed._internal.errors import ListenFailedError
 from landed.log.limits import Limits
-from landed.log.protocol.messages import Failure
-from landed.log.rules import (
+from landed.log.model import (
     Appended,
     Delete,
     DeletePart,
@@ -27,10 +28,9 @@ from landed.log.rules import (
     VersionConflict,
     Write,
 )
+from landed.log.protocol.messages import Failure
 from landed.log.server import serve
 from landed.log.storage.memory import open_memory
-from landed.shared.clock import SystemClock
-from landed.shared.errors import ListenFailedError
 from tests.integration.process import Serving
 from tests.unit.log.server.harness import running
 from tests.unit.log.server.peer import CLIENT, dial, event, key, write

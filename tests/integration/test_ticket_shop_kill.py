@@ -17,8 +17,8 @@ import httpx
 import pytest
 from sqlalchemy import create_engine, update
 
-from landed.effects.database.tables import outbox, schedule
-from landed.webhooks import Stripe
+from landed.db.tables import outbox, schedule
+from landed.providers.services import Stripe
 from tests.integration.dying_program import client, dying, outside
 
 SECRET = "whsec_of_a_shop_that_dies"

@@ -16,7 +16,8 @@ import pytest
 
 from demo.accounts import AccountService, Settings
 from landed import connect
-from landed.aggregates import ServiceIdentity
+from landed._internal.errors import NotSentError
+from landed.log.aggregates import ServiceIdentity
 from landed.log.errors import (
     AggregateClosedError,
     AggregateMissingError,
@@ -25,7 +26,8 @@ from landed.log.errors import (
     TrimmedError,
     VersionConflictError,
 )
-from landed.log.rules import (
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.model import (
     Appended,
     Delete,
     DeletePart,
@@ -37,8 +39,6 @@ from landed.log.rules import (
     Trim,
     Write,
 )
-from landed.shared.errors import NotSentError
-from landed.shared.ids import AggregateKey, ClientId
 from tests.support.celeriant import standing_in
 
 BINARY = os.environ.get("CELERIANT")
@@ -204,7 +204,7 @@ async def test_answers_that_a_server_compresses_are_read() -> None:
 async def test_a_missing_zstandard_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "zstandard", None)
     # Like an older server, the stand-in then hangs up on the first version that the client tries.
-    monkeypatch.setattr("landed.log.client.pool.dialling.CLIENT_VERSIONS", (3, 5))
+    monkeypatch.setattr("landed.log.client.connection.CLIENT_VERSIONS", (3, 5))
     async with (
         standing_in(b"a dictionary") as (_node, address),
         await connect(f"landed://{address}") as log,

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Final, TypeVar
 
 import typer
 
-from landed.shared.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError
 
 if TYPE_CHECKING:
     from tests.mutations.hunt import Caught

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from landed.log.rules import ANY, SequenceInFlight, SequenceTaken, VersionConflict
+from landed.log.model import ANY, SequenceInFlight, SequenceTaken, VersionConflict
 from landed.log.storage.group_commit import uncommitted, writer
 from landed.log.storage.group_commit.uncommitted import UncommittedState
 from landed.log.storage.group_commit.writer import GroupCommitWriter

@@ -5,9 +5,10 @@ from __future__ import annotations
 from functools import partial
 from typing import Any, Final
 
-from landed.aggregates.commands import catch_up as catching_up
-from landed.aggregates.commands.retry_policy import RetryPolicy
-from landed.aggregates.projections import MemoryProjection, fold
+from landed.log.commands import catch_up as catching_up
+from landed.log.commands.models import RetryPolicy
+from landed.log.projections import MemoryProjection
+from landed.log.projections import base as fold
 from landed.log.testing.event_loop import sim_loop, this_host
 from tests.mutations.hunt_in_fleets import FLEET
 from tests.mutations.mutation import Half, Mutation, Swap, mutation

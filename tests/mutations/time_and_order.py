@@ -8,17 +8,19 @@ from typing import Any, Final
 
 from sqlalchemy import update
 
-from landed.effects.database import tables
-from landed.effects.reconciling import reconciler
-from landed.effects.reconciling.reconciler import Reconciler
-from landed.effects.records import beginning, deadlines, ending, settle
-from landed.effects.records.answers import outcome_of
-from landed.effects.records.effect_view import moved
-from landed.effects.rules import doubt
-from landed.effects.rules.answers import Sealed
-from landed.effects.rules.states import Certainty, EffectState
-from landed.webhooks.operations import effect_actions, housekeeping
-from landed.webhooks.records.retention import RetentionPolicy
+from landed.db import tables
+from landed.effects import attempts as beginning
+from landed.effects import attempts as ending
+from landed.effects import completion as deadlines
+from landed.effects import completion as settle
+from landed.effects import reconciler
+from landed.effects import transitions as doubt
+from landed.effects.attempts import outcome_of
+from landed.effects.models import Certainty, EffectState, Sealed
+from landed.effects.reconciler import Reconciler
+from landed.effects.records import moved
+from landed.inbox.retention import RetentionPolicy
+from landed.ops import effect_actions, housekeeping
 from tests.mutations.hunt_in_shops import SHOP
 from tests.mutations.mutation import Half, Mutation, Swap, mutation
 

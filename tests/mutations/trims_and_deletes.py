@@ -9,11 +9,10 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from landed.log.rules import Lifecycle, Trimmed
-from landed.log.rules import judge as judge_module
+from landed.log.model import Lifecycle, Trimmed
+from landed.log.model import validation as judge_module
 from landed.log.storage.group_commit import writer
-from landed.log.storage.group_commit.group import Group
-from landed.log.storage.group_commit.uncommitted import UncommittedState
+from landed.log.storage.group_commit.uncommitted import Group, UncommittedState
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import Stored
 from landed.log.storage.memory import MemoryStore

@@ -10,26 +10,30 @@ from uuid import UUID
 from msgspec import structs
 from sqlalchemy import func, update
 
-from landed.effects.database import tables
-from landed.effects.database.session import AppContext, transact
-from landed.effects.publishing.publisher import Publisher
-from landed.effects.publishing.sink import Delivered, NotDelivered
-from landed.effects.queue import outbox, reviews
-from landed.effects.reconciling import reconciler
-from landed.effects.records import beginning, effect_view, effects, ending
-from landed.effects.rules import doubt, keys, transitions
-from landed.effects.rules.answers import Ambiguous, NotExecuted
-from landed.effects.rules.states import Finality
-from landed.effects.rules.transitions import TABLE, Happening
-from landed.effects.sending import attempts as attempt
-from landed.effects.sending.attempts import Attempts
-from landed.shared.fingerprint import keyed_digest
-from landed.webhooks.deliveries import signatures
-from landed.webhooks.deliveries.classify import IgnoredEvent, QuarantinedEvent
-from landed.webhooks.operations import invariants, rebuild
-from landed.webhooks.receiving import group_commit
-from landed.webhooks.receiving.group_commit import ReceiptGroups, keep_all
-from landed.webhooks.records import receipts
+from landed._internal.fingerprint import keyed_digest
+from landed.db import tables
+from landed.db.connection import AppContext, transact
+from landed.effects import attempts as beginning
+from landed.effects import attempts as ending
+from landed.effects import contracts as keys
+from landed.effects import reconciler, transitions
+from landed.effects import records as effect_view
+from landed.effects import records as effects
+from landed.effects import sending as attempt
+from landed.effects import transitions as doubt
+from landed.effects.models import Ambiguous, Finality, NotExecuted
+from landed.effects.sending import Attempts
+from landed.effects.transitions import TABLE, Happening
+from landed.inbox import receipts, signatures
+from landed.inbox import receiver as group_commit
+from landed.inbox.classification import IgnoredEvent, QuarantinedEvent
+from landed.inbox.receiver import ReceiptGroups, keep_all
+from landed.ops import invariants
+from landed.ops import invariants as rebuild
+from landed.outbox.publisher import Publisher
+from landed.outbox.sinks import Delivered, NotDelivered
+from landed.worker import incidents as reviews
+from landed.worker import tasks as outbox
 from tests.mutations.hunt_in_shops import SHOP
 from tests.mutations.mutation import Half, Mutation, Swap, mutation
 

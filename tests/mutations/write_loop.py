@@ -7,17 +7,17 @@ from functools import partial
 from typing import Any, Final
 from uuid import UUID
 
-from landed.aggregates.commands import catch_up as catching_up
-from landed.aggregates.commands import failures, loop, steps
-from landed.aggregates.commands.command import Reject
-from landed.aggregates.commands.execution import Execution
-from landed.aggregates.commands.identity import ServiceIdentity
-from landed.aggregates.commands.moves import End, Step, StepResult, choose_final_state
-from landed.log.client.pool.pool import Pool
-from landed.log.rules import Read
+from landed._internal.errors import OutcomeUnknownError
+from landed.log.client.pool import Pool
+from landed.log.commands import catch_up as catching_up
+from landed.log.commands import loop, steps
+from landed.log.commands import steps as failures
+from landed.log.commands.models import Reject, ServiceIdentity
+from landed.log.commands.steps import Execution
+from landed.log.commands.transitions import End, Step, StepResult, choose_final_state
+from landed.log.ids import ClientId, EventId
+from landed.log.model import Read
 from landed.log.testing.event_loop import sim_loop
-from landed.shared.errors import OutcomeUnknownError
-from landed.shared.ids import ClientId, EventId
 from tests.mutations.hunt_in_fleets import BESIDE, FLEET
 from tests.mutations.mutation import Half, Mutation, Swap, mutation
 

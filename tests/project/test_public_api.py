@@ -26,14 +26,16 @@ from landed.log.server import metrics as server_metrics
 
 PUBLIC_MODULES = (
     "landed",
-    "landed.aggregates",
+    "landed.log.aggregates",
     "landed.idempotency",
     "landed.log",
-    "landed.offline",
+    "landed.log.offline",
     "landed.providers",
-    "landed.sinks",
+    "landed.outbox",
     "landed.testing",
-    "landed.webhooks",
+    "landed.effects",
+    "landed.inbox",
+    "landed.worker",
 )
 SNAPSHOT = Path(__file__).with_name("public_api.txt")
 

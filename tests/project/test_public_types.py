@@ -12,7 +12,7 @@ import pytest
 
 import landed
 import landed.log
-from landed.webhooks import Enqueued
+from landed.worker.jobs import Enqueued
 
 
 def test_landed_does_not_export_the_types_of_the_log() -> None:

@@ -100,7 +100,7 @@ def test_the_rules_need_no_extra() -> None:
     code = (
         "import sys\n"
         f"for name in {blocked!r}: sys.modules[name] = None\n"
-        "import landed, landed.aggregates, landed.log.server, landed.log.client.pool.pool, landed.log.testing, landed.cli\n"
+        "import landed, landed.log.aggregates, landed.log.server, landed.log.client.pool, landed.log.testing, landed.cli\n"
         "import asyncio\n"
         "async def main():\n"
         "    log = await landed.connect('memory:')\n"

@@ -8,7 +8,8 @@ from datetime import timedelta
 from sqlalchemy.ext.asyncio import AsyncSession
 
 from landed import Aggregate, ApiClient, Landed, ReceivedEvent, Rejected, Result, event
-from landed.webhooks import Enqueued, Stripe
+from landed.providers.services import Stripe
+from landed.worker.jobs import Enqueued
 
 landed = Landed("shop", caller="anonymous")
 stripe = landed.webhooks(Stripe())

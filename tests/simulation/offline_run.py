@@ -13,19 +13,19 @@ from dataclasses import dataclass, field
 from random import Random
 from uuid import UUID
 
+from landed._internal.errors import StorageError
+from landed._internal.instrumentation import ignore_event
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.client.options import PoolOptions
-from landed.log.client.pool.pool import Pool
+from landed.log.client.pool import Pool
 from landed.log.errors import AggregateMissingError
-from landed.log.rules import Event, Read
+from landed.log.ids import AggregateKey
+from landed.log.model import Event, Read
+from landed.log.offline import AsyncQueue, Blocked, QueueLimits, SendingPolicy, Synced
+from landed.log.offline.store import QueueStore
 from landed.log.server.listener import serve
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.testing import SimLoop, on_host, sim_loop
-from landed.offline import AsyncQueue, Blocked, QueueLimits, SendingPolicy, Synced
-from landed.offline.store import QueueStore
-from landed.shared.errors import StorageError
-from landed.shared.ids import AggregateKey
-from landed.shared.instrumentation import ignore_event
 from tests.simulation.fleet.actors.server_disk import Disk
 from tests.simulation.fleet.plan import draw
 

@@ -10,8 +10,8 @@ from random import Random
 
 import pytest
 
-from landed.log.rules import ANY, Delete, DeletePart, Part, Trim, Write
-from landed.log.storage.sqlite.tools.verify import verify
+from landed.log.model import ANY, Delete, DeletePart, Part, Trim, Write
+from landed.log.storage.sqlite.maintenance import verify
 from tests.simulation.fleet.disk.torn_writes import (
     SECTOR_BYTES,
     DiskImage,

@@ -8,13 +8,13 @@ from typing import Any
 import pytest
 
 from landed import Aggregate, Rejected, event
-from landed.aggregates import deciding
-from landed.aggregates.aggregate import at_version, copy_of, get_pending_events
-from landed.aggregates.deciding import AggregateStore, Decide, Decision, Outcome
-from landed.aggregates.snapshots import Snapshots
-from landed.shared.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError
+from landed.log.aggregates import store as deciding
+from landed.log.aggregates.base import at_version, copy_of, get_pending_events
+from landed.log.aggregates.snapshots import Snapshots
+from landed.log.aggregates.store import AggregateStore, Decide, Decision, Outcome
 from landed.testing import explore
-from landed.testing.deciding import simulate
+from landed.testing.exploration import simulate
 
 pytestmark = pytest.mark.real_loop  # runs bring a loop of their own
 

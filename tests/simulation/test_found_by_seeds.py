@@ -4,16 +4,16 @@ import asyncio
 from random import Random
 from uuid import UUID
 
-from landed.aggregates import Done, ResponseSource, RetryPolicy, SafeLoop, ServiceIdentity
-from landed.aggregates.projections import MemoryProjection
 from landed.log import testing
+from landed.log.aggregates import Done, ResponseSource, RetryPolicy, SafeLoop, ServiceIdentity
 from landed.log.client.embedded import EmbeddedLog
+from landed.log.ids import EventId
 from landed.log.limits import Limits
-from landed.log.rules import Appended, Event, Page, Read, Write
-from landed.log.storage.ask import submit_request
+from landed.log.model import Appended, Event, Page, Read, Write
+from landed.log.projections import MemoryProjection
 from landed.log.storage.group_commit.writer import GroupCommitWriter
+from landed.log.storage.interface import submit_request
 from landed.log.storage.memory import MemoryStore, open_memory
-from landed.shared.ids import EventId
 from tests.simulation.fleet.bank.decide import command_of
 from tests.simulation.fleet.bank.domain import Accounts, Deposit, account_key
 

@@ -4,8 +4,9 @@ from collections import Counter
 
 import pytest
 
-from landed.offline.entries import ConfirmedRun
-from landed.offline.sending import landing, sender
+from landed.log.offline import sender
+from landed.log.offline import sender as landing
+from landed.log.offline.models import ConfirmedRun
 from tests.simulation.fleet.explore import collect_if_due, collected_between_runs
 from tests.simulation.offline_run import lost_by, simulate, wrong_with
 

@@ -8,16 +8,16 @@ from __future__ import annotations
 from dataclasses import replace
 from itertools import islice
 
-from landed.aggregates.commands import steps
-from landed.aggregates.commands.moves import Step, StepResult
-from landed.aggregates.projections import MemoryProjection
-from landed.log.client.pool.pool import Pool
-from landed.log.rules import SequenceInFlight, SequenceTaken
-from landed.log.rules.writes import ANY
+from landed._internal.errors import OutcomeUnknownError
+from landed.log.client.pool import Pool
+from landed.log.commands import steps
+from landed.log.commands.transitions import Step, StepResult
+from landed.log.model import SequenceInFlight, SequenceTaken
+from landed.log.model.requests import ANY
+from landed.log.projections import MemoryProjection
 from landed.log.storage.group_commit import writer
 from landed.log.storage.memory import MemoryStore
-from landed.log.storage.sqlite.append import Appender
-from landed.shared.errors import OutcomeUnknownError
+from landed.log.storage.sqlite.writes import Appender
 from tests.simulation.fleet.actors.server_disk import Disk
 from tests.simulation.fleet.explore import explore, simulate
 from tests.simulation.fleet.plan import draw

@@ -7,8 +7,8 @@ from contextlib import ExitStack
 
 import pytest
 
-from landed.aggregates.commands import steps
-from landed.aggregates.commands.moves import (
+from landed.log.commands import steps
+from landed.log.commands.transitions import (
     TRANSITIONS,
     End,
     NextSequence,
@@ -16,8 +16,8 @@ from landed.aggregates.commands.moves import (
     StepResult,
     Transition,
 )
-from landed.log.rules import ANY
-from landed.log.rules import judge as judge_module
+from landed.log.model import ANY
+from landed.log.model import validation as judge_module
 from tests.mutations.command import search_small
 from tests.mutations.mutation import Break, Swap
 from tests.mutations.response_index import fold_not_indexed, index_not_asked, write_not_indexed

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple, TypeVar, cast
 
-from landed.aggregates import Applied, CommandOutcome
-from landed.aggregates.commands.moves import Step
-from landed.log.rules import NEVER, Appended, Head, Lifecycle, Rejection, Unknown, VersionConflict
-from landed.log.rules import judge as judge_module
-from landed.shared.ids import AggregateKey, ClientId
+from landed.log.aggregates import Applied, CommandOutcome
+from landed.log.commands.transitions import Step
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.model import NEVER, Appended, Head, Lifecycle, Rejection, Unknown, VersionConflict
+from landed.log.model import validation as judge_module
 from tests.small_worlds.state import (
     NOBODY,
     SERVICE,

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 from uuid import UUID
 
-from landed.aggregates.commands.moves import Step
-from landed.aggregates.projections.interface import RecordedResult
-from landed.shared.ids import AggregateKey, ClientId, EventId
+from landed.log.commands.transitions import Step
+from landed.log.ids import AggregateKey, ClientId, EventId
+from landed.log.projections.base import RecordedResult
 
 KEY: Final = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 """The one aggregate."""

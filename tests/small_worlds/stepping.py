@@ -10,7 +10,8 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Final, Generic, NamedTuple, TypeVar
 from uuid import UUID
 
-from landed.aggregates import (
+from landed._internal.instrumentation import ignore_event
+from landed.log.aggregates import (
     Accept,
     Command,
     CommandOutcome,
@@ -18,23 +19,22 @@ from landed.aggregates import (
     RetryPolicy,
     ServiceIdentity,
 )
-from landed.aggregates.commands import loop as write_loop
-from landed.aggregates.commands import steps as write_steps
-from landed.aggregates.commands.catch_up import CatchUpReader
-from landed.aggregates.commands.execution import Execution, KnownLog
-from landed.aggregates.commands.moves import TRANSITIONS, End, NextSequence, Step, StepResult
-from landed.aggregates.commands.turns import AggregateLocks
-from landed.aggregates.projections import MemoryProjection, OwnWrites
-from landed.aggregates.projections.interface import Advance, ResultEntry
-from landed.log.client.log import LogInfo
+from landed.log.client.base import LogInfo
+from landed.log.commands import loop as write_loop
+from landed.log.commands import steps as write_steps
+from landed.log.commands.catch_up import CatchUpReader
+from landed.log.commands.locks import AggregateLocks
+from landed.log.commands.steps import Execution, KnownLog
+from landed.log.commands.transitions import TRANSITIONS, End, NextSequence, Step, StepResult
 from landed.log.errors import AggregateMissingError
+from landed.log.ids import AggregateKey
+from landed.log.model import Appended, Batch, Details, Event, LogResponse, Page, Read, Write
+from landed.log.model.requests import select
+from landed.log.projections import MemoryProjection, OwnWrites
+from landed.log.projections.base import Advance, ResultEntry
 from landed.log.protocol.codes import error_of
 from landed.log.protocol.messages import Operation
-from landed.log.rules import Appended, Batch, Details, Event, LogResponse, Page, Read, Write
-from landed.log.rules.reads import select
-from landed.shared.ids import AggregateKey
-from landed.shared.instrumentation import ignore_event
-from landed.testing.clock import ManualClock
+from landed.testing.app_harness import ManualClock
 from tests.small_worlds.state import EVENT_IDS, KEY, SERVICE, Calling, Known, Landing
 
 T = TypeVar("T")
@@ -148,7 +148,7 @@ class Went(NamedTuple):
 
 
 Memory = tuple[tuple[str, object], ...]
-"""What a call remembers, by attribute of ``landed.aggregates.commands.execution.Execution``."""
+"""What a call remembers, by attribute of ``landed.log.commands.steps.Execution``."""
 
 
 class Table(Generic[T]):

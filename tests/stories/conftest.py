@@ -17,11 +17,11 @@ from typing import Any
 
 import pytest
 
-from landed.aggregates.projections.interface import Projection
+from landed._internal.clock import Clock
 from landed.log.limits import Limits
+from landed.log.projections.base import Projection
 from landed.log.storage.postgres import open_postgres
 from landed.log.storage.sqlite import open_sqlite
-from landed.shared.clock import Clock
 from tests.conformance.suite.trial import ControlledEngine
 from tests.stories.fleet import Fleet, Replica, Stage, in_memory, on_memory
 from tests.support.logs_on_postgres import LogDatabase, dsn

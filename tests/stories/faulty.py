@@ -10,10 +10,11 @@ from dataclasses import dataclass
 from types import TracebackType
 from typing import Self
 
-from landed.log.client.log import Log, LogInfo
-from landed.log.client.pages import batches_of
+from landed._internal.errors import LandedError, OutcomeUnknownError
+from landed.log.client.base import Log, LogInfo, batches_of
 from landed.log.errors import ConnectFailedError
-from landed.log.rules import (
+from landed.log.ids import AggregateKey
+from landed.log.model import (
     Appended,
     Batch,
     Delete,
@@ -25,8 +26,6 @@ from landed.log.rules import (
     Trim,
     Write,
 )
-from landed.shared.errors import LandedError, OutcomeUnknownError
-from landed.shared.ids import AggregateKey
 
 
 @dataclass(frozen=True)

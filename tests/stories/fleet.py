@@ -14,7 +14,8 @@ from random import Random
 from typing import Any
 from uuid import NAMESPACE_OID, UUID, uuid5
 
-from landed.aggregates import (
+from landed._internal.clock import Clock
+from landed.log.aggregates import (
     Applied,
     CommandOutcome,
     Done,
@@ -24,15 +25,14 @@ from landed.aggregates import (
     ServiceIdentity,
     Unresolved,
 )
-from landed.aggregates.projections import Advance, MemoryProjection
-from landed.aggregates.projections.interface import Domain, Projection
 from landed.log.client.embedded import EmbeddedLog
+from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.limits import Limits
-from landed.log.rules import ANY, Batch, Delete, DeletePart, Event, Read, ReadFilters, Trim, Write
+from landed.log.model import ANY, Batch, Delete, DeletePart, Event, Read, ReadFilters, Trim, Write
+from landed.log.projections import Advance, MemoryProjection
+from landed.log.projections.base import Domain, Projection
 from landed.log.storage.memory import open_memory
 from landed.log.testing import HostClock, sim_loop
-from landed.shared.clock import Clock
-from landed.shared.ids import AggregateKey, ClientId, EventId
 from tests.conformance.suite.trial import ControlledEngine
 from tests.simulation.fleet.bank.decide import command_of
 from tests.simulation.fleet.bank.domain import (

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from typing import Any
 from uuid import UUID
 
-from landed.aggregates import Applied, CommandOutcome, Done, Fault, ResponseSource, StateAt
-from landed.log.client.log import Log
+from landed.log.aggregates import Applied, CommandOutcome, Done, Fault, ResponseSource, StateAt
+from landed.log.client.base import Log
 from landed.log.errors import AggregateMissingError, TrimmedError
-from landed.log.rules import Batch, Read, ReadFilters
-from landed.shared.ids import ClientId
+from landed.log.ids import ClientId
+from landed.log.model import Batch, Read, ReadFilters
 from tests.simulation.fleet.bank.domain import BankOrder, Transfer, account_key, decode
 
 

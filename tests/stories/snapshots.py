@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from landed.log.rules import ANY, Event, Write
-from landed.shared.ids import AggregateKey
+from landed.log.ids import AggregateKey
+from landed.log.model import ANY, Event, Write
 from tests.simulation.fleet.bank.domain import Accounts, account_key
 from tests.stories.fleet import FOREIGNER, Fleet
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from landed.aggregates import Applied, ResponseSource, RetryPolicy, Unavailable, Unresolved
+from landed._internal.errors import OutcomeUnknownError, StorageError
+from landed.log.aggregates import Applied, ResponseSource, RetryPolicy, Unavailable, Unresolved
 from landed.log.errors import BusyError, ConnectFailedError, ReadTimeoutError
-from landed.shared.errors import OutcomeUnknownError, StorageError
 from tests.stories.faulty import Answer, DelayApply, LoseAnswer, LoseRequest
 from tests.stories.fleet import X, done, fleet, key, until
 

@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from landed.aggregates import (
+from landed.log.aggregates import (
     Applied,
     Command,
     CommandRejected,
@@ -20,7 +20,7 @@ from landed.aggregates import (
     Unresolved,
 )
 from landed.log.errors import BusyError, VersionConflictError
-from landed.shared.ids import EventId
+from landed.log.ids import EventId
 from tests.simulation.fleet.bank.domain import Deposit, account_key, fingerprint_of
 from tests.stories.faulty import Answer, DelayApply, LoseRequest
 from tests.stories.fleet import X, done, fleet, key, until

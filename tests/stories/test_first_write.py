@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from landed.aggregates import CommandRejected, Done, ResponseSource
+from landed.log.aggregates import CommandRejected, Done, ResponseSource
 from tests.stories.fleet import X, fleet, key
 
 

@@ -7,8 +7,15 @@ from random import Random
 
 import pytest
 
-from landed.aggregates import Applied, Done, ResponseSource, ServiceIdentity, StateAt, Unresolved
-from landed.log.rules import ANY, Write
+from landed.log.aggregates import (
+    Applied,
+    Done,
+    ResponseSource,
+    ServiceIdentity,
+    StateAt,
+    Unresolved,
+)
+from landed.log.model import ANY, Write
 from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Withdrawal, account_key
 from tests.stories.fleet import FOREIGNER, SERVICE, X, Y, deposit_event, done, fleet, key
 

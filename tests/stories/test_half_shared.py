@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
-from landed.aggregates import ResponseSource
-from landed.aggregates.projections import MemoryProjection
-from landed.aggregates.projections.memory import _Aggregate
+from landed.log.aggregates import ResponseSource
+from landed.log.projections import MemoryProjection
+from landed.log.projections.memory import _Aggregate
 from tests.stories.fleet import Fleet, StoryProjection, X, done, fleet, key
 
 

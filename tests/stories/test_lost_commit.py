@@ -10,7 +10,9 @@ from uuid import UUID
 
 import pytest
 
-from landed.aggregates import (
+from landed._internal.clock import SystemClock
+from landed._internal.errors import StorageError
+from landed.log.aggregates import (
     Done,
     ResponseSource,
     RetryPolicy,
@@ -20,10 +22,8 @@ from landed.aggregates import (
 )
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.limits import Limits
-from landed.log.rules import Read
+from landed.log.model import Read
 from landed.log.storage.sqlite import SqliteStore, open_sqlite
-from landed.shared.clock import SystemClock
-from landed.shared.errors import StorageError
 from tests.simulation.fleet.bank.decide import command_of
 from tests.simulation.fleet.bank.domain import Accounts, Deposit, account_key
 

@@ -13,10 +13,10 @@ from uuid import UUID
 
 import pytest
 
-from landed.aggregates import Done, RetryPolicy
-from landed.aggregates.projections import MemoryProjection
+from landed._internal.errors import OutcomeUnknownError, StorageError
+from landed.log.aggregates import Done, RetryPolicy
 from landed.log.errors import BusyError, ConnectFailedError, ReadTimeoutError, SequenceInFlightError
-from landed.shared.errors import OutcomeUnknownError, StorageError
+from landed.log.projections import MemoryProjection
 from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Withdrawal
 from tests.stories.faulty import Answer, DelayApply, Fault, LoseAnswer, LoseRequest
 from tests.stories.fleet import Fleet, Replica, X, Y, fleet, key

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from landed.aggregates import Applied, ResponseSource, Unavailable
-from landed.aggregates.projections import Advance
-from landed.shared.errors import StorageError
+from landed._internal.errors import StorageError
+from landed.log.aggregates import Applied, ResponseSource, Unavailable
+from landed.log.projections import Advance
 from tests.stories.fleet import StoryProjection, X, done, fleet, key
 
 BROKEN = StorageError("the projection is broken")

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import Any
 
-from landed.aggregates import (
+from landed.log.aggregates import (
     Applied,
     CommandRejected,
     Conflicted,
@@ -17,9 +17,9 @@ from landed.aggregates import (
     ResponseSource,
     Unresolved,
 )
-from landed.aggregates.projections import Advance
 from landed.log.errors import AggregateMissingError, SequenceTakenError
 from landed.log.limits import Limits
+from landed.log.projections import Advance
 from tests.stories.faulty import Answer, LoseAnswer, Pass
 from tests.stories.fleet import StoryProjection, X, Y, done, fleet, key
 

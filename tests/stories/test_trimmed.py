@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from landed.aggregates import Applied, Fault, FaultKind, ResponseSource, StateAt, Unresolved
+from landed.log.aggregates import Applied, Fault, FaultKind, ResponseSource, StateAt, Unresolved
 from landed.log.errors import SequenceTakenError
 from tests.stories.faulty import Answer, LandAt
 from tests.stories.fleet import Fleet, Replica, X, done, fleet, key

@@ -6,9 +6,9 @@ import asyncio
 
 import pytest
 
-from landed.aggregates import RetryPolicy, Unavailable
-from landed.aggregates.commands.turns import AggregateLocks
-from landed.shared.ids import EventId
+from landed.log.aggregates import RetryPolicy, Unavailable
+from landed.log.commands.locks import AggregateLocks
+from landed.log.ids import EventId
 from tests.simulation.fleet.bank.domain import account_key
 from tests.stories.fleet import X, Y, done, fleet, key
 

@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.serialization import (
 )
 from cryptography.x509.oid import NameOID
 
-from landed.shared.clock import SystemClock
+from landed._internal.clock import SystemClock
 
 
 class Authority:

@@ -21,7 +21,7 @@ from pathlib import Path
 from random import SystemRandom
 
 from landed.log.storage.jetstream.address import parse_address
-from landed.log.storage.jetstream.servers import Servers
+from landed.log.storage.jetstream.stream import Servers
 
 PROGRAM = Path(sys.executable).with_name("nats-server")
 _MEMORY = Path("/dev/shm")

@@ -11,8 +11,8 @@ from urllib.parse import quote
 import psycopg
 from psycopg import sql
 
+from landed.log.postgres.dsn import Dsn, parse_dsn
 from landed.log.storage.postgres import OPTIONS
-from landed.shared.postgres.dsn import Dsn, parse_dsn
 from tests.support.postgres import Cluster
 
 DATABASE = "logs"

@@ -13,12 +13,13 @@ from typing import Any
 import psycopg
 import pytest
 
-from landed.aggregates.projections.postgres import PostgresProjection, statements
-from landed.aggregates.projections.postgres.store import SETTINGS
-from landed.shared.ids import ClientId
-from landed.shared.postgres.connections import Connections
-from landed.shared.postgres.dsn import parse_dsn
-from landed.shared.postgres.migrate import migrate
+from landed.log.ids import ClientId
+from landed.log.postgres.connections import Connections
+from landed.log.postgres.dsn import parse_dsn
+from landed.log.postgres.migrations import migrate
+from landed.log.projections.postgres import PostgresProjection
+from landed.log.projections.postgres import store as statements
+from landed.log.projections.postgres.store import SETTINGS
 from tests.support.postgres import Cluster
 
 _CLOCK = """

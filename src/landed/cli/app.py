@@ -7,17 +7,20 @@ read from the environment, where a leftover variable would apply to every later 
 
 from __future__ import annotations
 
+import json
 import os
 import sys
 from importlib import import_module
-from typing import Any, Final
+from typing import Annotated, Any, Final
 
 import typer
 from typer.core import TyperGroup
 
-from landed.shared.errors import ConfigurationError, LandedError
-from landed.shared.extras import install_hint
-from landed.shared.redaction import redacted_in
+from landed import __version__
+from landed._internal.config import redacted_in
+from landed._internal.errors import ConfigurationError, LandedError, install_hint
+
+# --- The list of subcommands, and what all of them have in common.
 
 EXIT_FAILED: Final = 1
 EXIT_MISUSED: Final = 2
@@ -27,26 +30,26 @@ _MISUSED: Final[Any] = typer.BadParameter.__mro__[2]
 
 COMMANDS: Final = {
     "Run": {
-        "dev": ("dev", "Run your program on this machine, without accounts or secrets."),
-        "receive": ("webhooks.receive", "Receive webhooks, and keep each event once."),
-        "worker": ("webhooks.worker", "Run handlers, jobs and effects."),
-        "migrate": ("webhooks.migrate", "Create or update the tables in a database."),
+        "dev": ("worker", "Run your program on this machine, without accounts or secrets."),
+        "receive": ("worker", "Receive webhooks, and keep each event once."),
+        "worker": ("worker", "Run handlers, jobs and effects."),
+        "migrate": ("admin", "Create or update the tables in a database."),
     },
     "Operate": {
         "incidents": ("incidents", "List, show and resolve what requires manual review."),
         "explain": (
-            "webhooks.explain",
+            "doctor",
             "Tell what happened to an event or effect, and what is next.",
         ),
         "replay": (
-            "webhooks.replay",
+            "replay",
             "Handle events that were missed or set aside, after approval.",
         ),
-        "erase": ("webhooks.erase", "Erase what is kept of a person or a thing."),
-        "admin": ("webhooks.admin", "Encrypt, audit, rebuild the queue, remove a handler."),
-        "retention": ("webhooks.retention", "Compute how long receipts and effects must be kept."),
-        "doctor": ("webhooks.doctor", "Check a database and its settings."),
-        "version": ("version", "Print the version."),
+        "erase": ("erase", "Erase what is kept of a person or a thing."),
+        "admin": ("admin", "Encrypt, audit, rebuild the queue, remove a handler."),
+        "retention": ("admin", "Compute how long receipts and effects must be kept."),
+        "doctor": ("doctor", "Check a database and its settings."),
+        "version": ("app", "Print the version."),
     },
     "Event log": {
         # The repair module adds the last commands to the group.
@@ -149,3 +152,16 @@ def _failed(reason: str, code: int) -> int:
     line = " ".join(reason.split())
     print(f"landed: {line}", file=sys.stderr)  # noqa: T201
     return code
+
+
+# --- ``landed version``.
+
+
+def version(
+    as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,
+) -> None:
+    """Print the version.
+
+    Example: landed version --json
+    """
+    typer.echo(json.dumps({"version": __version__}) if as_json else __version__)

@@ -9,15 +9,15 @@ from uuid import UUID
 
 import typer
 
+from landed._internal.errors import ConfigurationError
 from landed.cli.operator import Answer, OpenedDatabase, command, done, when
-from landed.shared.errors import ConfigurationError
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection
 
-    from landed.devices import DeviceQueues
-    from landed.webhooks.operations.actions import Action
-    from landed.webhooks.todo import Todo
+    from landed.log.integration.devices import DeviceQueues
+    from landed.ops.audit import Action
+    from landed.ops.incidents import Todo
 
 Json = dict[str, Any]
 
@@ -68,7 +68,7 @@ def list_(
 
     Example: landed incidents list --app shop:landed
     """
-    from landed.webhooks.todo.reading import Position
+    from landed.ops.incidents import Position
 
     devices = _devices(db, queue)
     if unknown:
@@ -112,9 +112,8 @@ def show(
 
     Example: landed incidents show order/77 --app shop:landed --reveal --reason "ticket 7"
     """
-    from landed.webhooks.operations import looking
-    from landed.webhooks.operations.explain import stories
-    from landed.webhooks.operations.lookup import subjects_named, subjects_of
+    from landed.ops import audit
+    from landed.ops.timeline import stories, subjects_named, subjects_of
 
     devices = _devices(db, queue)
     found = _find(db, devices, subject)
@@ -138,13 +137,13 @@ def show(
 
         incident["items"], kinds = db.read(read)
         lines += [f"  {item['subject']}  {item['id']}" for item in incident["items"]]
-        db.act(looking.note_stories, action, kinds)
+        db.act(audit.note_stories, action, kinds)
         if reveal:
             incident["payloads"] = [
                 payload.decode(errors="replace")
                 for id, kind in kinds.items()
-                if kind in looking.KINDS
-                for payload in db.act(looking.reveal, action, kind, id)
+                if kind in audit.KINDS
+                for payload in db.act(audit.reveal, action, kind, id)
             ]
             lines += [f"  payload: {payload}" for payload in incident["payloads"]]
     return Answer(found, lines or [f"{subject} has no open incident"], is_good=not found)
@@ -186,7 +185,7 @@ def resolve(
     Example: landed incidents resolve order/77 mark-succeeded --app shop:landed --reason "statement 12"
     --approver ann
     """
-    from landed.webhooks.todo import Press, decide, find_decision
+    from landed.ops.resolution import Press, decide, find_decision
 
     devices = _devices(db, queue)
     if retry != (resolution is Resolution.MARK_FAILED):
@@ -232,13 +231,13 @@ def resolve(
 
 
 def _words(do: str) -> str:
-    from landed.webhooks.todo.sentences import RESOLUTIONS
+    from landed.ops.incident_text import RESOLUTIONS
 
     return RESOLUTIONS[do]
 
 
 def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> DeviceQueues:
-    from landed.devices import DeviceQueues
+    from landed.log.integration.devices import DeviceQueues
 
     if missing := [path for path in queues or [] if not path.is_file()]:
         raise ConfigurationError(f"There is no queue at {missing[0]}.")
@@ -250,15 +249,15 @@ def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> DeviceQueu
 
 
 def _todo(db: OpenedDatabase, conn: Connection, devices: DeviceQueues) -> Todo:
-    from landed.webhooks.todo import Todo
+    from landed.ops.incidents import Todo
 
     return Todo(db.app_context.on(conn), devices)
 
 
 def _find(db: OpenedDatabase | None, devices: DeviceQueues, subject: str | None) -> list[Json]:
     """Return the open incidents of a subject. Without a database, only the devices' are searched."""
-    from landed.shared.clock import SystemClock
-    from landed.webhooks.todo.reading import entry_of
+    from landed._internal.clock import SystemClock
+    from landed.ops.incidents import entry_of
 
     if db is not None:
         return db.read(lambda conn: _todo(db, conn, devices).named(subject or ""))
@@ -291,12 +290,12 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> Answer:
     """Have a worker ask the provider for an effect's outcome now instead of at its next turn."""
     from dataclasses import replace
 
-    from landed.effects.errors import ActionRejectedError
-    from landed.effects.records import contracts
-    from landed.effects.records.effect_view import views
-    from landed.effects.records.settle import Delays
-    from landed.webhooks.operations import effect_actions
-    from landed.webhooks.operations.lookup import subjects_named
+    from landed._internal.task_errors import ActionRejectedError
+    from landed.effects import records
+    from landed.effects.completion import Delays
+    from landed.effects.records import views
+    from landed.ops import effect_actions
+    from landed.ops.timeline import subjects_named
 
     def work(conn: Connection) -> Answer:
         found = views(conn, list(subjects_named(conn, subject)))
@@ -305,7 +304,7 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> Answer:
                 f"{subject} names {len(found)} effects. Pass one effect's id."
             )
         (effect,) = found
-        contract = contracts.load(conn, effect.contract_digest)
+        contract = records.load(conn, effect.contract_digest)
         if contract is None:
             raise ActionRejectedError("This version of Landed cannot read the effect's contract.")
         result = effect_actions.reconcile(
@@ -320,12 +319,12 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> Answer:
 
 def _unknown_effects(db: OpenedDatabase, after: str) -> Answer:
     from landed.cli.operator import id_of
-    from landed.effects.records import deadlines
-    from landed.effects.records.effect_view import views
-    from landed.webhooks.todo.reading import SHOWN
+    from landed.effects import completion
+    from landed.effects.records import views
+    from landed.ops.incidents import SHOWN
 
     cursor: UUID | None = id_of(after, "--after") if after else None
-    ids = db.read(lambda conn: deadlines.doubtful(conn, limit=SHOWN, after=cursor))
+    ids = db.read(lambda conn: completion.doubtful(conn, limit=SHOWN, after=cursor))
     effects = db.read(lambda conn: views(conn, ids))
     document = [
         {
@@ -353,7 +352,7 @@ def _unknown_effects(db: OpenedDatabase, after: str) -> Answer:
 
 def _format(incident: Json) -> list[str]:
     """Format an incident: its subject, age and cause, and the commands that resolve it."""
-    from landed.webhooks.todo.reading import resolve_command
+    from landed.ops.incidents import resolve_command
 
     since = incident["since"][:16].replace("T", " ")
     lines = ["", f"{incident['subject']} {incident['summary']}  (since {since}Z, {incident['id']})"]

@@ -16,16 +16,16 @@ from uuid import UUID, uuid4
 
 import typer
 
-from landed.shared.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection, Engine
 
     from landed.app import Landed
-    from landed.effects.database.session import AppContext
-    from landed.effects.declaring.registry import Registry
-    from landed.shared.ids import AggregateKey
-    from landed.webhooks.operations.actions import Action, ActionResult
+    from landed.db.connection import AppContext
+    from landed.log.ids import AggregateKey
+    from landed.ops.audit import Action, ActionResult
+    from landed.worker.registry import Registry
 
 T = TypeVar("T")
 
@@ -156,13 +156,13 @@ class OpenedDatabase(NamedTuple):
 
     def transact(self, work: Callable[[Connection], T], *, is_durable: bool = True) -> T:
         """Run one transaction."""
-        from landed.effects.database.session import transact
+        from landed.db.connection import transact
 
         return transact(self.engine, work, is_durable=is_durable)
 
     def read(self, work: Callable[[Connection], T]) -> T:
         """Run a transaction that only reads."""
-        from landed.effects.database.session import read
+        from landed.db.connection import read
 
         return read(self.engine, work)
 
@@ -205,8 +205,8 @@ def connected(database: str | None, app: str | None) -> Iterator[tuple[Engine, L
     Raises:
         ConfigurationError: Neither or both are named.
     """
-    from landed.cli.loading import load_app
-    from landed.effects.database.session import close_engine, open_engine
+    from landed.cli.options import load_app
+    from landed.db.connection import close_engine, open_engine
 
     database, app = target_of(database, app)
     loaded = None if app is None else load_app(app)
@@ -230,9 +230,9 @@ def opened(database: str | None, app: str | None = None) -> Iterator[OpenedDatab
         ConfigurationError: It is not named, does not exist, or does not have Landed's tables.
         StorageError: It cannot be reached.
     """
-    from landed.effects.database.metadata import digest_key
-    from landed.effects.database.session import AppContext
-    from landed.shared.digest_key import load_digest_key
+    from landed._internal.keys import load_digest_key
+    from landed.db.connection import AppContext
+    from landed.db.migrations import digest_key
 
     with connected(database, app) as (engine, loaded):
         refuse_missing(engine)
@@ -254,15 +254,15 @@ def refuse_missing(engine: Engine) -> None:
 
 
 def _name_of(engine: Engine) -> str:
-    from landed.effects.database import metadata, migrations
-    from landed.effects.database.session import ping, transact
-    from landed.shared.errors import StorageError
+    from landed._internal.errors import StorageError
+    from landed.db import migrations
+    from landed.db.connection import ping, transact
 
     ping(engine)
     try:
         transact(engine, migrations.check_version, is_durable=False)
         name = transact(
-            engine, lambda conn: metadata.read(conn, metadata.APP_NAME), is_durable=False
+            engine, lambda conn: migrations.read(conn, migrations.APP_NAME), is_durable=False
         )
     except StorageError as e:
         raise ConfigurationError(
@@ -279,7 +279,7 @@ def action_of(by: str | None, why: str, action_id: str | None) -> Action:
     Raises:
         ConfigurationError: not an id.
     """
-    from landed.webhooks.operations.actions import Action
+    from landed.ops.audit import Action
 
     return Action(
         action_id=uuid4() if action_id is None else id_of(action_id, "--action-id"),
@@ -316,7 +316,7 @@ def key_of(text: str) -> AggregateKey:
     Raises:
         ConfigurationError: it is none.
     """
-    from landed.shared.ids import AggregateKey
+    from landed.log.ids import AggregateKey
 
     try:
         return AggregateKey.parse(text)

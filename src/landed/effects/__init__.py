@@ -1,5 +1,55 @@
-"""Calls to other systems that happen once: recorded before they are sent, checked when in doubt.
+"""Effects: external calls that are executed once, or recorded as unknown and reconciled.
 
-Start with rules/transitions.py, the life of an effect as a table. Webhooks are one cause of
-effects.
+Start with effect.py for the API, and transitions.py for the state machine.
 """
+
+from landed.effects.api import Api
+from landed.effects.client import ApiClient, BlockedWriteError, SyncApiClient
+from landed.effects.contracts import (
+    Ambiguity,
+    Contract,
+    EvidenceEvent,
+    Expiry,
+    Fence,
+    Key,
+    Lookup,
+    PayloadEquality,
+    SameKey,
+    StatusMap,
+    StoredErrors,
+    Tombstone,
+)
+from landed.effects.effect import Effect, Result
+from landed.effects.findings import Found, InProgress, NotFound, Tombstoned
+from landed.effects.models import EffectState, Finality
+from landed.effects.records import EffectRef
+from landed.effects.transitions import OrderPolicy
+
+__all__ = [
+    "Ambiguity",
+    "Api",
+    "ApiClient",
+    "BlockedWriteError",
+    "Contract",
+    "Effect",
+    "EffectRef",
+    "EffectState",
+    "EvidenceEvent",
+    "Expiry",
+    "Fence",
+    "Finality",
+    "Found",
+    "InProgress",
+    "Key",
+    "Lookup",
+    "NotFound",
+    "OrderPolicy",
+    "PayloadEquality",
+    "Result",
+    "SameKey",
+    "StatusMap",
+    "StoredErrors",
+    "SyncApiClient",
+    "Tombstone",
+    "Tombstoned",
+]

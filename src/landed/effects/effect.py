@@ -17,44 +17,54 @@ from typing import Any, Concatenate, Final, Generic, ParamSpec, TypeVar, Unpack,
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed.effects.database.session import AppConnection
-from landed.effects.declaring.findings import Found, InProgress, NotFound, Tombstoned
-from landed.effects.declaring.functions import Arguments, Taken, delay, taken, uses_parameter
-from landed.effects.declaring.limits import LimitOptions
-from landed.effects.declaring.registry import Registry
-from landed.effects.job import Enqueued, Task
-from landed.effects.queue.subscriptions import Subscription, effect_topic
-from landed.effects.records import changes, effects, settle
-from landed.effects.records.beginning import BegunAttempt
-from landed.effects.records.effect_view import EffectView, view_by_key
-from landed.effects.records.effects import effect_queue
-from landed.effects.rules import answers
-from landed.effects.rules.answers import (
+from landed._internal.errors import ConfigurationError, NotSentError, Rejected
+from landed._internal.fingerprint import canonical_json, fingerprint_canonical
+from landed._internal.instrumentation import record_effect_enqueued
+from landed._internal.keys import if_readable, readable
+from landed._internal.process import on_thread
+from landed.db.connection import AppConnection
+from landed.db.sessions import within
+from landed.effects import completion, models, records
+from landed.effects.api import Api, Smtp, told
+from landed.effects.attempts import BegunAttempt
+from landed.effects.client import (
+    ApiClient,
+    Recorder,
+    SyncApiClient,
+    Unrestricted,
+    conclude_attempt,
+    encode_result,
+)
+from landed.effects.contracts import (
+    EFFECT_KEY_CHARS_MAX,
+    Ambiguity,
+    Contract,
+    Lookup,
+    Tombstone,
+    check_contract,
+)
+from landed.effects.findings import Found, InProgress, NotFound, Tombstoned
+from landed.effects.models import (
+    TERMINAL,
     AttemptAnswer,
+    EffectReason,
+    EffectState,
+    Finality,
     Inconclusive,
     LookupAnswer,
     NotSent,
     SealAnswer,
 )
-from landed.effects.rules.contract import Ambiguity, Contract, Lookup, Tombstone, check_contract
-from landed.effects.rules.keys import EFFECT_KEY_CHARS_MAX
-from landed.effects.rules.ordering import OrderPolicy
-from landed.effects.rules.states import TERMINAL, EffectReason, EffectState, Finality
-from landed.effects.runtime import Runtime
-from landed.effects.sending.api import Api, Smtp, told
-from landed.effects.sending.client import ApiClient, Recorder, SyncApiClient, Unrestricted
-from landed.effects.sending.observation import conclude_attempt, encode_result
-from landed.effects.sending.rate_limit import Slot
-from landed.effects.sending.sdk_errors import RESULT_BYTES_MAX, classify_error
-from landed.effects.transactions.soon import within
-from landed.effects.transactions.tx import Tx
-from landed.effects.transactions.under_session import in_transaction, is_open
-from landed.shared.errors import ConfigurationError, NotSentError
-from landed.shared.fingerprint import canonical_json, fingerprint_canonical
-from landed.shared.payload_keys import if_readable, readable
-from landed.shared.refused import Rejected
-from landed.shared.threads import on_thread
-from landed.shared.tracing import record_effect_enqueued
+from landed.effects.rate_limit import Slot
+from landed.effects.records import EffectView, effect_queue, view_by_key
+from landed.effects.sdk_errors import RESULT_BYTES_MAX, classify_error
+from landed.effects.transitions import OrderPolicy
+from landed.worker.functions import Arguments, LimitOptions, Taken, delay, taken, uses_parameter
+from landed.worker.jobs import Enqueued, Task
+from landed.worker.registry import Registry
+from landed.worker.runtime import Runtime
+from landed.worker.tasks import Subscription, effect_topic
+from landed.worker.transactions import Tx, in_transaction, is_open
 
 _LOG: Final = logging.getLogger("landed")
 _MICROSECOND: Final = timedelta(microseconds=1)
@@ -251,7 +261,7 @@ class Effect(Task[Result], Generic[P]):
         *,
         key: str,
         document: dict[str, Any],
-        order: effects.Ordered | None,
+        order: records.Ordered | None,
         after: timedelta | None = None,
         deadline: datetime | None = None,
         replaces: str | None = None,
@@ -267,7 +277,7 @@ class Effect(Task[Result], Generic[P]):
                 "characters, which is too long to match them with events. Use a shorter key"
             )
         payload = canonical_json(document)
-        request = effects.EffectRequest(
+        request = records.EffectRequest(
             recipient=self.recipient,
             effect_type=self.name,
             effect_key=key,
@@ -281,9 +291,9 @@ class Effect(Task[Result], Generic[P]):
             correlation=correlation,
         )
         if replaces is None:
-            found = tx.run(lambda: effects.request(tx.db, request))
+            found = tx.run(lambda: records.request(tx.db, request))
         else:
-            found = tx.run(lambda: changes.replace(tx.db, replaces, request))
+            found = tx.run(lambda: completion.replace_effect(tx.db, replaces, request))
         record_effect_enqueued(found.effect_id, f"{self.name}/{found.key}")
         return Enqueued(key=key, created=found.is_created, state=found.state.value)
 
@@ -298,7 +308,7 @@ class Effect(Task[Result], Generic[P]):
                 "occurrence under several ids. Use the id of the business object, such as the order"
             )
 
-    def _order_of(self, document: Mapping[str, Any]) -> effects.Ordered | None:
+    def _order_of(self, document: Mapping[str, Any]) -> records.Ordered | None:
         if self._order_key is None:
             return None
         version = None if self._version is None else self._version(document)
@@ -308,7 +318,7 @@ class Effect(Task[Result], Generic[P]):
             raise TypeError(
                 f"{self.name}: the version {version!r} must be an integer from 0 to 2**63 - 1"
             )
-        return effects.Ordered(
+        return records.Ordered(
             domain=f"{self.recipient}/{self.recipient}",
             key=self._order_key(document),
             version=None if version is None else int(version),
@@ -344,7 +354,7 @@ class Effect(Task[Result], Generic[P]):
         key, document = self._arguments.kept(args, kwargs)
         runtime, order = self._runtime, self._order_of(document)
         await runtime.transact(
-            partial(self._enqueue, key=key, document=document, order=order), cause=settle.CALL
+            partial(self._enqueue, key=key, document=document, order=order), cause=completion.CALL
         )
         if runtime.run_queue is not None:
             await runtime.run_queue(effect_queue(self._provider.name))
@@ -377,7 +387,7 @@ class Effect(Task[Result], Generic[P]):
     def _cancel(self, tx: Tx, key: str) -> bool:
         has_tombstone = self._tombstone is not None
         return tx.run(
-            lambda: settle.cancel(
+            lambda: completion.cancel(
                 tx.db, self.recipient, self.name, key, has_tombstone=has_tombstone
             )
         )
@@ -385,7 +395,7 @@ class Effect(Task[Result], Generic[P]):
     def _reschedule(self, tx: Tx, key: str, after: timedelta) -> bool:
         after_us = after // _MICROSECOND
         return tx.run(
-            lambda: changes.reschedule(tx.db, self.recipient, self.name, key, after_us=after_us)
+            lambda: completion.reschedule(tx.db, self.recipient, self.name, key, after_us=after_us)
         )
 
     @overload
@@ -645,11 +655,11 @@ class Effect(Task[Result], Generic[P]):
         """Call the ``lookup`` function and return its finding."""
         match await self._run_companion("lookup", self._lookup, effect, contract):
             case Found(value):
-                return answers.Present(_encode_found(value))
+                return models.Present(_encode_found(value))
             case NotFound():
-                return answers.Absent()
+                return models.Absent()
             case InProgress():
-                return answers.InProgress()
+                return models.InProgress()
             case other:
                 return self._unusable("lookup", other, "Found(value), NotFound() or InProgress()")
 
@@ -657,9 +667,9 @@ class Effect(Task[Result], Generic[P]):
         """Call the ``tombstone`` function and return its finding."""
         match await self._run_companion("tombstone", self._tombstone, effect, contract):
             case Found(value):
-                return answers.AlreadyCompleted(_encode_found(value))
+                return models.AlreadyCompleted(_encode_found(value))
             case Tombstoned():
-                return answers.Sealed()
+                return models.Sealed()
             case other:
                 return self._unusable("tombstone", other, "Tombstoned() or Found(value)")
 

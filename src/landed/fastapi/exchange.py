@@ -14,6 +14,7 @@ import time
 from collections.abc import Callable
 from contextlib import AsyncExitStack
 from contextvars import ContextVar
+from tempfile import SpooledTemporaryFile
 from typing import Any, ClassVar, Final, Protocol, TypeVar
 
 import anyio
@@ -22,19 +23,94 @@ from fastapi.exceptions import RequestValidationError
 from sqlalchemy.ext.asyncio import AsyncSession, async_session
 from sqlalchemy.orm import Session, SessionTransaction
 from starlette.datastructures import Headers
+from starlette.exceptions import HTTPException
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from landed.fastapi.body import RecordedBody
+from landed._internal.errors import (
+    PROBLEM_TYPE,
+    ConfigurationError,
+    LandedError,
+    Rejected,
+    is_final,
+)
+from landed._internal.fingerprint import digest_parts
 from landed.idempotency.checks import no_stream
 from landed.idempotency.guard import StoredResponse
 from landed.idempotency.held import is_held
+from landed.idempotency.locks import Turns
+from landed.idempotency.models import BodyDigest, IdempotencyError, database_busy, key_in_use
 from landed.idempotency.once import OnceFunction
-from landed.idempotency.refusals import IdempotencyError, database_busy, key_in_use
 from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
-from landed.idempotency.turns import Turns
-from landed.shared.errors import ConfigurationError, LandedError
-from landed.shared.fingerprint import digest_parts
-from landed.shared.refused import PROBLEM_TYPE, Rejected, is_final
+
+# --- A request body that is fingerprinted as it arrives, and that can be read again without filling memory.
+
+_MEMORY_BYTES: Final = 1024 * 1024
+_CHUNK_BYTES: Final = 256 * 1024
+
+
+class RecordedBody:
+    """A replacement for an ASGI ``receive`` that records the body."""
+
+    def __init__(self, scope: Scope, receive: Receive) -> None:
+        self._scope, self._receive = scope, receive
+        self._headers = Headers(scope=scope)
+        self._digest = BodyDigest(self._headers.get("content-type", ""))
+        self._file = SpooledTemporaryFile(_MEMORY_BYTES)  # noqa: SIM115  # see close()
+        self._size = self._position = 0
+        self._is_complete = self._is_delivered = False
+
+    async def receive(self) -> Message:
+        """Return the next message, from the recording if the body was read ahead."""
+        if self._is_delivered:
+            return await self._receive()
+        if self._position == self._size and not self._is_complete:
+            message = await self._record()
+            self._position, self._is_delivered = self._size, self._is_complete
+            return message
+        self._file.seek(self._position)
+        chunk = self._file.read(_CHUNK_BYTES)
+        self._position += len(chunk)
+        self._is_delivered = self._is_complete and self._position == self._size
+        return {"type": "http.request", "body": chunk, "more_body": not self._is_delivered}
+
+    def rewind(self) -> None:
+        """Deliver the body again from its start."""
+        self._position, self._is_delivered = 0, False
+
+    async def fingerprint(self) -> bytes:
+        """Read the rest of the body, and return the request's fingerprint.
+
+        Raises:
+            HTTPException: the client disconnected.
+        """
+        while not self._is_complete:
+            if (await self._record())["type"] != "http.request":
+                raise HTTPException(400, "The request body is incomplete.")
+        scope = self._scope
+        return self._digest.fingerprint(
+            scope["method"],
+            scope["path"],
+            scope["query_string"].decode("latin-1"),
+            host=self._headers.get("host", ""),
+        )
+
+    def close(self) -> None:
+        """Delete the recording."""
+        self._file.close()
+        self._is_delivered = True
+
+    async def _record(self) -> Message:
+        message = await self._receive()
+        if message["type"] == "http.request":
+            chunk = message.get("body", b"")
+            self._digest.update(chunk)
+            self._file.seek(self._size)
+            self._size += self._file.write(chunk)
+            self._is_complete = not message.get("more_body", False)
+        return message
+
+
+# --- One request to an idempotent route. FastAPI handles it as usual, while Landed holds back the commit.
 
 T = TypeVar("T")
 

@@ -1,16 +1,18 @@
 """``@landed.once`` on a FastAPI route: the endpoint that FastAPI calls in place of the function."""
 
-# No deferred annotations, because FastAPI could not resolve those of nested functions.
+from __future__ import annotations
 
 import asyncio
 import functools
 import inspect
 import types
-from collections.abc import AsyncIterator, Callable, Coroutine, Generator
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable, Iterator
 from contextlib import suppress
+from types import MemberDescriptorType, ModuleType
 from typing import Annotated, Any, Final
 
 from fastapi import BackgroundTasks, Depends, Header, Request, Response
+from fastapi.dependencies.utils import get_typed_signature
 from fastapi.encoders import jsonable_encoder
 from fastapi.routing import APIRoute
 from pydantic import TypeAdapter
@@ -20,7 +22,7 @@ from starlette.datastructures import UploadFile
 from starlette.exceptions import HTTPException
 from starlette.types import ASGIApp, Message
 
-from landed.effects.transactions.under_session import opened
+from landed._internal.errors import ConfigurationError, Rejected, StorageError, is_final
 from landed.fastapi.exchange import (
     ROUTE_ATTRIBUTE,
     SCOPE_KEY,
@@ -29,7 +31,6 @@ from landed.fastapi.exchange import (
     exempt_from_thread_limit,
     problem,
 )
-from landed.fastapi.sessions import may_hold_session, nested_sessions, session_sources, sessions_in
 from landed.fastapi.setup import (
     STREAMS,
     check_app,
@@ -37,13 +38,91 @@ from landed.fastapi.setup import (
     missing_install,
     response_class_of_route,
 )
-from landed.idempotency.checks import kinds_of, no_stream, response_class_of
+from landed.idempotency.checks import dependency_of, kinds_of, no_stream, response_class_of
 from landed.idempotency.guard import StoredResponse
 from landed.idempotency.held import has_written_to_sqlite
-from landed.idempotency.once import OnceFunction, missing_session
+from landed.idempotency.once import OnceFunction, missing_session, unwrap_session
 from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
-from landed.shared.errors import ConfigurationError, StorageError
-from landed.shared.refused import Rejected, is_final
+from landed.worker.functions import session_class
+from landed.worker.transactions import opened
+
+# --- Find the session of a route that has no parameter annotated as one.
+
+_DEPTH_MAX: Final = 3
+"""Reaches ``service.unit_of_work.repository.session``."""
+
+
+def nested_sessions(parameters: Iterable[inspect.Parameter]) -> list[inspect.Parameter]:
+    """Return one parameter for each dependency that is annotated as a session, at any depth."""
+    found = (p for p in _dependencies(parameters) if session_class(p.annotation))
+    return list({dependency_of(p): p for p in found}.values())
+
+
+def may_hold_session(parameter: inspect.Parameter) -> bool:
+    """Return whether a dependency's value could be or contain a session, unlike a string or a model."""
+    return dependency_of(parameter) is not None and not all(
+        hasattr(kind, "model_dump") or kind in (str, int, bool, dict, list, type(None))
+        for kind in kinds_of(parameter.annotation)
+    )
+
+
+def session_sources(parameters: Iterable[inspect.Parameter]) -> list[inspect.Parameter]:
+    """Return the dependencies that may provide the session, the most likely first."""
+    own = list(filter(may_hold_session, parameters))
+    ordered = [
+        *(p for p in own if _yields(p) and p.annotation in (p.empty, Any)),
+        *nested_sessions(parameters),
+        *filter(_yields, _dependencies(own)),
+        *own,
+    ]
+    return list({dependency_of(p): p for p in ordered}.values())
+
+
+def sessions_in(values: list[Any]) -> set[Any]:
+    """Return the values that are sessions or, if there are none, the sessions in their attributes."""
+    if found := set(map(unwrap_session, values)) - {None}:
+        return found
+    for _ in range(_DEPTH_MAX):
+        level = {id(inner): inner for value in values for inner in _attributes(value)}.values()
+        found |= set(map(unwrap_session, level)) - {None}
+        values = [value for value in level if unwrap_session(value) is None]
+    return found
+
+
+def _attributes(value: object) -> Iterator[object]:
+    """Yield an object's stored attributes, without evaluating properties."""
+    if isinstance(value, type | ModuleType):
+        return
+    yield from list(getattr(value, "__dict__", {}).values())
+    for kind in type(value).__mro__:
+        if vars(kind).get("__slots__"):
+            for name, slot in vars(kind).items():
+                if isinstance(slot, MemberDescriptorType):
+                    try:
+                        yield object.__getattribute__(value, name)
+                    except AttributeError:  # the slot is empty
+                        continue
+
+
+def _dependencies(parameters: Iterable[inspect.Parameter]) -> Iterator[inspect.Parameter]:
+    """Yield the parameters with a dependency, each after those of that dependency. Stops at a session."""
+    for parameter in parameters:
+        if (dependency := dependency_of(parameter)) is None:
+            continue
+        if not session_class(parameter.annotation):
+            yield from _dependencies(get_typed_signature(dependency).parameters.values())
+        yield parameter
+
+
+def _yields(parameter: inspect.Parameter) -> bool:
+    dependency = dependency_of(parameter)
+    return inspect.isgeneratorfunction(dependency) or inspect.isasyncgenfunction(dependency)
+
+
+# --- ``@landed.once`` on a FastAPI route: the endpoint that FastAPI calls in place of the function.
+
+# No deferred annotations, because FastAPI could not resolve those of nested functions.
+
 
 _FIRST: Final = "landed_first"
 _LAST: Final = "landed_last"

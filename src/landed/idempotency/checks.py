@@ -12,7 +12,7 @@ import typing
 from collections.abc import Callable, Iterator, Sequence
 from typing import Annotated, Any, Final
 
-from landed.shared.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError
 
 _ROUTING: Final = frozenset(
     {"get", "post", "put", "patch", "delete", "head", "options", "route", "api_route"}

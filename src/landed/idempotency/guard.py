@@ -16,9 +16,14 @@ from sqlalchemy.dialects import postgresql
 from sqlalchemy.exc import DBAPIError, IntegrityError
 from sqlalchemy.orm import Session
 
-from landed.effects.errors import RetryTransactionError
-from landed.effects.rules.headers import FenceText
-from landed.effects.rules.ordering import FenceVerdict, compare_fence
+from landed._internal.clock import Clock, SystemClock
+from landed._internal.errors import ConfigurationError
+from landed._internal.fingerprint import digest_parts, keyed_digest
+from landed._internal.idempotency_key import KEY_LENGTH_MAX
+from landed._internal.keys import if_readable
+from landed._internal.task_errors import RetryTransactionError
+from landed.effects.contracts import FenceText
+from landed.effects.transitions import FenceVerdict, compare_fence
 from landed.idempotency.locks import (
     DURABLE,
     NOW_ON_POSTGRES,
@@ -30,13 +35,14 @@ from landed.idempotency.locks import (
     now_us,
     sqlstate,
 )
-from landed.idempotency.refusals import IdempotencyError, RejectionReason
-from landed.idempotency.tables import fences, key_digest, keys, scope_digest
-from landed.shared.clock import Clock, SystemClock
-from landed.shared.errors import ConfigurationError
-from landed.shared.fingerprint import digest_parts, keyed_digest
-from landed.shared.idempotency_key import KEY_LENGTH_MAX
-from landed.shared.payload_keys import if_readable
+from landed.idempotency.models import (
+    IdempotencyError,
+    RejectionReason,
+    fences,
+    key_digest,
+    keys,
+    scope_digest,
+)
 
 if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncSession

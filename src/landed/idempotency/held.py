@@ -28,9 +28,9 @@ from sqlalchemy.exc import DBAPIError, UnboundExecutionError
 from sqlalchemy.orm import Session, SessionTransaction
 from sqlalchemy.orm.attributes import set_committed_value
 
-from landed.effects.transactions.kept_open import ENDS_TRANSACTION
-from landed.effects.transactions.under_session import pin_connection
-from landed.shared.errors import ConfigurationError, StorageError
+from landed._internal.errors import ConfigurationError, StorageError
+from landed.db.sessions import ENDS_TRANSACTION
+from landed.worker.transactions import pin_connection
 
 _HELD: Final = "landed.held"
 _LAST_COMMIT: Final = "landed_last_commit"

@@ -15,14 +15,14 @@ from sqlalchemy import Connection, Engine, inspect
 from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession, async_sessionmaker
 from sqlalchemy.orm import InstanceState, Session, scoped_session, sessionmaker
 
-from landed.effects.runtime import Runtime
-from landed.effects.transactions.under_session import session_factory
+from landed._internal.errors import ConfigurationError
+from landed._internal.fingerprint import digest_parts, keyed_digest
+from landed._internal.keys import load_digest_key
+from landed.idempotency.locks import Turns
+from landed.idempotency.models import check_tables, create_tables
 from landed.idempotency.status import erase
-from landed.idempotency.tables import check_tables, create_tables
-from landed.idempotency.turns import Turns
-from landed.shared.digest_key import load_digest_key
-from landed.shared.errors import ConfigurationError
-from landed.shared.fingerprint import digest_parts, keyed_digest
+from landed.worker.runtime import Runtime
+from landed.worker.transactions import session_factory
 
 if TYPE_CHECKING:
     Database = (

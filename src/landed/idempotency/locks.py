@@ -6,19 +6,24 @@ one writer at a time, so the transaction takes the write lock before it reads an
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+import asyncio
+import threading
+import time
+from collections.abc import AsyncIterator, Iterator
+from concurrent.futures import Future, wait
+from contextlib import asynccontextmanager, contextmanager, suppress
 from typing import Final, NamedTuple
 
 from sqlalchemy import ColumnElement, Connection, delete, literal_column, text
 from sqlalchemy.exc import DBAPIError, SQLAlchemyError
 from sqlalchemy.orm import Session
 
-from landed.effects.database.autocommit import refuse_autocommit
-from landed.idempotency.refusals import IdempotencyError, database_busy, key_in_use
-from landed.idempotency.tables import keys
-from landed.shared.clock import Clock
-from landed.shared.fingerprint import digest_parts
+from landed._internal.clock import Clock
+from landed._internal.fingerprint import digest_parts
+from landed.db.engines import refuse_autocommit
+from landed.idempotency.models import IdempotencyError, database_busy, key_in_use, keys
+
+# --- Transaction-scoped locks on keys and fences.
 
 NOW_ON_POSTGRES: Final = text(
     "(extract(epoch from pg_catalog.clock_timestamp()) * 1000000)::bigint"
@@ -171,3 +176,64 @@ def _wait_on_postgres(conn: Connection, name: bytes, wait: float) -> None:
 def _number(name: bytes) -> int:
     """Return the lock's 64-bit number. Two names with the same number only wait for each other."""
     return int.from_bytes(digest_parts(b"landed.idempotency", name)[:8], "big", signed=True)
+
+
+# --- A queue for duplicate requests in one process, which they enter before they take a database connection.
+#
+# Without it, the duplicates of one slow request would exhaust the connection pool. The queue is only an
+# optimization: the database decides which request runs.
+
+
+class Turns:
+    """Named locks that threads and event loops share."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._taken: dict[bytes, Future[None]] = {}
+
+    @contextmanager
+    def taken(self, name: bytes, *, wait_s: float) -> Iterator[None]:
+        """Lock a name for the duration of the block.
+
+        Raises:
+            IdempotencyError: the lock was not released within ``wait_s`` seconds.
+        """
+        until = time.monotonic() + wait_s
+        while (holder := self._take(name)) is not None:
+            wait([holder], timeout=_left_s(until))
+        try:
+            yield
+        finally:
+            self._release(name)
+
+    @asynccontextmanager
+    async def taken_async(self, name: bytes, *, wait_s: float) -> AsyncIterator[None]:
+        """Lock a name like ``taken``, without blocking the event loop."""
+        until = time.monotonic() + wait_s
+        while (holder := self._take(name)) is not None:
+            # Unlike wait_for, this does not cancel the holder's future at a timeout.
+            await asyncio.wait([asyncio.wrap_future(holder)], timeout=_left_s(until))
+        try:
+            yield
+        finally:
+            self._release(name)
+
+    def _take(self, name: bytes) -> Future[None] | None:
+        """Take the lock, or return a future that completes when its holder releases it."""
+        with self._lock:
+            holder = self._taken.get(name)
+            if holder is None:
+                self._taken[name] = Future()
+            return holder
+
+    def _release(self, name: bytes) -> None:
+        with self._lock:
+            released = self._taken.pop(name)
+        released.set_result(None)
+
+
+def _left_s(until: float) -> float:
+    left_s = until - time.monotonic()
+    if left_s <= 0:
+        raise key_in_use()
+    return left_s

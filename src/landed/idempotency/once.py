@@ -19,25 +19,29 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
 from sqlalchemy.orm import Session, scoped_session
 from sqlalchemy.util import await_only
 
-from landed.effects.declaring.codec import Codec, Encoded
-from landed.effects.declaring.functions import session_class
-from landed.effects.rules.headers import FenceText
-from landed.effects.transactions.under_session import opened
+from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Rejected, is_final
+from landed._internal.fingerprint import digest_parts
+from landed.effects.contracts import FenceText
 from landed.idempotency.checks import check, dependency_of, hints_of
 from landed.idempotency.guard import StoredResponse
 from landed.idempotency.key_store import KeyStore, is_anonymous, is_identifier
-from landed.idempotency.refusals import IdempotencyError, RejectionReason, database_busy
-from landed.idempotency.request import read_expiry, read_fence, read_key
-from landed.idempotency.tables import key_digest
+from landed.idempotency.models import (
+    IdempotencyError,
+    RejectionReason,
+    database_busy,
+    key_digest,
+    read_expiry,
+    read_fence,
+    read_key,
+)
 from landed.idempotency.transaction import (
     IdempotentRequest,
     IdempotentTransaction,
     Result,
     is_transient,
 )
-from landed.shared.errors import ConfigurationError
-from landed.shared.fingerprint import digest_parts
-from landed.shared.refused import PROBLEM_TYPE, Rejected, is_final
+from landed.worker.functions import Codec, Encoded, session_class
+from landed.worker.transactions import opened
 
 Key = str | int | UUID | tuple[str | int | UUID, ...]
 """An idempotency key that the application chooses."""

@@ -15,9 +15,10 @@ from sqlalchemy.exc import DBAPIError
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
 from sqlalchemy.orm import Session, SessionTransactionOrigin
 
-from landed.effects.database.autocommit import refuse_autocommit
-from landed.effects.errors import NotInTransactionError, RetryTransactionError
-from landed.effects.rules.headers import FenceText
+from landed._internal.errors import ConfigurationError, Rejected, is_final
+from landed._internal.task_errors import NotInTransactionError, RetryTransactionError
+from landed.db.engines import refuse_autocommit
+from landed.effects.contracts import FenceText
 from landed.idempotency.guard import Guard, StoredResponse, guard
 from landed.idempotency.held import HeldTransaction
 from landed.idempotency.locks import (
@@ -28,10 +29,7 @@ from landed.idempotency.locks import (
     set_role,
     sqlstate,
 )
-from landed.idempotency.refusals import IdempotencyError
-from landed.idempotency.tables import check_tables, create_tables
-from landed.shared.errors import ConfigurationError
-from landed.shared.refused import Rejected, is_final
+from landed.idempotency.models import IdempotencyError, check_tables, create_tables
 
 _LOGGER: Final = logging.getLogger("landed")
 _MAKE_DURABLE: Final = select(DURABLE)

@@ -3,7 +3,8 @@
 Open a log with ``landed.connect``. This package exports its requests, responses and errors.
 """
 
-from landed.log.client.log import Log, LogInfo
+from landed._internal.errors import NotSentError, OutcomeUnknownError, RetryAction
+from landed.log.client.base import Log, LogInfo
 from landed.log.errors import (
     AggregateClosedError,
     AggregateMissingError,
@@ -16,7 +17,8 @@ from landed.log.errors import (
     TrimmedError,
     VersionConflictError,
 )
-from landed.log.rules import (
+from landed.log.ids import AggregateKey, ClientId, EventId, UserId
+from landed.log.model import (
     ANY,
     Appended,
     Batch,
@@ -35,8 +37,6 @@ from landed.log.rules import (
     Trim,
     Write,
 )
-from landed.shared.errors import NotSentError, OutcomeUnknownError, RetryAction
-from landed.shared.ids import AggregateKey, ClientId, EventId, UserId
 
 __all__ = [
     "ANY",

@@ -8,15 +8,14 @@ from dataclasses import fields
 from typing import TYPE_CHECKING, Final
 from urllib.parse import parse_qsl, quote, unquote
 
+from landed._internal.clock import Clock, SystemClock
+from landed._internal.config import redacted
+from landed._internal.errors import ConfigurationError, missing_extra_error
+from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.limits import Limits, with_settings
-from landed.shared.clock import Clock, SystemClock
-from landed.shared.errors import ConfigurationError
-from landed.shared.extras import missing_extra_error
-from landed.shared.instrumentation import EventCallback, ignore_event
-from landed.shared.redaction import redacted
 
 if TYPE_CHECKING:
-    from landed.log.client.log import Log
+    from landed.log.client.base import Log
     from landed.log.storage.interface import Engine
 
 POSSIBLE: Final = (
@@ -80,7 +79,7 @@ async def connect(
     from landed.log.client.embedded import EmbeddedLog
 
     if scheme in _POSTGRES_SCHEMES and password is None:
-        from landed.shared.postgres.dsn import without_password
+        from landed.log.postgres.dsn import without_password
 
         url, password = without_password(url)
     engine = await open_engine(
@@ -159,7 +158,7 @@ async def _on_postgres(
     clock: Clock,
     on_event: EventCallback,
 ) -> Engine:
-    from landed.shared.postgres.dsn import SCHEME, parse_dsn
+    from landed.log.postgres.dsn import SCHEME, parse_dsn
 
     own = ("accept_data_loss", "migrate", "prepare")
     query = "&".join(f"{name}={quote(str(value))}" for name, value in options.items())
@@ -201,7 +200,7 @@ def _connect_pool(
     from random import Random
 
     from landed.log.client.options import PORT, parse_address, pool_options
-    from landed.log.client.pool.pool import Pool
+    from landed.log.client.pool import Pool
 
     if scheme != "landed":
         options.setdefault("api_key", os.environ.get("LANDED_API_KEY") or None)

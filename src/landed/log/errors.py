@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from landed.shared.errors import LandedError, NotSentError, Outcome, RetryAction
+from landed._internal.errors import LandedError, NotSentError, Outcome, RetryAction
 
 if TYPE_CHECKING:
-    from landed.shared.ids import AggregateKey
+    from landed.log.ids import AggregateKey
 
 
 # --- Rejected: the attempt changed nothing ---

@@ -7,32 +7,29 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from landed.testing.app_harness import Harness, Published, harness
-    from landed.testing.boundaries import Boundary, BoundaryError, crash_test
+    from landed.testing.app_harness import Harness, ManualClock, Published, deliver, harness, settle
+    from landed.testing.boundaries import Boundary, BoundaryError, Crash, crash_at, crash_test
     from landed.testing.checks import invariants, no_sockets
-    from landed.testing.clock import ManualClock
-    from landed.testing.crash import Crash, crash_at
-    from landed.testing.deciding import explore
+    from landed.testing.exploration import explore
     from landed.testing.faulty_recipient import FaultyRecipient, RecipientFault
-    from landed.testing.program import deliver, settle
 
 _WHERE = {
     "Boundary": "boundaries",
     "BoundaryError": "boundaries",
-    "ManualClock": "clock",
-    "Crash": "crash",
+    "ManualClock": "app_harness",
+    "Crash": "boundaries",
     "RecipientFault": "faulty_recipient",
     "FaultyRecipient": "faulty_recipient",
-    "crash_at": "crash",
+    "crash_at": "boundaries",
     "crash_test": "boundaries",
-    "explore": "deciding",
+    "explore": "exploration",
     "invariants": "checks",
     "no_sockets": "checks",
     "Harness": "app_harness",
     "Published": "app_harness",
     "harness": "app_harness",
-    "deliver": "program",
-    "settle": "program",
+    "deliver": "app_harness",
+    "settle": "app_harness",
 }
 
 __all__ = [

@@ -18,32 +18,33 @@ from typing import Any, Final, NamedTuple, TypeVar, cast
 from unittest.mock import patch
 
 import httpx
-from sqlalchemy import Connection, delete, event, false, func, select
+from sqlalchemy import Connection, delete, event, false, func, select, union_all, update
 from sqlalchemy.ext.asyncio import AsyncConnection
 
+from landed._internal.clock import MonotonicMs, SystemClock, WallMs
+from landed._internal.errors import ConfigurationError
 from landed.app import Landed
-from landed.effects.database import metadata, migrations
-from landed.effects.database.ledger_database import WorkerDatabase
-from landed.effects.database.session import DATABASE_CLOCK, AppConnection, AppContext
-from landed.effects.database.tables import schedule
-from landed.effects.database.tables.sending import DIGEST_KEY
+from landed.db import migrations
+from landed.db.connection import DATABASE_CLOCK, AppConnection, AppContext, transact
+from landed.db.database import WorkerDatabase
+from landed.db.tables import DIGEST_KEY, effects, outbox, schedule
+from landed.effects import records
+from landed.effects.api import Smtp
 from landed.effects.effect import Effect
-from landed.effects.publishing.sink import Delivered, OutgoingMessage
-from landed.effects.queue import subscriptions
-from landed.effects.queue.agent import Agent, shielded
-from landed.effects.queue.reviews import ALERT_QUEUE
-from landed.effects.records import contracts
-from landed.effects.rules.answers import Success
-from landed.effects.sending.api import Smtp
-from landed.effects.topic import Topic
-from landed.shared.clock import MonotonicMs, SystemClock, WallMs
-from landed.shared.errors import ConfigurationError
-from landed.testing.network import is_database_port, watch_network
-from landed.webhooks.deliveries.events import RejectedDelivery
-from landed.webhooks.handling.failures import FailedHandling
-from landed.webhooks.receiving.in_transaction import receive_within
-from landed.webhooks.replays.agent import ReplayAgent
-from landed.webhooks.source import Source
+from landed.effects.models import Success
+from landed.inbox.events import RejectedDelivery
+from landed.inbox.receiver import receive_within
+from landed.inbox.source import Source
+from landed.inbox.tasks import FailedHandling
+from landed.ops.replay import ReplayAgent
+from landed.outbox.sinks import Delivered, OutgoingMessage
+from landed.outbox.topic import Topic
+from landed.testing.checks import is_database_port, watch_network
+from landed.worker import tasks
+from landed.worker.incidents import ALERT_QUEUE
+from landed.worker.loops import Agent, shielded
+
+# --- ``harness``: the real worker on one test connection, with a simulated clock and no network.
 
 R = TypeVar("R")
 Answer = httpx.Response | Exception | Callable[[httpx.Request], httpx.Response]
@@ -210,13 +211,13 @@ class Harness:
         migrations.migrate_within(conn, migrations.CORE)
         # Python's SQLite driver begins a transaction at the first write. An earlier savepoint would commit.
         conn.execute(delete(schedule).where(false()))
-        key = metadata.read(conn, DIGEST_KEY)
+        key = migrations.read(conn, DIGEST_KEY)
         assert key is not None, "created with the tables"
         return _SimulatedContext(self._landed.name, key.encode(), self._clock)
 
     def _register(self, db: AppConnection) -> None:
-        contracts.register_all(db, self._registry)
-        subscriptions.register(db.conn, self._registry.subscriptions)
+        records.register_all(db, self._registry)
+        tasks.register(db.conn, self._registry.subscriptions)
 
     # --- Working ----------------------------------------------------------------------------------
 
@@ -369,3 +370,120 @@ def _sync(conn: AsyncConnection | Connection) -> Connection:
 
 async def _run(conn: AsyncConnection | Connection, work: Callable[[Connection], R]) -> R:
     return work(conn) if isinstance(conn, Connection) else await conn.run_sync(work)
+
+
+# --- A clock that a test turns by hand.
+
+
+class ManualClock:
+    """Stands still until it is turned; both of its times then move together.
+
+    Pass it wherever a ``Clock`` is accepted. PostgreSQL still uses its own clock.
+
+    Args:
+        wall_ms: where it starts, milliseconds since 1970; None: now.
+    """
+
+    def __init__(self, wall_ms: int | None = None) -> None:
+        self._start_ms = int(SystemClock().wall_ms()) if wall_ms is None else wall_ms
+        self._passed_ms = 0.0
+
+    def wall_ms(self) -> WallMs:
+        return WallMs(int(self._start_ms + self._passed_ms))
+
+    def monotonic_ms(self) -> MonotonicMs:
+        return MonotonicMs(self._passed_ms)
+
+    def advance(self, seconds: float) -> None:
+        """Let time pass."""
+        if seconds < 0:
+            raise ValueError("time does not go back")
+        self._passed_ms += seconds * 1000
+
+
+# --- Drives an application on its real database: delivers a webhook, and works until nothing is left.
+
+_ROUNDS: Final = 6
+_DELAYS_MAX: Final = 20
+_FEED_WAIT_S: Final = 30.0
+
+is_time_passing: Final[ContextVar[bool]] = ContextVar("landed_time", default=False)
+"""While it is set, commits simulate passing time and are not steps of the application."""
+
+
+async def deliver(landed: Landed, source: str, type: str, data: Any, *, id: str = "evt_1") -> None:
+    """Send a signed webhook to the application, as the provider named ``source`` would.
+
+    Raises:
+        AssertionError: The application did not acknowledge it.
+    """
+    await landed.start()
+    headers, body = landed.intake.sources[source].vendor.sign(type, data, id)
+    transport = httpx.ASGITransport(landed.asgi(only="webhooks"))
+    async with httpx.AsyncClient(transport=transport, base_url="http://test") as client:
+        response = await client.post(f"/{source}", content=body, headers=headers)
+    assert response.is_success, f"The webhook got {response.status_code}: {response.text}"
+
+
+async def settle(landed: Landed) -> None:
+    """Run the worker as if all leases, retry delays and send deadlines were over.
+
+    Work that was enqueued with ``after=`` runs last, earliest first. No other worker may use the database,
+    because its attempts would count as abandoned.
+    """
+    await landed.start()
+
+    async def pass_time(work: Any) -> Any:
+        token = is_time_passing.set(True)
+        try:
+            return await asyncio.to_thread(transact, landed.runtime.engine, work)
+        finally:
+            is_time_passing.reset(token)
+
+    for _ in range(_DELAYS_MAX):
+        for _ in range(_ROUNDS):
+            await pass_time(_expire_leases)
+            if await _work(landed) == 0:
+                break
+        if not await pass_time(_end_next_delay):
+            break
+
+
+async def _work(landed: Landed) -> int:
+    """Run a worker until it is idle and has read all events of aggregates."""
+    worker = landed.worker()
+    done = await worker.run_until_idle()
+    deadline = asyncio.get_running_loop().time() + _FEED_WAIT_S
+    while landed._feed is not None and await landed._feed.is_behind():
+        # PostgreSQL's feed shows an event only after all older transactions on the server have ended.
+        if asyncio.get_running_loop().time() > deadline:
+            raise TimeoutError("The log's feed does not advance. Is another transaction open?")
+        await asyncio.sleep(0.01)
+        done += await worker.run_until_idle()
+    return done
+
+
+def _expire_leases(conn: Connection) -> None:
+    delayed = union_all(
+        select(outbox.c.outbox_id).where(outbox.c.not_before.is_not(None)),
+        select(effects.c.effect_id).where(
+            effects.c.not_before.is_not(None), effects.c.state == "pending"
+        ),
+    )
+    waiting = update(schedule).where(
+        schedule.c.ready_at.is_not(None), schedule.c.subject_id.not_in(delayed)
+    )
+    conn.execute(waiting.values(lease_until=1, ready_at=1))
+    conn.execute(update(effects).where(effects.c.state == "sending").values(send_deadline=1))
+
+
+def _end_next_delay(conn: Connection) -> bool:
+    waiting = ((outbox, outbox.c.state == "queued"), (effects, effects.c.state == "pending"))
+    times = [conn.scalar(select(func.min(t.c.not_before)).where(is_open)) for t, is_open in waiting]
+    next_us = min((time for time in times if time is not None), default=None)
+    if next_us is not None:
+        for table, is_open in waiting:
+            # Delays that end within the same second end together.
+            due = update(table).where(is_open, table.c.not_before <= next_us + 1_000_000)
+            conn.execute(due.values(not_before=None))
+    return next_us is not None

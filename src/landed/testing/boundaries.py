@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import os
 import re
+import signal
 import sys
 import threading
-from collections.abc import Awaitable, Callable, Generator, Iterator
+from collections.abc import Awaitable, Callable, Generator, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial, wraps
@@ -26,14 +28,55 @@ from sqlalchemy import URL, Engine, event, select
 from sqlalchemy.engine.default import DefaultDialect
 
 import landed as package
+from landed._internal.errors import ConfigurationError
+from landed._internal.instrumentation import EventCallback
 from landed.app import Landed
-from landed.effects.database.session import AppConnection
-from landed.effects.database.tables import outbox
-from landed.testing.crash import Crash
-from landed.testing.network import is_database_port, watch_network
-from landed.testing.program import is_time_passing, settle
-from landed.webhooks.handling.jobs import Job
-from landed.webhooks.operations.invariants import check as broken_invariants
+from landed.db.connection import AppConnection
+from landed.db.tables import outbox
+from landed.inbox.tasks import Job
+from landed.ops.invariants import check as broken_invariants
+from landed.testing.app_harness import is_time_passing, settle
+from landed.testing.checks import is_database_port, watch_network
+
+# --- Crashing at a point of docs/reference/crash-points.md, as a machine would or as a test can catch.
+
+
+class Crash(BaseException):  # no error: the end of a process, in a process that goes on
+    """What ``crash_at(..., kill=False)`` raises. No ``except Exception`` catches it."""
+
+    def __init__(self, point: str) -> None:
+        super().__init__(point)
+        self.point = point
+
+
+def crash_at(point: str, *, passes: int = 0, kill: bool = True) -> EventCallback:
+    """Return a listener for log events that ends the process at a crash point.
+
+    Args:
+        point: ``crash-n``.
+        passes: how often the point is passed unharmed first.
+        kill: send SIGKILL to this process, as only a child process can be tested; False: raise
+            ``Crash`` instead, after which connections still roll back by themselves.
+    """
+    if not re.fullmatch(r"crash-[1-9]\d?", point):
+        raise ConfigurationError(f"a crash point is called crash-n, not {point!r}")
+    left = passes
+
+    def _note(name: str, fields: Mapping[str, object]) -> None:
+        nonlocal left
+        if name != "crash_point" or fields.get("point") != point:
+            return
+        left -= 1
+        if left >= 0:
+            return
+        if kill:
+            os.kill(os.getpid(), signal.SIGKILL)
+        raise Crash(point)
+
+    return _note
+
+
+# --- A crash at every boundary of a program's own code: before and after each commit, and at each await.
 
 App = TypeVar("App")
 Step = Callable[[App], Awaitable[object] | object]

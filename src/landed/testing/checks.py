@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+import asyncio
 import socket
-from collections.abc import Iterator
-from contextlib import contextmanager
+import ssl
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from typing import Any
 from unittest.mock import patch
 
+from sqlalchemy import URL
+
 from landed.app import Landed
-from landed.webhooks.operations.invariants import check
+from landed.ops.invariants import check
+
+# --- What must hold after anything: Landed's invariants, and that a piece of code sends nothing.
 
 
 def invariants(landed: Landed) -> None:
@@ -50,3 +56,61 @@ def no_sockets() -> Iterator[None]:
 def _check(opened: socket.socket, address: object) -> None:
     if opened.family in (socket.AF_INET, socket.AF_INET6):
         raise AssertionError(f"a connection to {address} was opened where none may be")
+
+
+# --- Detects network access through Python's sockets, whichever client library makes it.
+
+Check = Callable[[str, int, bool], None]
+"""Called with the host, the port, and whether the connection is already open. It raises to block access."""
+
+
+def is_database_port(url: URL, port: int) -> bool:
+    """Return whether a port is that of the application's database."""
+    return url.get_backend_name() == "postgresql" and port == (url.port or 5432)
+
+
+@contextmanager
+def watch_network(check: Check) -> Iterator[None]:
+    """Call ``check`` before every name lookup, connection and send within the block, on every thread."""
+
+    def before(original: Callable[..., Any], peer: Callable[..., Any], *, is_open: bool) -> Any:
+        def checked(*args: Any, **kwargs: Any) -> Any:
+            address = peer(*args, **kwargs)
+            if isinstance(address, tuple) and address[0]:  # not a Unix socket
+                host = address[0].decode() if isinstance(address[0], bytes) else address[0]
+                check(host, int(address[1]) if str(address[1]).isdigit() else 0, is_open)
+            return original(*args, **kwargs)
+
+        return checked
+
+    # A pooled connection that was opened earlier only sends. uvloop connects without Python's sockets.
+    targets: list[tuple[Any, str, Callable[..., Any], bool]] = [
+        (socket, "getaddrinfo", _host_and_port, False),
+        *((socket.socket, name, _last, False) for name in ("connect", "connect_ex", "sendto")),
+        *((socket.socket, name, _peer, True) for name in ("send", "sendall", "sendmsg")),
+        (ssl.SSLSocket, "send", _peer, True),
+        (asyncio.get_running_loop(), "create_connection", _loop_target, False),
+    ]
+    with ExitStack() as stack:
+        for owner, name, peer, is_open in targets:
+            checked = before(getattr(owner, name), peer, is_open=is_open)
+            stack.enter_context(patch.object(owner, name, checked))
+        yield
+
+
+def _host_and_port(host: Any = None, port: Any = None, *_: Any, **__: Any) -> Any:
+    return host, port
+
+
+def _loop_target(_factory: Any, *args: Any, **kwargs: Any) -> Any:
+    return _host_and_port(*args, **kwargs)
+
+
+def _last(*args: Any) -> Any:
+    return args[-1]
+
+
+def _peer(opened: socket.socket, *_: Any, **__: Any) -> Any:
+    with suppress(OSError):
+        return opened.getpeername()
+    return None

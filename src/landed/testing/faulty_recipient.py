@@ -33,8 +33,8 @@ from sqlalchemy import (
     select,
 )
 
-from landed.effects.database.session import open_engine
-from landed.effects.rules.contract import Contract
+from landed.db.connection import open_engine
+from landed.effects.contracts import Contract
 from landed.idempotency import (
     Capabilities,
     IdempotencyError,
@@ -48,8 +48,7 @@ from landed.idempotency import (
     key_status,
     tombstone,
 )
-from landed.idempotency.request import KeyedRequest, asked_key, keyed_request
-from landed.idempotency.tables import keys
+from landed.idempotency.models import KeyedRequest, asked_key, keyed_request, keys
 
 T = TypeVar("T")
 

@@ -21,21 +21,14 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 from sqlalchemy.pool import NullPool
 
-from landed import (
-    Aggregate,
-    AggregateEvent,
-    ConfigurationError,
-    Landed,
-    aggregate_events,
-    connect,
-    event,
-)
-from landed.aggregates import is_key_record
+from landed import Aggregate, AggregateEvent, ConfigurationError, Landed, connect, event
 from landed.cli.app import run
-from landed.effects.database.tables import cursors, effects, receipts, schedule
-from landed.log.rules import Delete, DeletePart, FeedRead, Part, Write
+from landed.db.tables import cursors, effects, receipts, schedule
+from landed.log.aggregates import is_key_record
+from landed.log.integration import handlers as aggregate_events
+from landed.log.model import Delete, DeletePart, FeedRead, Part, Write
+from landed.ops import invariants
 from landed.testing import crash_test
-from landed.webhooks.operations import invariants
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.programs import Program, note
 

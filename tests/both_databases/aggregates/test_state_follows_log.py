@@ -13,13 +13,13 @@ from fastapi import FastAPI
 from pydantic import BaseModel
 
 from landed import Aggregate, ConfigurationError, Landed, Rejected, connect, event
-from landed.aggregates.code_digest import compute_code_digest
+from landed._internal.clock import SystemClock
+from landed._internal.instrumentation import ignore_event
 from landed.cli.app import run
+from landed.log.aggregates.snapshots import compute_code_digest
 from landed.log.errors import UndecodableEventError
-from landed.log.rules import FeedRead
+from landed.log.model import FeedRead
 from landed.log.server.listener import serve
-from landed.shared.clock import SystemClock
-from landed.shared.instrumentation import ignore_event
 from tests.support.logs_on_postgres import look_into
 
 

@@ -6,8 +6,8 @@ import sys
 
 from sqlalchemy import Column, Integer, MetaData, Table
 
-from landed.aggregates.projections.tables import cursor_table
 from landed.idempotency import create_tables
+from landed.log.projections.tables import cursor_table
 from tests.support import forked
 
 _ENV = """

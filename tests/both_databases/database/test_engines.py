@@ -31,9 +31,10 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Aggregate, ConfigurationError, Landed
 from landed import event as aggregate_event
-from landed.effects.database.engines import derive_engine
-from landed.shared.errors import StorageError
-from landed.webhooks import ReceivedEvent, Stripe
+from landed._internal.errors import StorageError
+from landed.db.engines import derive_engine
+from landed.providers.services import Stripe
+from landed.worker.registry import ReceivedEvent
 from tests.support import postgres
 from tests.support.certificates import Authority
 

@@ -8,9 +8,9 @@ import pytest
 from cryptography.fernet import Fernet
 from sqlalchemy import Column, MetaData, Table, select
 
-from landed.effects.database.payload_type import PAYLOAD, is_protected
-from landed.effects.database.statements import BYTES, FLAG, ID, NUMBER, TEXT, Each
-from landed.shared import payload_keys
+from landed._internal import keys as payload_keys
+from landed.db.statements import BYTES, FLAG, ID, NUMBER, TEXT, Each
+from landed.db.types import PAYLOAD, is_protected
 
 KINDS = {"id": ID, "word": TEXT, "number": NUMBER, "flag": FLAG, "blob": BYTES, "body": PAYLOAD}
 THINGS = Table("things", MetaData(), *(Column(name, kind) for name, kind in KINDS.items()))

@@ -11,8 +11,8 @@ from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Aggregate, Landed, event
+from landed._internal.errors import IncompatibleStorageError
 from landed.cli.app import run
-from landed.shared.errors import IncompatibleStorageError
 
 
 @pytest.fixture(params=["sqlite", "postgres"])

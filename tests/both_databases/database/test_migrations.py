@@ -12,12 +12,12 @@ import pytest
 from sqlalchemy import MetaData, delete, func, insert, inspect, select, update
 from sqlalchemy.exc import DBAPIError
 
-from landed.effects.database import metadata as meta
-from landed.effects.database import migrations
-from landed.effects.database.session import AppContext, open_engine
-from landed.effects.database.tables import metadata, quarantine
+from landed._internal.errors import ConfigurationError, IncompatibleStorageError, StorageError
+from landed.db import migrations
+from landed.db import migrations as meta
+from landed.db.connection import AppContext, open_engine
+from landed.db.tables import metadata, quarantine
 from landed.idempotency import StoredResponse, create_tables, guard
-from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from tests.both_databases import worker_lives
 from tests.support import forked
 from tests.support.lines import next_line
@@ -62,8 +62,8 @@ def test_replicas_that_start_together_all_become_ready(empty_url):
 
 _START = """
 import sys
-from landed.effects.database import metadata as meta
-from landed.effects.database.session import AppContext, open_engine
+from landed.db import metadata as meta
+from landed.db.connection import AppContext, open_engine
 sys.stdout.write("ready\\n"); sys.stdout.flush()
 sys.stdin.readline()
 meta.prepare(open_engine(sys.argv[1]), AppContext("tests", b"a key"))

@@ -14,31 +14,29 @@ import pytest
 from msgspec import structs
 from sqlalchemy import create_engine, event, insert, select, text, update
 
-from landed.effects.database import metadata
-from landed.effects.database.session import transact
-from landed.effects.database.tables import effects as effect_rows
-from landed.effects.database.tables import metadata as metadata_of_ledger
-from landed.effects.database.tables import outbox as outbox_rows
-from landed.effects.queue import outbox, schedule
-from landed.effects.reconciling import evidence
-from landed.effects.records import (
-    beginning,
-    deadlines,
-    effect_view,
-    effects,
-    ending,
-    reconcile,
-    settle,
-)
-from landed.effects.rules.answers import Absent, Ambiguous, NotSent, Present, Success
-from landed.effects.rules.ordering import OrderPolicy
-from landed.effects.rules.states import EffectState, Method
-from landed.effects.transactions.tx import Cause
-from landed.idempotency import tables as idempotency_tables
+from landed._internal.errors import ConfigurationError
+from landed.db import migrations as metadata
+from landed.db.connection import transact
+from landed.db.tables import effects as effect_rows
+from landed.db.tables import metadata as metadata_of_ledger
+from landed.db.tables import outbox as outbox_rows
+from landed.effects import attempts as beginning
+from landed.effects import attempts as ending
+from landed.effects import completion as deadlines
+from landed.effects import completion as settle
+from landed.effects import evidence
+from landed.effects import evidence as reconcile
+from landed.effects import records as effect_view
+from landed.effects import records as effects
+from landed.effects.models import Absent, Ambiguous, EffectState, Method, NotSent, Present, Success
+from landed.effects.transitions import OrderPolicy
+from landed.idempotency import models as idempotency_tables
 from landed.idempotency.status import erase as forget_keys
-from landed.shared.errors import ConfigurationError
-from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
-from landed.webhooks.records import quarantine, receipts, retention
+from landed.inbox import quarantine, receipts, retention
+from landed.inbox.classification import QuarantinedEvent, QuarantineReason
+from landed.worker import queue as schedule
+from landed.worker import tasks as outbox
+from landed.worker.transactions import Cause
 from tests.both_databases import worker_lives
 
 TABLE = Path(__file__).parents[3] / "docs/reference/statements.md"

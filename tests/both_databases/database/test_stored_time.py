@@ -12,17 +12,18 @@ from typing import Any
 import pytest
 from sqlalchemy import delete
 
-from landed.effects.database import receiving_time, stored_time
-from landed.effects.database.session import transact
-from landed.effects.database.tables import ingest_clock
-from landed.effects.queue import schedule
+from landed._internal.clock import MonotonicMs, SystemClock, WallMs
+from landed.db import database as receiving_time
+from landed.db import migrations as stored_time
+from landed.db.connection import transact
+from landed.db.tables import ingest_clock
+from landed.inbox import receipts
+from landed.inbox.events import RejectedDelivery
+from landed.inbox.receipts import HANDLE_QUEUE
+from landed.inbox.receiver import Acknowledged, Receiver
+from landed.ops.worker import create_worker
 from landed.providers import StandardWebhooks
-from landed.shared.clock import MonotonicMs, SystemClock, WallMs
-from landed.webhooks.deliveries.events import RejectedDelivery
-from landed.webhooks.receiving.receive import Acknowledged, Receiver
-from landed.webhooks.records import receipts
-from landed.webhooks.records.receipts import HANDLE_QUEUE
-from landed.webhooks.worker import create_worker
+from landed.worker import queue as schedule
 from tests.both_databases.delivering import TYPE, application, prepare, whsec
 from tests.both_databases.worker_lives import arrival
 

@@ -16,9 +16,9 @@ from sqlalchemy import select, update
 from sqlalchemy.orm import Session
 
 from landed import Api
-from landed.effects.database.tables import effects, outbox, reviews, schedule
-from landed.effects.errors import PayloadMismatchError
-from landed.sinks import Delivered, OutgoingMessage
+from landed._internal.task_errors import PayloadMismatchError
+from landed.db.tables import effects, outbox, reviews, schedule
+from landed.outbox import Delivered, OutgoingMessage
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program
 

@@ -10,19 +10,19 @@ import pytest
 from sqlalchemy import select
 from sqlalchemy.exc import IntegrityError, OperationalError
 
-from landed.effects.database.tables import attempts as attempt_rows
-from landed.effects.database.tables import effects as effect_rows
-from landed.effects.database.tables import schedule as schedule_rows
-from landed.effects.queue import outbox
-from landed.effects.records import beginning, effects
-from landed.effects.rules.answers import Ambiguous
-from landed.effects.rules.ordering import OrderPolicy
-from landed.effects.rules.states import EffectState
-from landed.effects.sending import attempts as attempt
-from landed.effects.sending import results
-from landed.effects.sending.context import WorkerContext
-from landed.shared.errors import StorageError
-from landed.webhooks.operations import invariants
+from landed._internal.errors import StorageError
+from landed.db.tables import attempts as attempt_rows
+from landed.db.tables import effects as effect_rows
+from landed.db.tables import schedule as schedule_rows
+from landed.effects import attempts as beginning
+from landed.effects import records as effects
+from landed.effects import sending as attempt
+from landed.effects import sending as results
+from landed.effects.context import WorkerContext
+from landed.effects.models import Ambiguous, EffectState
+from landed.effects.transitions import OrderPolicy
+from landed.ops import invariants
+from landed.worker import tasks as outbox
 from tests.both_databases import worker_lives, workers
 from tests.both_databases.crash_child import killed_at
 from tests.both_databases.fake_recipient import fake_recipients

@@ -25,10 +25,12 @@ from landed import (
     Result,
     Tombstoned,
 )
-from landed.effects.database.tables import effects, reviews, schedule
-from landed.effects.errors import EffectInProgressError, NotReplaceableError
-from landed.webhooks import Expiry, Finality, Key, Lookup, StatusMap
-from landed.webhooks.todo import Press, Todo, decide
+from landed._internal.task_errors import EffectInProgressError, NotReplaceableError
+from landed.db.tables import effects, reviews, schedule
+from landed.effects.contracts import Expiry, Key, Lookup, StatusMap
+from landed.effects.models import Finality
+from landed.ops.incidents import Todo
+from landed.ops.resolution import Press, decide
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program
 

@@ -9,18 +9,25 @@ from msgspec import structs
 from sqlalchemy import select, text, update
 from sqlalchemy.exc import DBAPIError
 
-from landed.effects.database.session import AppContext, as_retry, is_retryable, transact
-from landed.effects.database.tables import effect_causes, order_heads
-from landed.effects.database.tables import effects as effect_rows
-from landed.effects.database.tables import outbox as outbox_rows
-from landed.effects.database.tables import schedule as schedule_rows
-from landed.effects.errors import EffectInProgressError, OrderConflictError, PayloadMismatchError
-from landed.effects.queue import outbox, schedule
-from landed.effects.records import beginning, deadlines, effect_view, effects
-from landed.effects.rules.answers import Ambiguous, RejectedByRecipient, Success
-from landed.effects.rules.ordering import OrderPolicy
-from landed.effects.rules.states import EffectState
-from landed.effects.transactions.tx import Cause
+from landed._internal.task_errors import (
+    EffectInProgressError,
+    OrderConflictError,
+    PayloadMismatchError,
+)
+from landed.db.connection import AppContext, as_retry, is_retryable, transact
+from landed.db.tables import effect_causes, order_heads
+from landed.db.tables import effects as effect_rows
+from landed.db.tables import outbox as outbox_rows
+from landed.db.tables import schedule as schedule_rows
+from landed.effects import attempts as beginning
+from landed.effects import completion as deadlines
+from landed.effects import records as effect_view
+from landed.effects import records as effects
+from landed.effects.models import Ambiguous, EffectState, RejectedByRecipient, Success
+from landed.effects.transitions import OrderPolicy
+from landed.worker import queue as schedule
+from landed.worker import tasks as outbox
+from landed.worker.transactions import Cause
 from tests.both_databases import worker_lives
 
 
@@ -404,7 +411,7 @@ def test_an_outbox_row_twice_under_one_message_id_is_an_error(ledger_db):
         queue="publish:d",
     )
     ledger_db.transact(lambda conn: outbox.add(ledger_db.on(conn), [message]))
-    from landed.shared.errors import StorageError
+    from landed._internal.errors import StorageError
 
     with pytest.raises(StorageError):
         ledger_db.transact(lambda conn: outbox.add(ledger_db.on(conn), [message]))

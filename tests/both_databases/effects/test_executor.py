@@ -15,17 +15,17 @@ from sqlalchemy import func, select
 from sqlalchemy.orm import sessionmaker
 
 from landed import Api, Landed
-from landed.effects.database.tables import effects as effect_rows
-from landed.effects.queue import schedule
-from landed.effects.queue.agent import WorkerRun
-from landed.effects.records import effects, ending
-from landed.effects.records.effects import effect_queue
-from landed.effects.rules.answers import Ambiguous, InFlight, NotExecuted, NotSent, Success
-from landed.effects.rules.states import EffectState
-from landed.effects.sending.context import WorkerContext, WorkerSettings
-from landed.effects.sending.executor import Executor
-from landed.shared.clock import SystemClock
-from landed.webhooks.worker import agents_of
+from landed._internal.clock import SystemClock
+from landed.db.tables import effects as effect_rows
+from landed.effects import attempts as ending
+from landed.effects import records as effects
+from landed.effects.context import WorkerContext, WorkerSettings
+from landed.effects.executor import Executor
+from landed.effects.models import Ambiguous, EffectState, InFlight, NotExecuted, NotSent, Success
+from landed.effects.records import effect_queue
+from landed.ops.worker import agents_of
+from landed.worker import queue as schedule
+from landed.worker.loops import WorkerRun
 from tests.both_databases import worker_lives, workers
 from tests.both_databases.fake_recipient import fake_recipients
 
@@ -280,8 +280,8 @@ async def test_a_send_that_is_cancelled_by_the_stop_stays_open_for_the_rescuer(l
 async def test_an_end_whose_commit_is_in_doubt_is_read_back_and_written_once(
     ledger_db, monkeypatch, is_kept
 ):
-    from landed.effects.sending import attempts as attempt_module
-    from landed.shared.errors import StorageError
+    from landed._internal.errors import StorageError
+    from landed.effects import sending as attempt_module
 
     monkeypatch.setattr(attempt_module, "_END_PAUSE_S", 0.0)
     real = WorkerContext.transact
@@ -309,7 +309,7 @@ async def test_an_end_whose_commit_is_in_doubt_is_read_back_and_written_once(
 
 
 async def test_a_begin_whose_commit_is_in_doubt_sends_nothing(ledger_db, monkeypatch):
-    from landed.shared.errors import StorageError
+    from landed._internal.errors import StorageError
 
     real = WorkerContext.transact
 
@@ -486,7 +486,7 @@ async def test_a_held_effect_is_not_sent_and_waits_in_place(ledger_db):
     with fake_recipients() as far:
         async with workers.acme(ledger_db, far) as acme:
             effect_id = acme.ask("k1")
-            from landed.effects.database.tables import effects as rows
+            from landed.db.tables import effects as rows
 
             ledger_db.transact(lambda conn: conn.execute(rows.update().values(held_by="ann")))
             assert await acme.executor.run_once() == 1
@@ -496,7 +496,7 @@ async def test_a_held_effect_is_not_sent_and_waits_in_place(ledger_db):
 
 
 async def test_a_stopped_queue_is_not_worked_on(ledger_db):
-    from landed.effects.queue import stopped_queues as queues
+    from landed.worker import queue as queues
 
     with fake_recipients() as far:
         async with workers.acme(ledger_db, far) as acme:

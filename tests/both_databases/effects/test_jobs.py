@@ -16,9 +16,9 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError
-from landed.effects.database.tables import schedule
-from landed.effects.errors import ScheduleMismatchError
-from landed.shared.clock import SystemClock
+from landed._internal.clock import SystemClock
+from landed._internal.task_errors import ScheduleMismatchError
+from landed.db.tables import schedule
 from landed.testing import Crash
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.programs import Program, note

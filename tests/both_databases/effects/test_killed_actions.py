@@ -10,18 +10,19 @@ from uuid import uuid4
 import pytest
 from sqlalchemy import func, inspect, select
 
-from landed.effects.database import migrations
-from landed.effects.database.metadata import prepare
-from landed.effects.database.schema import PREFIX, SCHEMA
-from landed.effects.database.session import open_engine
-from landed.effects.database.tables import actions as action_rows
-from landed.effects.database.tables import effects as effect_rows
-from landed.effects.database.tables import erasure_reports, outbox
-from landed.effects.database.tables import receipts as receipt_rows
-from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
-from landed.webhooks.operations import actions, invariants
-from landed.webhooks.records import quarantine as quarantines
-from landed.webhooks.records import receipts, retention, runs
+from landed.db import migrations
+from landed.db.connection import open_engine
+from landed.db.migrations import prepare
+from landed.db.tables import actions as action_rows
+from landed.db.tables import effects as effect_rows
+from landed.db.tables import erasure_reports, outbox
+from landed.db.tables import receipts as receipt_rows
+from landed.db.types import PREFIX, SCHEMA
+from landed.inbox import quarantine as quarantines
+from landed.inbox import receipts, retention, runs
+from landed.inbox.classification import QuarantinedEvent, QuarantineReason
+from landed.ops import audit as actions
+from landed.ops import invariants
 from tests.both_databases import cut_short, worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.cut_short import AFTER

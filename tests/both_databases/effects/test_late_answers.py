@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from landed.effects.records import beginning, ending, late_answers
-from landed.effects.records.effect_view import view
-from landed.effects.rules.answers import Ambiguous, Success
-from landed.effects.rules.states import EffectState
+from landed.effects import attempts as beginning
+from landed.effects import attempts as ending
+from landed.effects import attempts as late_answers
+from landed.effects.models import Ambiguous, EffectState, Success
+from landed.effects.records import view
 from tests.both_databases import worker_lives, workers
 
 pytestmark = pytest.mark.real_loop

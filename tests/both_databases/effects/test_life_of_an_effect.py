@@ -4,23 +4,27 @@ from __future__ import annotations
 
 import pytest
 
-from landed.effects.queue import outbox, schedule
-from landed.effects.records import effects, ending, reconcile
-from landed.effects.rules.answers import (
+from landed.effects import attempts as ending
+from landed.effects import evidence as reconcile
+from landed.effects import records as effects
+from landed.effects.models import (
     Abandoned,
     Accepted,
     Ambiguous,
+    EffectState,
     Fenced,
     InFlight,
     KeyConflict,
+    Method,
     NotExecuted,
     NotSent,
     Present,
     RejectedByRecipient,
     Success,
 )
-from landed.effects.rules.states import EffectState, Method
-from landed.webhooks.records import receipts
+from landed.inbox import receipts
+from landed.worker import queue as schedule
+from landed.worker import tasks as outbox
 from tests.both_databases import worker_lives
 
 

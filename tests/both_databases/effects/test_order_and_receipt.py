@@ -7,16 +7,26 @@ from uuid import uuid4
 import pytest
 from sqlalchemy import delete, update
 
-from landed.effects.database.tables import attempts, outbox, quarantine, reviews, schedule
-from landed.effects.database.tables import effects as effect_rows
-from landed.effects.database.tables import receipts as receipt_rows
-from landed.effects.records import contracts, effects, settle
-from landed.effects.rules.answers import Accepted, Ambiguous, NotSent, RejectedByRecipient, Success
-from landed.effects.rules.states import EffectState
-from landed.effects.transactions.tx import Cause
-from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
-from landed.webhooks.operations import actions, effect_actions, explain, invariants
-from landed.webhooks.records import receipts
+from landed.db.tables import attempts, outbox, quarantine, reviews, schedule
+from landed.db.tables import effects as effect_rows
+from landed.db.tables import receipts as receipt_rows
+from landed.effects import completion as settle
+from landed.effects import records as contracts
+from landed.effects import records as effects
+from landed.effects.models import (
+    Accepted,
+    Ambiguous,
+    EffectState,
+    NotSent,
+    RejectedByRecipient,
+    Success,
+)
+from landed.inbox import receipts
+from landed.inbox.classification import QuarantinedEvent, QuarantineReason
+from landed.ops import audit as actions
+from landed.ops import effect_actions, invariants
+from landed.ops import timeline as explain
+from landed.worker.transactions import Cause
 from tests.both_databases import worker_lives
 
 

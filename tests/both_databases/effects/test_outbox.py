@@ -15,8 +15,8 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import ConfigurationError, Landed, ReceivedEvent
-from landed.sinks import Delivered, OutgoingMessage
-from landed.webhooks import CloudEvents
+from landed.outbox import Delivered, OutgoingMessage
+from landed.providers.standards import CloudEvents
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.effects.test_publisher import Bus
 from tests.both_databases.effects.test_sinks import SECRET, serving, status

@@ -14,9 +14,9 @@ import requests
 from sqlalchemy import select
 
 from landed import Api, ConfigurationError
-from landed.effects.database.tables import schedule
+from landed.db.tables import schedule
+from landed.effects.contracts import Contract, Key, StatusMap
 from landed.providers import Smtp, Stripe
-from landed.webhooks import Contract, Key, StatusMap
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program
 

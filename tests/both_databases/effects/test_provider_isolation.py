@@ -12,7 +12,7 @@ from sqlalchemy import func, select
 from sqlalchemy.orm import Session
 
 from landed import Api
-from landed.effects.database.tables import effects
+from landed.db.tables import effects
 from landed.providers import Smtp
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program

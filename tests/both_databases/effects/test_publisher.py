@@ -19,11 +19,12 @@ from sqlalchemy.exc import OperationalError
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Landed
-from landed.effects.database.tables import outbox as outbox_table
-from landed.effects.database.tables import schedule
-from landed.effects.queue import outbox, stopped_queues
-from landed.effects.queue.agent import Agent, WorkerRun, run
-from landed.sinks import Delivered, Gone, NotDelivered, OutgoingMessage, SendResult, Undeliverable
+from landed.db.tables import outbox as outbox_table
+from landed.db.tables import schedule
+from landed.outbox import Delivered, Gone, NotDelivered, OutgoingMessage, SendResult, Undeliverable
+from landed.worker import queue as stopped_queues
+from landed.worker import tasks as outbox
+from landed.worker.loops import Agent, WorkerRun, run
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.webhooks.test_handlers import Killed, killing

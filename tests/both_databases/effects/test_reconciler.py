@@ -9,20 +9,20 @@ from dataclasses import replace
 import pytest
 from sqlalchemy import select, update
 
-from landed.effects.database.tables import effects as effect_rows
-from landed.effects.database.tables import schedule as schedule_rows
-from landed.effects.queue import reviews, schedule
-from landed.effects.records import ending
-from landed.effects.records.effects import effect_queue
-from landed.effects.rules.answers import Inconclusive, Present, Success
-from landed.effects.rules.contract import Ambiguity, EvidenceEvent, Expiry, Lookup
-from landed.effects.rules.ordering import OrderPolicy
-from landed.effects.rules.states import EffectState, Finality
-from landed.effects.sending.context import WorkerSettings
-from landed.webhooks.operations import effect_actions
-from landed.webhooks.operations.actions import Action
-from landed.webhooks.records import receipts
-from landed.webhooks.worker import Worker, agents_of
+from landed.db.tables import effects as effect_rows
+from landed.db.tables import schedule as schedule_rows
+from landed.effects import attempts as ending
+from landed.effects.context import WorkerSettings
+from landed.effects.contracts import Ambiguity, EvidenceEvent, Expiry, Lookup
+from landed.effects.models import EffectState, Finality, Inconclusive, Present, Success
+from landed.effects.records import effect_queue
+from landed.effects.transitions import OrderPolicy
+from landed.inbox import receipts
+from landed.ops import effect_actions
+from landed.ops.audit import Action
+from landed.ops.worker import Worker, agents_of
+from landed.worker import incidents as reviews
+from landed.worker import queue as schedule
 from tests.both_databases import worker_lives, workers
 from tests.both_databases.fake_recipient import fake_recipients
 
@@ -535,7 +535,7 @@ async def test_a_cancel_in_doubt_that_nothing_can_seal_sends_nothing_and_asks_a_
 
 
 async def test_a_stopped_recipient_is_asked_and_not_sent_to(ledger_db):
-    from landed.effects.queue import stopped_queues
+    from landed.worker import queue as stopped_queues
 
     with fake_recipients(faults=deque(["drop"])) as far:
         async with workers.acme(ledger_db, far) as acme:
@@ -831,7 +831,7 @@ async def test_a_review_of_a_doubt_that_is_closed_without_an_answer_is_opened_ag
 
 
 async def test_a_recipient_that_is_left_alone_pauses_the_runs(ledger_db):
-    from landed.webhooks.records import runs
+    from landed.inbox import runs
 
     worker_settings = replace(workers.QUICK, breaker_after=2, breaker_s=60.0, breaker_max_s=60.0)
     plan = runs.RunPlan(kind=runs.BACKFILL, label="old", namespace="shop", source="file")

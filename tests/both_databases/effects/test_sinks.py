@@ -11,18 +11,12 @@ from typing import Any
 
 import pytest
 
-from landed.effects.publishing import (
-    Delivered,
-    Gone,
-    HttpSink,
-    NotDelivered,
-    OutgoingMessage,
-)
-from landed.effects.queue import stopped_queues
-from landed.shared.errors import ConfigurationError
-from landed.shared.signing_key import SigningKey
-from landed.webhooks.deliveries.events import Verified
-from landed.webhooks.deliveries.signatures import StandardScheme, verify
+from landed._internal.errors import ConfigurationError
+from landed._internal.keys import SigningKey
+from landed.inbox.events import Verified
+from landed.inbox.signatures import StandardScheme, verify
+from landed.outbox import Delivered, Gone, HttpSink, NotDelivered, OutgoingMessage
+from landed.worker import queue as stopped_queues
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.effects.test_publisher import due_now, publish, publisher, shop, states

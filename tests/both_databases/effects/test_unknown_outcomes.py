@@ -9,21 +9,26 @@ import pytest
 from msgspec import structs
 from sqlalchemy import select, update
 
-from landed.effects.database.session import transact
-from landed.effects.database.tables import attempts as attempt_rows
-from landed.effects.database.tables import effects as effect_rows
-from landed.effects.database.tables import outbox, reconciliations, reviews
-from landed.effects.database.tables import schedule as schedule_rows
-from landed.effects.errors import ActionRejectedError
-from landed.effects.queue import schedule
-from landed.effects.records import beginning, effects, ending, reconcile
-from landed.effects.rules.answers import (
+from landed._internal.task_errors import ActionRejectedError
+from landed.db.connection import transact
+from landed.db.tables import attempts as attempt_rows
+from landed.db.tables import effects as effect_rows
+from landed.db.tables import outbox, reconciliations, reviews
+from landed.db.tables import schedule as schedule_rows
+from landed.effects import attempts as beginning
+from landed.effects import attempts as ending
+from landed.effects import evidence as reconcile
+from landed.effects import records as effects
+from landed.effects.models import (
     Absent,
     AlreadyCompleted,
     Ambiguous,
+    EffectState,
     Fenced,
+    Finality,
     Inconclusive,
     InProgress,
+    Method,
     NotExecuted,
     NotSent,
     Present,
@@ -31,9 +36,11 @@ from landed.effects.rules.answers import (
     Sealed,
     Success,
 )
-from landed.effects.rules.states import EffectState, Finality, Method
-from landed.webhooks.operations import actions, effect_actions, invariants, rebuild
-from landed.webhooks.records import receipts
+from landed.inbox import receipts
+from landed.ops import audit as actions
+from landed.ops import effect_actions, invariants
+from landed.ops import invariants as rebuild
+from landed.worker import queue as schedule
 from tests.both_databases import worker_lives
 
 QUEUE = effects.effect_queue(worker_lives.RECIPIENT)

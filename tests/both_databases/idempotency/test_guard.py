@@ -23,8 +23,9 @@ from sqlalchemy.exc import OperationalError
 from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import Session
 
-from landed.effects.database import migrations
-from landed.effects.errors import NotInTransactionError
+from landed._internal.errors import ConfigurationError
+from landed._internal.task_errors import NotInTransactionError
+from landed.db import migrations
 from landed.idempotency import (
     IdempotencyError,
     KeyState,
@@ -36,8 +37,7 @@ from landed.idempotency import (
     key_status,
     tombstone,
 )
-from landed.idempotency.tables import TABLES, fences, keys
-from landed.shared.errors import ConfigurationError
+from landed.idempotency.models import TABLES, fences, keys
 from tests.both_databases import worker_lives
 
 pytestmark = pytest.mark.real_loop
@@ -382,7 +382,7 @@ def test_replicas_that_make_the_tables_at_once_all_become_ready(ledger_db):
 
 
 def test_tables_of_a_newer_version_are_refused(db):
-    from landed.shared.errors import IncompatibleStorageError
+    from landed._internal.errors import IncompatibleStorageError
 
     db.transact(
         lambda conn: conn.execute(

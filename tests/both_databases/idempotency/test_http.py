@@ -12,7 +12,8 @@ from sqlalchemy import Column, Integer, MetaData, Table, Text, func, insert, sel
 from sqlalchemy.orm import Session
 
 from landed import Landed
-from landed.effects.rules.answers import (
+from landed.effects.contracts import check_contract
+from landed.effects.models import (
     Fenced,
     InFlight,
     KeyConflict,
@@ -20,7 +21,6 @@ from landed.effects.rules.answers import (
     RejectedByRecipient,
     Success,
 )
-from landed.effects.rules.contract import check_contract
 from landed.idempotency import (
     Capabilities,
     StoredResponse,
@@ -30,7 +30,7 @@ from landed.idempotency import (
     tombstone,
 )
 from landed.idempotency.key_store import scope_of
-from landed.idempotency.tables import fences, keys
+from landed.idempotency.models import fences, keys
 
 pytestmark = pytest.mark.real_loop
 

@@ -17,7 +17,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from starlette.testclient import TestClient
 
 from landed import Landed, Rejected
-from landed.shared.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError
 from tests.both_databases import worker_lives
 from tests.both_databases.idempotency.test_once_fastapi import Base, Row
 from tests.support import forked

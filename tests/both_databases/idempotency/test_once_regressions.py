@@ -34,7 +34,7 @@ from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
 from landed import Aggregate, ConfigurationError, Landed, Rejected
 from landed import event as aggregate_event
-from landed.idempotency.request import BodyDigest, request_fingerprint
+from landed.idempotency.models import BodyDigest, request_fingerprint
 from tests.both_databases.conftest import DIGEST_KEY
 
 ON_POSTGRES = pytest.mark.parametrize("ledger_db", ["postgres"], indirect=True)

@@ -43,13 +43,13 @@ from landed import (
     Result,
     Tombstoned,
 )
-from landed.effects.database.tables import effects, receipts, reviews, schedule
-from landed.effects.sending.context import WorkerContext, WorkerSettings
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed.db.tables import effects, receipts, reviews, schedule
+from landed.effects.context import WorkerContext, WorkerSettings
+from landed.ops.worker import Worker, agents_of
+from landed.outbox import Delivered, OutgoingMessage
 from landed.providers import CloudEvents
-from landed.shared.instrumentation import EventCallback, ignore_event
-from landed.sinks import Delivered, OutgoingMessage
 from landed.testing import FaultyRecipient
-from landed.webhooks.worker import Worker, agents_of
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.worker_lives import invariants
 

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from sqlalchemy import delete, event, select, update
 
-from landed.effects.database.tables import attempts, effects, schedule
+from landed.db.tables import attempts, effects, schedule
+from landed.ops import invariants as rebuild
 from landed.testing import FaultyRecipient
-from landed.webhooks.operations import rebuild
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.stories.billing import billing
 from tests.both_databases.stories.mortal import asleep, killed

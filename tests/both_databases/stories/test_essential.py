@@ -16,11 +16,11 @@ from sqlalchemy import create_engine, select
 from sqlalchemy.orm import sessionmaker
 
 from landed import Landed
-from landed.effects.database.tables import receipts
-from landed.effects.rules.states import Certainty
+from landed._internal.clock import SystemClock
+from landed._internal.errors import ConfigurationError
+from landed.db.tables import receipts
+from landed.effects.models import Certainty
 from landed.providers import GitHub, Stripe
-from landed.shared.clock import SystemClock
-from landed.shared.errors import ConfigurationError
 from landed.testing import FaultyRecipient
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.stories.billing import MAX_EVENT_AGE, Billing, billing, bills

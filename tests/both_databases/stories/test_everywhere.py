@@ -12,8 +12,9 @@ from sqlalchemy import create_engine, literal, select
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 
 from landed import Landed, ReceivedEvent
+from landed.effects.api import Api
+from landed.providers.services import Stripe
 from landed.testing import BoundaryError, FaultyRecipient, crash_test, deliver
-from landed.webhooks import Api, Stripe
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER
 from tests.both_databases.programs import SECRET, Program, note, notes
 from tests.support.async_drivers import async_url

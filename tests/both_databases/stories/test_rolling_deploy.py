@@ -21,8 +21,8 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import ReceivedEvent, Result
-from landed.effects.database.session import open_engine
-from landed.effects.database.tables import outbox
+from landed.db.connection import open_engine
+from landed.db.tables import outbox
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import note
 from tests.both_databases.webhooks.test_sources import Shop
@@ -257,22 +257,22 @@ async def test_every_plan_in_every_setup(ledger_db, driver, plan, seed):
 
 MUTATIONS = {
     "events go to local handlers only": (
-        "landed.webhooks.records.receipts.route",
+        "landed.inbox.receipts.route",
         lambda _conn, arrivals: arrivals,
     ),
     "completions go to local functions only": (
-        "landed.effects.records.settle._with_subscribers",
+        "landed.effects.completion._with_subscribers",
         lambda _conn, moves: moves,
     ),
     "a worker claims the work of other releases": (
-        "landed.webhooks.handling.slots.Slots.claimable",
+        "landed.inbox.handlers.Slots.claimable",
         lambda _self: None,
     ),
     "a worker ignores a new parameter": (
-        "landed.effects.declaring.functions.Arguments.mismatch",
+        "landed.worker.functions.Arguments.mismatch",
         lambda *_: None,
     ),
-    "events have no position": ("landed.webhooks.records.receipts.take_positions", lambda *_: {}),
+    "events have no position": ("landed.inbox.receipts.take_positions", lambda *_: {}),
 }
 
 

@@ -17,8 +17,9 @@ from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Aggregate, AggregateEvent, Landed, event
+from landed.effects.effect import Result
 from landed.testing import harness
-from landed.webhooks import ReceivedEvent, Result
+from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.programs import Program, note, notes
 from tests.support.async_drivers import ASYNC_DRIVERS, async_url

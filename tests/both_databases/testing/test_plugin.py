@@ -8,10 +8,6 @@ import sys
 import pytest
 
 # A run within this process forgets what it imported; imported here, everything exists only once.
-import landed.console
-import landed.testing.boundaries
-import landed.webhooks.receiving
-import landed.webhooks.worker  # noqa: F401
 
 pytest_plugins = ["pytester"]
 pytestmark = pytest.mark.real_loop
@@ -27,7 +23,8 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Landed, ReceivedEvent, Result
 from landed.testing import deliver
-from landed.webhooks import Api, Stripe
+from landed import Api
+from landed.providers import Stripe
 
 class Bank:
     def __init__(self):
@@ -300,7 +297,7 @@ def test_the_plugin_is_installed_and_costs_an_unused_run_nothing(pytester: pytes
 
         def test_it(pytestconfig):
             assert pytestconfig.pluginmanager.has_plugin("landed")
-            heavy = {"sqlalchemy", "httpx", "landed.webhooks", "landed.effects.records"}
+            heavy = {"sqlalchemy", "httpx", "landed.inbox", "landed.effects.records"}
             assert not heavy & set(sys.modules)
         """
     )

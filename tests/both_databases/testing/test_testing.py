@@ -12,10 +12,10 @@ from sqlalchemy import delete
 from sqlalchemy.orm import sessionmaker
 
 from landed import Landed
-from landed.effects.database.tables import schedule
-from landed.effects.records import effects
-from landed.effects.rules.contract import check_contract
-from landed.shared.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError
+from landed.db.tables import schedule
+from landed.effects import records as effects
+from landed.effects.contracts import check_contract
 from landed.testing import Crash, FaultyRecipient, ManualClock, crash_at, invariants, no_sockets
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER

@@ -9,11 +9,10 @@ from sqlalchemy import Connection
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed.webhooks import ReceivedEvent
-from landed.webhooks.records import runs
-from landed.webhooks.replays.again import HandledEvents
-from landed.webhooks.replays.backfill import RunContext, go
-from landed.webhooks.replays.dry_run import Preview, preview
+from landed.inbox import runs
+from landed.ops.dry_run import Preview, preview
+from landed.ops.replay import HandledEvents, RunContext, go
+from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program, note
 from tests.support.async_drivers import ASYNC_DRIVERS

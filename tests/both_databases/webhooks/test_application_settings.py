@@ -16,9 +16,9 @@ from starlette.authentication import SimpleUser, UnauthenticatedUser
 from starlette.responses import RedirectResponse
 
 from landed import ConfigurationError, Landed
-from landed.effects.database.tables import effects, ingest_clock, outbox
-from landed.effects.errors import PayloadMismatchError
-from landed.webhooks import Stripe
+from landed._internal.task_errors import PayloadMismatchError
+from landed.db.tables import effects, ingest_clock, outbox
+from landed.providers.services import Stripe
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 
 DAY_US = 86_400_000_000

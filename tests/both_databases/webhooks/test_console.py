@@ -10,10 +10,11 @@ from sqlalchemy import update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed.effects.database.tables import outbox, schedule
-from landed.webhooks import ReceivedEvent, Result
-from landed.webhooks.operations.invariants import check
-from landed.webhooks.todo import Todo
+from landed.db.tables import outbox, schedule
+from landed.effects.effect import Result
+from landed.ops.incidents import Todo
+from landed.ops.invariants import check
+from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program, note
 from tests.support.async_drivers import ASYNC_DRIVERS

@@ -8,7 +8,9 @@ import httpx
 import pytest
 from sqlalchemy.orm import Session
 
-from landed.webhooks import Paystack, ReceivedEvent, Result, Stripe
+from landed.effects.effect import Result
+from landed.providers.services import Paystack, Stripe
+from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program, note
 

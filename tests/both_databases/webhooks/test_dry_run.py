@@ -10,11 +10,10 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import ReceivedEvent
-from landed.effects.database.tables import effects, receipts
-from landed.webhooks.records import runs
-from landed.webhooks.replays.backfill import RunContext
-from landed.webhooks.replays.dry_run import preview
-from landed.webhooks.replays.sources import DeliveryFile
+from landed.db.tables import effects, receipts
+from landed.inbox import runs
+from landed.ops.dry_run import preview
+from landed.ops.replay import DeliveryFile, RunContext
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.programs import Program, note
 

@@ -16,19 +16,19 @@ from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 from landed import ReceivedEvent, Result
-from landed.effects.database import ledger_database
-from landed.effects.database.session import read
-from landed.effects.database.tables import effect_causes, effects, schedule
-from landed.effects.errors import RetryTransactionError
-from landed.effects.queue import reviews
-from landed.effects.queue.outbox import OUTBOX
-from landed.effects.queue.schedule import ScheduledWork, put
-from landed.effects.records.origins import origin_of
-from landed.shared.errors import StorageError
+from landed._internal.errors import StorageError
+from landed._internal.task_errors import RetryTransactionError
+from landed.db import database as ledger_database
+from landed.db.connection import read
+from landed.db.tables import effect_causes, effects, schedule
+from landed.inbox import runs
+from landed.inbox.tasks import HandlingSettings
+from landed.ops.incidents import Todo
 from landed.testing import no_sockets
-from landed.webhooks.handling.settings import HandlingSettings
-from landed.webhooks.records import runs
-from landed.webhooks.todo import Todo
+from landed.worker import incidents as reviews
+from landed.worker.queue import ScheduledWork, put
+from landed.worker.tasks import OUTBOX
+from landed.worker.transactions import origin_of
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.cut_short import cut_short, grow_by_ten

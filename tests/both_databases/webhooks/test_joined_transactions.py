@@ -13,9 +13,9 @@ from sqlalchemy import Connection, create_engine, event, insert, select
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session
 
-from landed.effects.database.session import configure_sqlite
-from landed.effects.database.tables import effects, order_heads, outbox, schedule
-from landed.effects.errors import NotInTransactionError, RetryTransactionError
+from landed._internal.task_errors import NotInTransactionError, RetryTransactionError
+from landed.db.connection import configure_sqlite
+from landed.db.tables import effects, order_heads, outbox, schedule
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.declarations import Charge, Shop, bills, shop
 from tests.both_databases.worker_lives import counts

@@ -13,9 +13,9 @@ from sqlalchemy import select, text, update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed.effects.database.tables import outbox, schedule
-from landed.shared.errors import ConfigurationError
-from landed.webhooks import ReceivedEvent
+from landed._internal.errors import ConfigurationError
+from landed.db.tables import outbox, schedule
+from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.programs import Program, note
 

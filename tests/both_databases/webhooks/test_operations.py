@@ -20,16 +20,16 @@ from sqlalchemy.orm import Session, sessionmaker
 from sqlalchemy.pool import NullPool
 
 from landed import Landed
+from landed._internal.clock import SystemClock
 from landed.cli import app as door_of_cli
-from landed.cli import log_lines
-from landed.effects.database.tables import attempts, effects, outbox, quarantine, reviews, schedule
-from landed.effects.database.tables import receipts as receipt_rows
-from landed.effects.rules.states import EffectState
-from landed.shared.clock import SystemClock
+from landed.cli import options as log_lines
+from landed.db.tables import attempts, effects, outbox, quarantine, reviews, schedule
+from landed.db.tables import receipts as receipt_rows
+from landed.effects.models import EffectState
+from landed.inbox import receipts
+from landed.inbox.classification import QuarantinedEvent, QuarantineReason
+from landed.ops.housekeeping import Housekeeper
 from landed.testing import FaultyRecipient
-from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
-from landed.webhooks.operations.housekeeping import Housekeeper
-from landed.webhooks.records import receipts
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.stories.billing import billing
@@ -162,7 +162,7 @@ from dataclasses import replace
 from sqlalchemy import create_engine
 from landed import Landed
 from landed.idempotency import Capabilities, contract_from, describe
-from landed.webhooks import Api
+from landed import Api
 
 engine = create_engine(os.environ["TEST_DATABASE"])
 landed = Landed("tests", engine)

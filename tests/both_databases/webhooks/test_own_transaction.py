@@ -15,9 +15,9 @@ from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed.effects.database.tables import outbox
-from landed.shared.errors import ConfigurationError
-from landed.webhooks import ReceivedEvent
+from landed._internal.errors import ConfigurationError
+from landed.db.tables import outbox
+from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program, note, notes
 

@@ -17,16 +17,21 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import ConfigurationError, Landed, Rejected
+from landed._internal import keys as payload_keys
 from landed.cli.app import run
-from landed.effects.database.metadata import DIGEST_KEY_CHECK
-from landed.effects.database.session import read
-from landed.effects.database.tables import actions, effects, meta, outbox, schedule
-from landed.shared import payload_keys
-from landed.webhooks import Api, EvidenceEvent, ReceivedEvent, Result
-from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
-from landed.webhooks.operations.forgetting import kept_of
-from landed.webhooks.records import names, receipts
-from landed.webhooks.todo import Press, Todo, decide
+from landed.db.connection import read
+from landed.db.migrations import DIGEST_KEY_CHECK
+from landed.db.tables import actions, effects, meta, outbox, schedule
+from landed.effects.api import Api
+from landed.effects.contracts import EvidenceEvent
+from landed.effects.effect import Result
+from landed.inbox import receipts
+from landed.inbox import releases as names
+from landed.inbox.classification import QuarantinedEvent, QuarantineReason
+from landed.ops.erasure import kept_of
+from landed.ops.incidents import Todo
+from landed.ops.resolution import Press, decide
+from landed.worker.registry import ReceivedEvent
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program, note

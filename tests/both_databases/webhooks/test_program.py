@@ -18,11 +18,15 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import ConfigurationError, Landed
+from landed._internal.task_errors import PayloadMismatchError
 from landed.cli.app import app, run
-from landed.effects.database.tables import effects, outbox, schedule
-from landed.effects.errors import PayloadMismatchError
-from landed.webhooks import Api, EvidenceEvent, GitHub, ReceivedEvent, Result, Slack, Stripe
-from landed.webhooks.operations.rebuild import rebuild_schedule
+from landed.db.tables import effects, outbox, schedule
+from landed.effects.api import Api
+from landed.effects.contracts import EvidenceEvent
+from landed.effects.effect import Result
+from landed.ops.invariants import rebuild_schedule
+from landed.providers.services import GitHub, Slack, Stripe
+from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program, note
 from tests.support.async_drivers import ASYNC_DRIVERS

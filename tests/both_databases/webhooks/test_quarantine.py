@@ -7,21 +7,21 @@ from uuid import uuid4
 import pytest
 from sqlalchemy import select
 
-from landed.effects.database.session import transact
-from landed.effects.database.tables import actions as action_rows
-from landed.effects.database.tables import outbox as outbox_rows
-from landed.effects.database.tables import payloads, reviews, schedule
-from landed.effects.database.tables import quarantine as quarantine_rows
-from landed.effects.database.tables import receipts as receipt_rows
-from landed.effects.errors import ActionRejectedError, TooOldError
-from landed.effects.queue import outbox
-from landed.effects.records import effects
-from landed.effects.transactions.tx import Cause
-from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
-from landed.webhooks.deliveries.producers import EventType, Producer
-from landed.webhooks.operations import actions, looking
-from landed.webhooks.records import receipts, retention
-from landed.webhooks.records.receipts import SeenBefore
+from landed._internal.task_errors import ActionRejectedError, TooOldError
+from landed.db.connection import transact
+from landed.db.tables import actions as action_rows
+from landed.db.tables import outbox as outbox_rows
+from landed.db.tables import payloads, reviews, schedule
+from landed.db.tables import quarantine as quarantine_rows
+from landed.db.tables import receipts as receipt_rows
+from landed.effects import records as effects
+from landed.inbox import receipts, retention
+from landed.inbox.classification import EventType, Producer, QuarantinedEvent, QuarantineReason
+from landed.inbox.receipts import SeenBefore
+from landed.ops import audit as actions
+from landed.ops import audit as looking
+from landed.worker import tasks as outbox
+from landed.worker.transactions import Cause
 from tests.both_databases import worker_lives
 
 SHOP = Producer(
@@ -251,7 +251,7 @@ def queued(db, key="k", seqs=(1, 2), other=True):
 
 
 def claimed(db):
-    from landed.effects.queue import schedule as scheduling
+    from landed.worker import queue as scheduling
 
     with db.engine.begin() as conn:
         claims = scheduling.claim(db.on(conn), queue="publish:d", owner="w", limit=10)

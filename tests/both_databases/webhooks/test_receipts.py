@@ -7,13 +7,14 @@ import unicodedata
 import pytest
 from sqlalchemy import select
 
-from landed.effects.database import tables
-from landed.effects.database.tables import outbox, quarantine, receipt_conflicts, reviews
-from landed.effects.database.tables import receipts as receipt_rows
-from landed.effects.queue import schedule
-from landed.webhooks.deliveries.classify import IgnoredEvent, QuarantinedEvent, QuarantineReason
-from landed.webhooks.records import receipts, rejections
-from landed.webhooks.records.receipts import Conflicting, KeptReceipt, SeenBefore
+from landed.db import tables
+from landed.db.tables import outbox, quarantine, receipt_conflicts, reviews
+from landed.db.tables import receipts as receipt_rows
+from landed.inbox import receipts
+from landed.inbox import receipts as rejections
+from landed.inbox.classification import IgnoredEvent, QuarantinedEvent, QuarantineReason
+from landed.inbox.receipts import Conflicting, KeptReceipt, SeenBefore
+from landed.worker import queue as schedule
 from tests.both_databases import worker_lives
 
 
@@ -133,7 +134,7 @@ def test_a_quarantined_event_brings_its_review_and_alert_or_nothing(ledger_db):
 
 def test_many_deliveries_of_one_event_at_once_are_one_receipt(ledger_db):
     engines = [ledger_db.open() for _ in range(8)]
-    from landed.effects.database.session import transact
+    from landed.db.connection import transact
 
     results = worker_lives.together(
         *(

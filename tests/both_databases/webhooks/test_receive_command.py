@@ -19,11 +19,12 @@ import pytest
 from sqlalchemy import delete, select, text, update
 
 from landed.cli import app as door_of_cli
-from landed.effects.database.tables import actions, outbox, schedule
-from landed.effects.database.tables import effects as effect_rows
-from landed.effects.database.tables import quarantine as quarantined
-from landed.effects.queue import stopped_queues
-from landed.effects.records import contracts, effects
+from landed.db.tables import actions, outbox, schedule
+from landed.db.tables import effects as effect_rows
+from landed.db.tables import quarantine as quarantined
+from landed.effects import records as contracts
+from landed.effects import records as effects
+from landed.worker import queue as stopped_queues
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.delivering import SECRET, TYPE, sign
@@ -37,7 +38,8 @@ pytestmark = pytest.mark.real_loop
 MODULE = """
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from landed import Landed
-from landed.webhooks import Api, ReceivedEvent, StandardWebhooks
+from landed import Api, ReceivedEvent
+from landed.providers import StandardWebhooks
 
 landed = Landed("{name}", create_async_engine("{url}"))
 shop = landed.webhooks(StandardWebhooks(), name="shop")

@@ -10,7 +10,9 @@ from datetime import timedelta
 import pytest
 from sqlalchemy import select
 
-from landed.effects.database.tables import (
+from landed._internal.clock import SystemClock
+from landed._internal.fingerprint import canonical_json
+from landed.db.tables import (
     alerts,
     outbox,
     payloads,
@@ -20,14 +22,11 @@ from landed.effects.database.tables import (
     rejections,
     reviews,
 )
+from landed.inbox import retention
+from landed.inbox.asgi import STATUSES
+from landed.inbox.receiver import ReceiverLimits, word_of
+from landed.inbox.signatures import StandardScheme
 from landed.providers import StandardWebhooks, Stripe
-from landed.shared.clock import SystemClock
-from landed.shared.fingerprint import canonical_json
-from landed.webhooks.deliveries.signatures import StandardScheme
-from landed.webhooks.receiving import ReceiverLimits
-from landed.webhooks.receiving.problems import STATUSES
-from landed.webhooks.receiving.receive import word_of
-from landed.webhooks.records import retention
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.delivering import (
     KEY,

@@ -10,8 +10,8 @@ from sqlalchemy import func, select
 from sqlalchemy.orm import Session
 
 from landed import ReceivedEvent
-from landed.effects.database.tables import alerts, outbox, quarantine, receipts, reviews, schedule
-from landed.webhooks.operations import invariants
+from landed.db.tables import alerts, outbox, quarantine, receipts, reviews, schedule
+from landed.ops import invariants
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.delivering import application, cloudevents
 from tests.both_databases.receiver import Receivers, receivers

@@ -10,9 +10,8 @@ from contextlib import contextmanager
 import pytest
 from sqlalchemy import event, func, select, text
 
-from landed.effects.database.tables import ingest_clock, receipts, rejections
-from landed.webhooks.receiving import ReceiverLimits
-from landed.webhooks.receiving.group_commit import GroupLimits
+from landed.db.tables import ingest_clock, receipts, rejections
+from landed.inbox.receiver import GroupLimits, ReceiverLimits
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.delivering import TYPE, Door, checking, door
 
@@ -105,7 +104,7 @@ async def test_those_who_wait_together_share_one_commit(ledger_db: LedgerDb):
 
 async def test_one_that_cannot_be_kept_does_not_cost_its_group(ledger_db: LedgerDb, monkeypatch):
     # On a busy machine, twenty commits can exceed the time limit for retrying members alone.
-    monkeypatch.setattr("landed.webhooks.receiving.group_commit.ALONE_S", 60.0)
+    monkeypatch.setattr("landed.inbox.receiver.ALONE_S", 60.0)
     check = "CHECK (event_id <> 'm7')"
     with ledger_db.engine.begin() as conn:
         if ledger_db.is_postgres:

@@ -11,8 +11,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from sqlalchemy import func, select
 
-from landed.effects.database.tables import receipts
-from landed.webhooks.receiving.problems import STATUSES
+from landed.db.tables import receipts
+from landed.inbox.asgi import STATUSES
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.delivering import TYPE, cloudevents, door
 

@@ -8,12 +8,12 @@ from uuid import UUID
 import pytest
 from sqlalchemy import func, select, update
 
-from landed.effects.database.ledger_database import WorkerDatabase
-from landed.effects.database.tables import receipts, reviews
-from landed.webhooks.handling.handlers import HandlerAgent
-from landed.webhooks.operations import actions
-from landed.webhooks.operations.actions import Action
-from landed.webhooks.records import retention
+from landed.db.database import WorkerDatabase
+from landed.db.tables import receipts, reviews
+from landed.inbox import retention
+from landed.inbox.handlers import HandlerAgent
+from landed.ops import audit as actions
+from landed.ops.audit import Action
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.delivering import TYPE, door
 

@@ -7,16 +7,22 @@ import json
 import pytest
 from sqlalchemy import select, update
 
-from landed.effects.database.session import transact
-from landed.effects.database.tables import gap_reports
-from landed.effects.database.tables import receipts as receipt_rows
-from landed.effects.database.tables import runs as run_rows
-from landed.effects.errors import ActionRejectedError, ApprovalMissingError, CeilingReachedError
-from landed.effects.records import effects, origins
-from landed.effects.transactions.tx import Cause
-from landed.shared.clock import SystemClock
-from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
-from landed.webhooks.records import gaps, receipts, runs
+from landed._internal.clock import SystemClock
+from landed._internal.task_errors import (
+    ActionRejectedError,
+    ApprovalMissingError,
+    CeilingReachedError,
+)
+from landed.db.connection import transact
+from landed.db.tables import gap_reports
+from landed.db.tables import receipts as receipt_rows
+from landed.db.tables import runs as run_rows
+from landed.effects import records as effects
+from landed.inbox import receipts, runs
+from landed.inbox.classification import QuarantinedEvent, QuarantineReason
+from landed.ops import gaps
+from landed.worker import transactions as origins
+from landed.worker.transactions import Cause
 from tests.both_databases import worker_lives
 
 

@@ -17,19 +17,18 @@ from sqlalchemy import select, update
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, ApiClient, Landed, ReceivedEvent
-from landed.effects.database.ledger_database import WorkerDatabase
-from landed.effects.database.session import transact
-from landed.effects.database.tables import effects as effect_rows
-from landed.effects.database.tables import quarantine, receipts, schedule
-from landed.effects.errors import ApprovalMissingError
-from landed.effects.rules.answers import Ambiguous, Success
+from landed._internal.task_errors import ApprovalMissingError
+from landed.db.connection import transact
+from landed.db.database import WorkerDatabase
+from landed.db.tables import effects as effect_rows
+from landed.db.tables import quarantine, receipts, schedule
+from landed.effects.models import Ambiguous, Success
+from landed.inbox import retention, runs
+from landed.inbox.handlers import HandlerAgent
+from landed.inbox.source import Source
+from landed.ops.dry_run import preview
+from landed.ops.replay import DeliveryFile, ReceiptList, RunContext, go, step
 from landed.providers import StandardWebhooks
-from landed.webhooks.handling.handlers import HandlerAgent
-from landed.webhooks.records import retention, runs
-from landed.webhooks.replays.backfill import RunContext, go, step
-from landed.webhooks.replays.dry_run import preview
-from landed.webhooks.replays.sources import DeliveryFile, ReceiptList
-from landed.webhooks.source import Source
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.declarations import ACME

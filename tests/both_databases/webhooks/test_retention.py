@@ -9,26 +9,29 @@ from uuid import uuid4
 import pytest
 from sqlalchemy import delete, select, update
 
-from landed.effects.database import receiving_time
-from landed.effects.database.session import transact
-from landed.effects.database.tables import effects as effect_rows
-from landed.effects.database.tables import erasure_reports, ingest_clock, metadata, payloads
-from landed.effects.database.tables import outbox as outbox_rows
-from landed.effects.database.tables import receipts as receipt_rows
-from landed.effects.database.tables import rejections as rejected
-from landed.effects.database.tables import schedule as schedule_rows
-from landed.effects.errors import ActionRejectedError
-from landed.effects.queue import outbox, reviews
-from landed.effects.records import effects, ending, reconcile
-from landed.effects.rules.answers import Ambiguous, Present, Success
-from landed.effects.rules.states import EffectState, Method
-from landed.effects.transactions.tx import Cause
-from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
-from landed.webhooks.deliveries.producers import Producer
-from landed.webhooks.operations import actions, invariants
-from landed.webhooks.operations.housekeeping import Housekeeper
-from landed.webhooks.records import receipts, rejections, retention
-from landed.webhooks.records.receipts import SeenBefore
+from landed._internal.task_errors import ActionRejectedError
+from landed.db import database as receiving_time
+from landed.db.connection import transact
+from landed.db.tables import effects as effect_rows
+from landed.db.tables import erasure_reports, ingest_clock, metadata, payloads
+from landed.db.tables import outbox as outbox_rows
+from landed.db.tables import receipts as receipt_rows
+from landed.db.tables import rejections as rejected
+from landed.db.tables import schedule as schedule_rows
+from landed.effects import attempts as ending
+from landed.effects import evidence as reconcile
+from landed.effects import records as effects
+from landed.effects.models import Ambiguous, EffectState, Method, Present, Success
+from landed.inbox import receipts, retention
+from landed.inbox import receipts as rejections
+from landed.inbox.classification import Producer, QuarantinedEvent, QuarantineReason
+from landed.inbox.receipts import SeenBefore
+from landed.ops import audit as actions
+from landed.ops import invariants
+from landed.ops.housekeeping import Housekeeper
+from landed.worker import incidents as reviews
+from landed.worker import tasks as outbox
+from landed.worker.transactions import Cause
 from tests.both_databases import worker_lives, workers
 from tests.both_databases.fake_recipient import fake_recipients
 

@@ -19,9 +19,11 @@ from twilio.request_validator import RequestValidator
 
 from landed import ConfigurationError, Landed, ReceivedEvent
 from landed.cli.app import run
-from landed.effects.database.tables import schedule
-from landed.webhooks import CloudEvents, GitHub, Shopify, Slack, Source, Stripe, Svix, Twilio
-from landed.webhooks.operations.rebuild import rebuild_schedule
+from landed.db.tables import schedule
+from landed.inbox.source import Source
+from landed.ops.invariants import rebuild_schedule
+from landed.providers.services import GitHub, Shopify, Slack, Stripe, Twilio
+from landed.providers.standards import CloudEvents, Svix
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import SECRET, Program, note
 

@@ -18,15 +18,15 @@ from sqlalchemy.orm import Session, sessionmaker
 from sqlalchemy.pool import NullPool
 
 from landed import Api, Landed, ReceivedEvent
-from landed.effects.database.tables import contracts, effects
-from landed.effects.errors import PayloadMismatchError
-from landed.effects.publishing import LogSink
-from landed.effects.queue import agent
-from landed.effects.rules.contract import Contract, Tombstone
-from landed.shared.errors import ConfigurationError
-from landed.shared.fingerprint import canonical_json
-from landed.webhooks.declaring.event_type import check_of
-from landed.webhooks.deliveries.producers import Invalid
+from landed._internal.errors import ConfigurationError
+from landed._internal.fingerprint import canonical_json
+from landed._internal.task_errors import PayloadMismatchError
+from landed.db.tables import contracts, effects
+from landed.effects.contracts import Contract, Tombstone
+from landed.inbox.classification import Invalid
+from landed.inbox.source import check_of
+from landed.outbox.sinks import LogSink
+from landed.worker import loops as agent
 from tests.both_databases.conftest import LEDGER, LedgerDb
 from tests.both_databases.declarations import ACME, Charge, shop
 from tests.both_databases.delivering import TYPE, cloudevents, ignore, prepare

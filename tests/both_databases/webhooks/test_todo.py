@@ -10,17 +10,20 @@ import pytest
 from sqlalchemy import Connection, update
 
 from landed import Landed
+from landed._internal.task_errors import ActionRejectedError
 from landed.cli import app as door_of_cli
-from landed.cli.webhooks import worker
-from landed.effects.database.session import read
-from landed.effects.database.tables import outbox as outbox_rows
-from landed.effects.database.tables import schedule
-from landed.effects.errors import ActionRejectedError
-from landed.effects.queue import outbox, reviews
-from landed.effects.records import contracts
-from landed.webhooks import Api
-from landed.webhooks.records import receipts, rejections
-from landed.webhooks.todo import Press, ReasonMissingError, Todo, decide
+from landed.cli import worker
+from landed.db.connection import read
+from landed.db.tables import outbox as outbox_rows
+from landed.db.tables import schedule
+from landed.effects import records as contracts
+from landed.effects.api import Api
+from landed.inbox import receipts
+from landed.inbox import receipts as rejections
+from landed.ops.incidents import Todo
+from landed.ops.resolution import Press, ReasonMissingError, decide
+from landed.worker import incidents as reviews
+from landed.worker import tasks as outbox
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 

@@ -14,7 +14,7 @@ from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from sqlalchemy.orm import Session
 
-from landed.webhooks import ReceivedEvent
+from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program
 
@@ -71,7 +71,7 @@ def test_a_program_without_opentelemetry_works_as_before() -> None:
     """Guards against an optional package that everybody needs."""
     code = (
         "import sys; sys.modules['opentelemetry'] = None\n"
-        "from landed.shared import tracing\n"
+        "from landed._internal import tracing\n"
         "with tracing.span('landed.receive') as tell: tell(outcome='accepted')\n"
         "tracing.record_effect_enqueued(1, 'tell/1')"
     )

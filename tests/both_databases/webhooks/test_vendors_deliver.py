@@ -9,7 +9,9 @@ import httpx
 import pytest
 from sqlalchemy.orm import Session
 
-from landed.webhooks import Provider, ReceivedEvent, SendGrid, Slack, Twilio
+from landed.inbox.provider import Provider
+from landed.providers.services import SendGrid, Slack, Twilio
+from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program, note
 

@@ -14,24 +14,37 @@ from sqlalchemy import Connection, func, select, update
 from sqlalchemy.orm import Session
 
 from landed.cli import app as door_of_cli
-from landed.effects.database.session import read
-from landed.effects.database.tables import effects as effect_rows
-from landed.effects.database.tables import outbox as outbox_rows
-from landed.effects.database.tables import quarantine as quarantined
-from landed.effects.database.tables import reviews as review_rows
-from landed.effects.database.tables import runs as run_rows
-from landed.effects.database.tables import schedule
-from landed.effects.queue import outbox, reviews, stopped_queues
-from landed.effects.records import contracts, effects, settle
-from landed.effects.rules.answers import Ambiguous, NotSent, RejectedByRecipient, Success
-from landed.effects.rules.states import HALTING, TERMINAL
-from landed.webhooks import ReceivedEvent, StandardWebhooks
-from landed.webhooks.deliveries.classify import QuarantinedEvent, QuarantineReason
-from landed.webhooks.operations import actions, effect_actions
-from landed.webhooks.records import receipts, rejections, runs
-from landed.webhooks.todo import Press, Todo, decide
-from landed.webhooks.todo.sentences import KINDS, RESOLUTIONS
-from landed.webhooks.todo.subjects import KIND_OF
+from landed.db.connection import read
+from landed.db.tables import effects as effect_rows
+from landed.db.tables import outbox as outbox_rows
+from landed.db.tables import quarantine as quarantined
+from landed.db.tables import reviews as review_rows
+from landed.db.tables import runs as run_rows
+from landed.db.tables import schedule
+from landed.effects import completion as settle
+from landed.effects import records as contracts
+from landed.effects import records as effects
+from landed.effects.models import (
+    HALTING,
+    TERMINAL,
+    Ambiguous,
+    NotSent,
+    RejectedByRecipient,
+    Success,
+)
+from landed.inbox import receipts, runs
+from landed.inbox import receipts as rejections
+from landed.inbox.classification import QuarantinedEvent, QuarantineReason
+from landed.ops import audit as actions
+from landed.ops import effect_actions
+from landed.ops.incident_text import KIND_OF, KINDS, RESOLUTIONS
+from landed.ops.incidents import Todo
+from landed.ops.resolution import Press, decide
+from landed.providers.standards import StandardWebhooks
+from landed.worker import incidents as reviews
+from landed.worker import queue as stopped_queues
+from landed.worker import tasks as outbox
+from landed.worker.registry import ReceivedEvent
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.webhooks.test_todo import declared, parked_row

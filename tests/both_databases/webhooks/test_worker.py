@@ -16,31 +16,32 @@ import pytest
 from msgspec import structs
 from sqlalchemy import func, select
 
-from landed.effects.database.tables import effects as effect_rows
-from landed.effects.database.tables import schedule as schedule_rows
-from landed.effects.declaring.registry import Registry
-from landed.effects.queue import agent as workers_agent
-from landed.effects.queue import schedule
-from landed.effects.queue.agent import (
+from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.instrumentation import ignore_event
+from landed._internal.retention_periods import DAY_S, InstallationDelays, RetentionLimits
+from landed.db.tables import effects as effect_rows
+from landed.db.tables import schedule as schedule_rows
+from landed.effects.context import WorkerContext, WorkerSettings
+from landed.effects.models import EffectState
+from landed.effects.rate_limit import RateLimiter
+from landed.inbox.classification import Producer
+from landed.inbox.retention import RetentionPolicy
+from landed.ops import invariants
+from landed.ops import invariants as rebuild
+from landed.ops.housekeeping import Housekeeper
+from landed.ops.worker import Worker, agents_of, chosen, queue_of
+from landed.worker import loops as workers_agent
+from landed.worker import queue as schedule
+from landed.worker.loops import (
     IdleBackoff,
     QueueAgent,
+    Wakeup,
     WorkerRun,
     note_failure,
     run,
     shielded,
 )
-from landed.effects.queue.wakeup import Wakeup
-from landed.effects.rules.retention_periods import DAY_S, InstallationDelays, RetentionLimits
-from landed.effects.rules.states import EffectState
-from landed.effects.sending.context import WorkerContext, WorkerSettings
-from landed.effects.sending.rate_limit import RateLimiter
-from landed.shared.errors import ConfigurationError, StorageError
-from landed.shared.instrumentation import ignore_event
-from landed.webhooks.deliveries.producers import Producer
-from landed.webhooks.operations import invariants, rebuild
-from landed.webhooks.operations.housekeeping import Housekeeper
-from landed.webhooks.records.retention import RetentionPolicy
-from landed.webhooks.worker import Worker, agents_of, chosen, queue_of
+from landed.worker.registry import Registry
 from tests.both_databases import worker_lives, workers
 from tests.both_databases.fake_recipient import fake_recipients
 from tests.support import forked
@@ -380,7 +381,7 @@ def flow_of(clock, *, rate_per_s=None, worker_settings=None, note=ignore_event):
 
 
 def test_a_breaker_opens_after_failures_in_a_row_lets_one_probe_by_and_closes_on_an_answer():
-    from landed.effects.rules.answers import Ambiguous, NotExecuted, NotSent, RejectedByRecipient
+    from landed.effects.models import Ambiguous, NotExecuted, NotSent, RejectedByRecipient
 
     clock = workers.Turned()
     rate_limiter = flow_of(clock)
@@ -414,7 +415,7 @@ def test_a_breaker_opens_after_failures_in_a_row_lets_one_probe_by_and_closes_on
 
 
 def test_sends_and_resends_together_take_no_more_places_than_the_contract_has():
-    from landed.effects.rules.answers import RejectedByRecipient
+    from landed.effects.models import RejectedByRecipient
 
     rate_limiter = flow_of(workers.Turned())
     assert [rate_limiter.take_some(1) for _ in range(9)] == [True] * 8 + [False]
@@ -650,7 +651,7 @@ def _state(db, effect_id) -> EffectState:
 
 def test_landed_work_says_in_one_line_that_it_would_forget_too_early(ledger_db, tmp_path):
     app = APP + (
-        "\nfrom landed.effects.rules.retention_periods import RetentionLimits\n"
+        "\nfrom landed._internal.retention_periods import RetentionLimits\n"
         "landed.runtime.registry.limits = RetentionLimits(payloads_s=86400.0)\n"
     )
     worker = landed("worker", "shop_app:landed", folder=tmp_path, url=ledger_db.url, app=app)

@@ -9,13 +9,13 @@ import pytest
 from sqlalchemy import select, update
 from sqlalchemy.orm import Session
 
-from landed.effects.database.tables import effects as effect_rows
-from landed.effects.database.tables import outbox, reviews
-from landed.effects.database.tables import schedule as schedule_rows
-from landed.effects.queue import schedule
-from landed.effects.rules.contract import Lookup
-from landed.effects.rules.states import EffectState, Finality
-from landed.webhooks.operations import invariants
+from landed.db.tables import effects as effect_rows
+from landed.db.tables import outbox, reviews
+from landed.db.tables import schedule as schedule_rows
+from landed.effects.contracts import Lookup
+from landed.effects.models import EffectState, Finality
+from landed.ops import invariants
+from landed.worker import queue as schedule
 from tests.both_databases import worker_lives, workers
 from tests.both_databases.crash_child import DEATH, handled, killed_at
 from tests.both_databases.declarations import QUICK, Charge, shop

@@ -12,11 +12,11 @@ import httpx
 import pytest
 
 from landed import Api
-from landed.effects.rules import headers
-from landed.effects.rules.answers import Ambiguous, NotSent, Success
-from landed.effects.rules.headers import FenceText
-from landed.effects.sending.addresses import is_public, pin_public_address
-from landed.effects.sending.client import ApiClient, Recorder
+from landed.effects import contracts as headers
+from landed.effects.client import ApiClient, Recorder
+from landed.effects.contracts import FenceText
+from landed.effects.models import Ambiguous, NotSent, Success
+from landed.effects.transport import is_public, pin_public_address
 from tests.both_databases import worker_lives
 from tests.both_databases.fake_recipient import fake_recipients
 

@@ -14,10 +14,10 @@ from fastapi.middleware.cors import CORSMiddleware
 from fastapi.responses import HTMLResponse
 
 from landed import Aggregate, Landed, Rejected, event
-from landed.aggregates.key_records import Names
+from landed.log.aggregates.records import Names
 from landed.log.errors import AggregateMissingError
-from landed.log.rules import Delete, DeletePart, Read, Trim
-from landed.shared.ids import ClientId
+from landed.log.ids import ClientId
+from landed.log.model import Delete, DeletePart, Read, Trim
 
 PAGE = """<!doctype html><meta charset="utf-8"><title>A list</title>
 <script type="module">

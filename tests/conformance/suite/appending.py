@@ -6,8 +6,9 @@ import asyncio
 import hashlib
 from uuid import UUID
 
+from landed.log.ids import EventId, UserId
 from landed.log.limits import EVENTS_MAX
-from landed.log.rules import (
+from landed.log.model import (
     ANY,
     Appended,
     Details,
@@ -24,7 +25,6 @@ from landed.log.rules import (
     TooLarge,
     Write,
 )
-from landed.shared.ids import EventId, UserId
 from tests.conformance.suite.registry import requirement
 from tests.conformance.suite.trial import (
     A,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from landed.log.rules import (
+from landed.log.model import (
     AggregateClosed,
     AggregateMissing,
     Appended,

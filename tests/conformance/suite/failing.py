@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from landed.log.rules import (
+from landed._internal.errors import IncompatibleStorageError
+from landed.log.model import (
     AggregateMissing,
     Appended,
     LogResponse,
@@ -14,7 +15,6 @@ from landed.log.rules import (
     Unknown,
     VersionConflict,
 )
-from landed.shared.errors import IncompatibleStorageError
 from tests.conformance.suite.registry import EngineControl, requirement
 from tests.conformance.suite.trial import EngineUnderTest, expect, key, write
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from landed.log.rules import FeedKind, FeedPage, FeedRead, Unknown, Write
+from landed.log.model import FeedKind, FeedPage, FeedRead, Unknown, Write
 from tests.conformance.suite.registry import EngineControl, requirement
 from tests.conformance.suite.trial import A, EngineUnderTest, delete, expect, key, part, write
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from uuid import UUID
 
-from landed.log.rules import ANY, Batch, Event, Part, ReadFilters, Write
-from landed.shared.ids import UserId
+from landed.log.ids import UserId
+from landed.log.model import ANY, Batch, Event, Part, ReadFilters, Write
 from tests.conformance.suite.registry import requirement
 from tests.conformance.suite.trial import A, B, C, EngineUnderTest, key, part, write
 

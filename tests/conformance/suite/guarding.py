@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from uuid import UUID
 
-from landed.log.rules import (
+from landed.log.model import (
     AggregateClosed,
     AggregateMissing,
     Appended,

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from uuid import UUID
 
+from landed.log.ids import UserId
 from landed.log.limits import MIB
-from landed.log.rules import (
+from landed.log.model import (
     AggregateMissing,
     BelowFirstVersion,
     Delete,
@@ -17,7 +18,6 @@ from landed.log.rules import (
     ReadFilters,
     Trim,
 )
-from landed.shared.ids import UserId
 from tests.conformance.suite.registry import EngineControl, requirement
 from tests.conformance.suite.trial import A, B, EngineUnderTest, delete, expect, key, write
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from uuid import UUID
 
-from landed.log.rules import ANY, Appended, SequenceInFlight, SequenceTaken, Write
-from landed.shared.ids import ClientId
+from landed.log.ids import ClientId
+from landed.log.model import ANY, Appended, SequenceInFlight, SequenceTaken, Write
 from tests.conformance.suite.registry import EngineControl, requirement
 from tests.conformance.suite.trial import A, B, C, EngineUnderTest, count, key, write
 

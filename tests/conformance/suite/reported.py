@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from uuid import UUID
 
-from landed.log.rules import (
+from landed.log.ids import EventId
+from landed.log.model import (
     AggregateMissing,
     Appended,
     BelowFirstVersion,
@@ -13,7 +14,6 @@ from landed.log.rules import (
     VersionConflict,
     Write,
 )
-from landed.shared.ids import EventId
 from tests.conformance.suite.registry import EngineControl, requirement
 from tests.conformance.suite.trial import A, EngineUnderTest, count, key, part, write
 

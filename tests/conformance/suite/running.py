@@ -11,14 +11,14 @@ from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Final, NamedTuple
 from uuid import uuid4
 
+from landed._internal.clock import SystemClock
+from landed._internal.errors import ConfigurationError
 from landed.log.limits import Limits, with_settings
-from landed.shared.clock import SystemClock
-from landed.shared.errors import ConfigurationError
 from tests.conformance.suite.registry import Requirement
 from tests.conformance.suite.trial import ControlledEngine, EngineUnderTest, Opener
 
 if TYPE_CHECKING:
-    from landed.shared.postgres.dsn import Dsn
+    from landed.log.postgres.dsn import Dsn
 
 TIME_S: Final = 30.0
 """For one requirement; most take milliseconds."""
@@ -100,8 +100,8 @@ def on_postgres(dsn: Dsn) -> MakeLog:
 
     @contextmanager
     def make_log() -> Iterator[Opener]:
+        from landed.log.postgres.connections import open_connection
         from landed.log.storage.postgres import open_postgres
-        from landed.shared.postgres.checks import open_connection
 
         async def open_again(limits: Limits) -> ControlledEngine:
             return await open_postgres(dsn, limits=limits, clock=SystemClock())

@@ -7,8 +7,10 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Any, Final, Protocol, TypeVar
 from uuid import UUID
 
+from landed._internal.errors import StorageError
+from landed.log.ids import AggregateKey, ClientId, UserId
 from landed.log.limits import Limits
-from landed.log.rules import (
+from landed.log.model import (
     ANY,
     Appended,
     Batch,
@@ -31,11 +33,8 @@ from landed.log.rules import (
     Trimmed,
     Write,
 )
-from landed.log.storage.ask import submit_all, submit_request
-from landed.log.storage.group_commit.flush_gate import FlushGate
-from landed.log.storage.interface import Engine
-from landed.shared.errors import StorageError
-from landed.shared.ids import AggregateKey, ClientId, UserId
+from landed.log.storage.group_commit.scheduling import FlushGate
+from landed.log.storage.interface import Engine, submit_all, submit_request
 
 A: Final = ClientId(UUID(int=0xA))
 B: Final = ClientId(UUID(int=0xB))

@@ -9,7 +9,9 @@ from uuid import UUID
 
 import pytest
 
-from landed.log.client.log import for_decisions
+from landed._internal.clock import SystemClock
+from landed._internal.errors import LandedError, NotSentError, Outcome, OutcomeUnknownError
+from landed.log.client.base import for_decisions
 from landed.log.connect import connect
 from landed.log.errors import (
     AggregateMissingError,
@@ -19,11 +21,9 @@ from landed.log.errors import (
     VersionConflictError,
 )
 from landed.log.limits import Limits
-from landed.log.rules import Appended, Delete, DeletePart, Event, FeedRead, Part, Read, Trim, Write
+from landed.log.model import Appended, Delete, DeletePart, Event, FeedRead, Part, Read, Trim, Write
 from landed.log.server.listener import serve
 from landed.log.storage.memory import open_memory
-from landed.shared.clock import SystemClock
-from landed.shared.errors import LandedError, NotSentError, Outcome, OutcomeUnknownError
 from tests.unit.log.client.node import (
     CLIENT,
     HostileNode,

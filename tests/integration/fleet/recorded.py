@@ -14,7 +14,7 @@ import msgspec
 import pytest
 
 import landed
-from landed.aggregates import (
+from landed.log.aggregates import (
     Applied,
     CommandOutcome,
     CommandRejected,
@@ -29,8 +29,8 @@ from landed.aggregates import (
     Unresolved,
 )
 from landed.log.errors import AggregateMissingError
-from landed.log.rules import Batch, FeedEntry, FeedRead, Read
-from landed.shared.ids import AggregateKey, EventId
+from landed.log.ids import AggregateKey, EventId
+from landed.log.model import Batch, FeedEntry, FeedRead, Read
 from tests.integration.accounts_process import CLIENT_ID, Process
 from tests.simulation.fleet.bank.decide import AccountAnswer
 from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, account_key

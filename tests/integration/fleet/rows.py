@@ -8,8 +8,8 @@ from uuid import UUID
 
 import psycopg
 
+from landed.log.ids import AggregateKey
 from landed.log.protocol.codec import decode_events
-from landed.shared.ids import AggregateKey
 from tests.integration.audit import audit
 
 Rows = dict[bytes, list[tuple[int, UUID | None]]]

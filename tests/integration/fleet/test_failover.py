@@ -21,9 +21,9 @@ import httpx
 import pytest
 
 import landed
-from landed.aggregates import CommandRejected, KeyReused
-from landed.log.rules import Read
-from landed.shared.errors import OutcomeUnknownError
+from landed._internal.errors import OutcomeUnknownError
+from landed.log.aggregates import CommandRejected, KeyReused
+from landed.log.model import Read
 from tests.conformance.suite.trial import key, write
 from tests.integration.accounts_process import Process
 from tests.integration.fleet import rows

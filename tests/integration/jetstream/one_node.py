@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from landed._internal.clock import SystemClock
 from landed.log.limits import Limits
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.jetstream.address import parse_address
 from landed.log.storage.jetstream.store import JetStreamStore
-from landed.shared.clock import SystemClock
 from tests.conformance.suite import EngineUnderTest
 from tests.support.jetstream import NatsServers
 

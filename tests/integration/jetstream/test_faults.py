@@ -13,11 +13,11 @@ from uuid import uuid4
 import pytest
 
 from landed import connect
+from landed._internal.errors import LandedError
 from landed.log import Log
 from landed.log.errors import AggregateMissingError, SequenceTakenError, VersionConflictError
-from landed.log.rules import ANY, Event, FeedRead, Write
-from landed.shared.errors import LandedError
-from landed.shared.ids import AggregateKey, ClientId
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.model import ANY, Event, FeedRead, Write
 from tests.conformance.suite.trial import key
 from tests.integration.jetstream.faults import ALL, CHEAP, Cluster, Fault
 from tests.integration.jetstream.one_node import store_on

@@ -13,17 +13,19 @@ from uuid import UUID
 import pytest
 
 from landed import connect
+from landed._internal.clock import SystemClock
+from landed._internal.errors import ConfigurationError
+from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.limits import Limits
-from landed.log.rules import ANY, Event, GetDetails, NotLeader, Write
+from landed.log.model import ANY, Event, GetDetails, NotLeader, Write
 from landed.log.server import Server, serve
-from landed.log.storage.ask import submit_request
-from landed.log.storage.jetstream import JetStreamEngine, background, flushing, open_jetstream
+from landed.log.storage.interface import submit_request
+from landed.log.storage.jetstream import JetStreamEngine, open_jetstream
+from landed.log.storage.jetstream import address as flushing
+from landed.log.storage.jetstream import engine as background
 from landed.log.storage.jetstream.address import StreamAddress, parse_address
 from landed.log.storage.jetstream.store import JetStreamStore
 from landed.log.storage.jetstream.stream import Stream
-from landed.shared.clock import SystemClock
-from landed.shared.errors import ConfigurationError
-from landed.shared.instrumentation import EventCallback, ignore_event
 from tests.conformance.suite.trial import A, key, write
 from tests.support.jetstream import NatsServers, free_ports
 

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from landed._internal.clock import SystemClock
 from landed.cli.app import run
 from landed.log.limits import Limits
 from landed.log.storage.sqlite import open_sqlite
-from landed.shared.clock import SystemClock
 from tests.conformance.suite import EngineUnderTest
 from tests.conformance.suite.trial import key, write
 from tests.integration.jetstream.one_node import store_on, writing

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from landed.log.rules import Appended
-from landed.shared.errors import LandedError
+from landed._internal.errors import LandedError
+from landed.log.model import Appended
 from tests.conformance.suite import EngineUnderTest
 from tests.conformance.suite.trial import key, write
 from tests.integration.jetstream.one_node import store_on, writing

@@ -6,13 +6,12 @@ from pathlib import Path
 
 import pytest
 
+from landed._internal.errors import StorageDamagedError, StorageError
+from landed._internal.sqlite_files import back_up
 from landed.log.storage.jetstream.address import parse_address
-from landed.log.storage.jetstream.making import make_snapshot
-from landed.log.storage.jetstream.snapshots import Snapshots
+from landed.log.storage.jetstream.snapshot_writer import make_snapshot
 from landed.log.storage.jetstream.store import MissingMessagesError
-from landed.log.storage.jetstream.stream import StoredMessage, Stream
-from landed.shared.errors import StorageDamagedError, StorageError
-from landed.shared.sqlite_files import back_up
+from landed.log.storage.jetstream.stream import Snapshots, StoredMessage, Stream
 from tests.conformance.suite.trial import key, write
 from tests.integration.jetstream.one_node import store_on, writing
 from tests.support.jetstream import NatsServers

@@ -8,12 +8,15 @@ from pathlib import Path
 
 import pytest
 
-from landed.log.rules import Unknown
-from landed.log.storage.jetstream.finding import AheadOfStreamError
-from landed.log.storage.jetstream.store import JetStreamStore, MissingMessagesError
+from landed._internal.errors import ConfigurationError, IncompatibleStorageError
+from landed._internal.sqlite_files import back_up
+from landed.log.model import Unknown
+from landed.log.storage.jetstream.store import (
+    AheadOfStreamError,
+    JetStreamStore,
+    MissingMessagesError,
+)
 from landed.log.storage.jetstream.stream import StoredMessage, Stream
-from landed.shared.errors import ConfigurationError, IncompatibleStorageError
-from landed.shared.sqlite_files import back_up
 from tests.conformance.suite.trial import key, write
 from tests.integration.jetstream.one_node import store_on, writing
 from tests.support.jetstream import NatsServers

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from landed.shared.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError
 from tests.simulation.fleet.tally import Tally, watched
 from tests.simulation.fleet.tally import as_json as told_as_json
 

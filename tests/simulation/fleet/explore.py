@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from itertools import count
 from typing import NamedTuple
 
+from landed.log.ids import AggregateKey
 from landed.log.testing.event_loop import SimLoop
-from landed.shared.ids import AggregateKey
 from tests.simulation.fleet.checks import INVARIANTS, OF_A_SUBJECT
 from tests.simulation.fleet.checks.coverage import marks_of
 from tests.simulation.fleet.history import History

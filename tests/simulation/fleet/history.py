@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 from uuid import UUID
 
-from landed.aggregates import Command, CommandOutcome, Done
-from landed.log.rules import Batch, Delete, FeedEntry, Trim, Write
-from landed.shared.ids import AggregateKey, EventId
+from landed.log.aggregates import Command, CommandOutcome, Done
+from landed.log.ids import AggregateKey, EventId
+from landed.log.model import Batch, Delete, FeedEntry, Trim, Write
 from tests.simulation.fleet.bank.decide import AccountAnswer, command_of
 from tests.simulation.fleet.bank.domain import Transfer, account_key
 from tests.simulation.fleet.disk.expected_log import Act

@@ -12,15 +12,15 @@ from random import Random
 from typing import Any, Final
 from uuid import UUID
 
-from landed.aggregates.projections import MemoryProjection
+from landed._internal.errors import StorageError
+from landed._internal.instrumentation import ignore_event
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.errors import AggregateMissingError
-from landed.log.rules import Batch, FeedRead, Read
-from landed.log.storage.sqlite.tools.verify import verify
+from landed.log.ids import AggregateKey, EventId
+from landed.log.model import Batch, FeedRead, Read
+from landed.log.projections import MemoryProjection
+from landed.log.storage.sqlite.maintenance import verify
 from landed.log.testing.event_loop import on_host, sim_loop
-from landed.shared.errors import StorageError
-from landed.shared.ids import AggregateKey, EventId
-from landed.shared.instrumentation import ignore_event
 from tests.simulation.fleet.actors.checked_projection import CheckedProjection
 from tests.simulation.fleet.actors.foreign_writer import HOST as FOREIGN_WRITER
 from tests.simulation.fleet.actors.foreign_writer import run_foreign_writer

@@ -14,11 +14,11 @@ from random import Random
 from typing import Any, Final, NamedTuple, Protocol, runtime_checkable
 from uuid import UUID
 
-from landed.aggregates import Command
-from landed.aggregates.projections.interface import Domain
-from landed.log.rules import Batch
-from landed.shared.errors import ConfigurationError
-from landed.shared.ids import AggregateKey, EventId
+from landed._internal.errors import ConfigurationError
+from landed.log.aggregates import Command
+from landed.log.ids import AggregateKey, EventId
+from landed.log.model import Batch
+from landed.log.projections.base import Domain
 
 ANY_ID: Final = EventId(UUID(int=1))
 """Stands for a caller's key where only the targets of a command are asked for."""

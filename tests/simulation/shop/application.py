@@ -26,12 +26,12 @@ from landed import (
     SyncApiClient,
     Tombstoned,
 )
-from landed.effects.database.session import AppContext
-from landed.effects.sending.context import WorkerContext
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed.db.connection import AppContext
+from landed.effects.context import WorkerContext
+from landed.ops.worker import Worker, agents_of
+from landed.outbox import OutgoingMessage, SendResult
 from landed.providers import CloudEvents
-from landed.shared.instrumentation import EventCallback, ignore_event
-from landed.sinks import OutgoingMessage, SendResult
-from landed.webhooks.worker import Worker, agents_of
 from tests.simulation.shop.checks import DIGEST_KEY, SOURCE
 from tests.simulation.shop.clock import SimulatedClock
 from tests.simulation.shop.database_file import APPLICATION_NAME, database_file

@@ -9,8 +9,9 @@ from typing import Final
 
 from sqlalchemy import Connection, Engine, select
 
-from landed.effects.database.session import AppContext
-from landed.effects.database.tables import (
+from landed._internal.fingerprint import keyed_digest
+from landed.db.connection import AppContext
+from landed.db.tables import (
     attempts,
     effects,
     outbox,
@@ -19,10 +20,9 @@ from landed.effects.database.tables import (
     reconciliations,
     reviews,
 )
-from landed.effects.rules.states import EffectState, Finality
-from landed.shared.fingerprint import keyed_digest
-from landed.webhooks.handling.settings import TRIES_MAX
-from landed.webhooks.operations.invariants import check
+from landed.effects.models import EffectState, Finality
+from landed.inbox.tasks import TRIES_MAX
+from landed.ops.invariants import check
 from tests.simulation.shop.scenario import ASKED_FOR, INVOICE, Observations, bills
 
 ShopCheck = Callable[[Observations, Connection], Iterator[str]]

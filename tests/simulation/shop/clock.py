@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from landed.shared.clock import MonotonicMs, WallMs
+from landed._internal.clock import MonotonicMs, WallMs
 
 BEGAN_MS: Final = 1_800_000_000_000
 """What an exact wall clock says when a run begins."""

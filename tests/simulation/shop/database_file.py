@@ -12,8 +12,8 @@ from typing import Any, Final
 from sqlalchemy import Engine, create_engine, event
 from sqlalchemy.ext.asyncio import AsyncEngine
 
-from landed.effects.database.metadata import prepare
-from landed.effects.database.session import AppContext, open_engine, transact
+from landed.db.connection import AppContext, open_engine, transact
+from landed.db.migrations import prepare
 from tests.simulation.shop.checks import DIGEST_KEY
 from tests.simulation.shop.clock import StoppedClock
 from tests.simulation.shop.scenario import own

@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 
 import httpx
 
-from landed.effects.rules.contract import (
+from landed.effects.contracts import (
     Ambiguity,
     Contract,
     Expiry,
@@ -25,9 +25,10 @@ from landed.effects.rules.contract import (
     SameKey,
     StatusMap,
     Tombstone,
+    parse_expires,
+    parse_fence,
 )
-from landed.effects.rules.headers import parse_expires, parse_fence
-from landed.effects.rules.states import Finality
+from landed.effects.models import Finality
 from tests.simulation.shop.clock import SimulatedClock
 from tests.simulation.shop.scenario import Acted, Observations, RecipientTerms
 

@@ -7,9 +7,9 @@ from typing import Any, Final, NamedTuple
 
 from sqlalchemy import Connection, select
 
-from landed.effects.database.tables import attempts, effects, receipts, reconciliations
-from landed.effects.rules.retention_periods import InstallationDelays
-from landed.effects.rules.states import TERMINAL, EffectState
+from landed._internal.retention_periods import InstallationDelays
+from landed.db.tables import attempts, effects, receipts, reconciliations
+from landed.effects.models import TERMINAL, EffectState
 from tests.simulation.shop.scenario import Observations
 
 PRODUCER_RETRY_S: Final = 6 * 3_600.0

@@ -17,21 +17,23 @@ from uuid import UUID
 from sqlalchemy import delete, select
 from sqlalchemy.util.concurrency import greenlet_spawn
 
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed._internal.task_errors import ActionRejectedError
+from landed.db import database as receiving_time
+from landed.db.connection import AppContext, transact
+from landed.db.tables import effects, schedule
 from landed.effects import effect as effect_module
-from landed.effects.database import receiving_time
-from landed.effects.database.session import AppContext, transact
-from landed.effects.database.tables import effects, schedule
-from landed.effects.errors import ActionRejectedError
-from landed.effects.publishing.sink import Delivered, NotDelivered, OutgoingMessage, SendResult
-from landed.effects.queue.leases import TAKEOVER_S
-from landed.effects.records.settle import Delays
-from landed.effects.rules.states import TERMINAL
+from landed.effects.completion import Delays
+from landed.effects.models import TERMINAL
+from landed.inbox import handlers as running
+from landed.inbox import tasks as settings
 from landed.log.testing.event_loop import SimLoop
-from landed.shared.instrumentation import EventCallback, ignore_event
-from landed.testing.crash import Crash, crash_at
-from landed.webhooks.handling import running, settings
-from landed.webhooks.operations import effect_actions, rebuild
-from landed.webhooks.operations.actions import Action, ActionResult
+from landed.ops import effect_actions
+from landed.ops import invariants as rebuild
+from landed.ops.audit import Action, ActionResult
+from landed.outbox.sinks import Delivered, NotDelivered, OutgoingMessage, SendResult
+from landed.testing.boundaries import Crash, crash_at
+from landed.worker.loops import TAKEOVER_S
 from tests.simulation.fleet.explore import collect_if_due
 from tests.simulation.shop.application import Shop
 from tests.simulation.shop.checks import find_violations

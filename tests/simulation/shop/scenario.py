@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 from sqlalchemy import Column, Integer, MetaData, Table, Text
 
-from landed.effects.rules.states import Finality
+from landed.effects.models import Finality
 
 INVOICE: Final = "invoice.finalized"
 TERMS: Final = "terms.changed"

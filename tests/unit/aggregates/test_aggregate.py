@@ -13,19 +13,17 @@ from pydantic import BaseModel
 
 import landed
 import landed.log
-from landed.aggregates import Aggregate, event, is_key_record
-from landed.aggregates.aggregate import fold, get_pending_events
-from landed.aggregates.code_digest import compute_code_digest
-from landed.aggregates.deciding import AggregateStore, Decision, Request
-from landed.aggregates.snapshots import Snapshots
+from landed._internal.errors import ConfigurationError, Rejected
+from landed.log.aggregates import Aggregate, event, is_key_record
+from landed.log.aggregates.base import fold, get_pending_events
+from landed.log.aggregates.snapshots import Snapshots, compute_code_digest
+from landed.log.aggregates.store import AggregateStore, Decision, Request
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.errors import UndecodableEventError
 from landed.log.limits import Limits
-from landed.log.rules import FeedRead
+from landed.log.model import FeedRead
 from landed.log.storage.memory import open_memory
 from landed.log.testing import HostClock
-from landed.shared.errors import ConfigurationError
-from landed.shared.refused import Rejected
 
 
 class Card(Aggregate):

@@ -16,9 +16,9 @@ from sqlalchemy.orm import Session, sessionmaker
 from starlette.testclient import TestClient
 
 from landed import Aggregate, Landed, Rejected, event
-from landed.decisions import build_aggregate_function, default_log_url
-from landed.shared.errors import ConfigurationError
-from landed.shared.postgres.dsn import parse_dsn, without_password
+from landed._internal.errors import ConfigurationError
+from landed.log.integration.once import build_aggregate_function, default_log_url
+from landed.log.postgres.dsn import parse_dsn, without_password
 
 
 class Card(Aggregate):

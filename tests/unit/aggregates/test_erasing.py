@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from landed import Aggregate, Landed, Rejected, connect, event
-from landed.aggregates.snapshots import Snapshots
 from landed.cli.app import run
-from landed.log.rules import FeedRead
+from landed.log.aggregates.snapshots import Snapshots
+from landed.log.model import FeedRead
 
 PERSON = "ann.smith@example.org"
 

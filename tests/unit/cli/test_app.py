@@ -9,8 +9,8 @@ import typer
 
 from demo.__main__ import main as run_demo
 from landed import __version__
+from landed._internal.errors import ConfigurationError, StorageInUseError
 from landed.cli import app as cli
-from landed.shared.errors import ConfigurationError, StorageInUseError
 
 
 def run(capsys, *arguments: str) -> tuple[int, str, str]:

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from landed.aggregates.projections import MemoryProjection
+from landed.log.projections import MemoryProjection
 from tests.simulation.fleet.__main__ import main
 
 

@@ -7,9 +7,9 @@ from uuid import UUID
 import pytest
 
 from landed.cli.app import run
-from landed.offline import DeviceQueue, QueueLimits, status_of
-from landed.offline.entries import Run
-from landed.shared.ids import AggregateKey
+from landed.log.ids import AggregateKey
+from landed.log.offline import DeviceQueue, QueueLimits, status_of
+from landed.log.offline.models import Run
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 

@@ -8,15 +8,16 @@ import sys
 
 import pytest
 
+from landed._internal.clock import SystemClock
 from landed.cli import app as door
-from landed.shared.clock import SystemClock
 
 SECRET = b"what the shop and we have in common"
 APP = """
 from sqlalchemy import create_engine
 from sqlalchemy.orm import Session
 from landed import Landed
-from landed.webhooks import CloudEvents, ReceivedEvent
+from landed import ReceivedEvent
+from landed.providers import CloudEvents
 
 landed = Landed("operated", create_engine("sqlite:///app.db"))
 

@@ -7,7 +7,7 @@ import tomllib
 
 import pytest
 
-from landed.shared.extras import EXTRA_OF
+from landed._internal.errors import EXTRA_OF
 from tests.unit.cli.plain_install import PROJECT
 
 
@@ -45,7 +45,7 @@ def test_the_first_programs_run_with_what_the_readme_installs():
     assert ran.returncode == 0, ran.stderr
 
 
-@pytest.mark.parametrize("package", ["idempotency", "webhooks"])
+@pytest.mark.parametrize("package", ["idempotency", "inbox"])
 def test_a_package_that_needs_an_extra_names_it(package):
     hidden = "; ".join(f"sys.modules[{name!r}] = None" for name in EXTRA_OF)
     ran = run("-c", f"import sys; {hidden}; import landed.{package}")

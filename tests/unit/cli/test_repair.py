@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from landed._internal.errors import IncompatibleStorageError
 from landed.cli import app as door
 from landed.cli.operator import actor_of
-from landed.log.storage.sqlite.format.packs import DecodedPack, whole_packs
-from landed.shared.errors import IncompatibleStorageError
+from landed.log.storage.sqlite.format import DecodedPack, whole_packs
 from tests.unit.log.storage.sqlite.logfile import A, key, opened, raw
 
 

@@ -15,15 +15,14 @@ import pytest
 
 import landed
 import landed.cli.log.serve as cli_serve
+from landed._internal.clock import WallMs
+from landed._internal.errors import ConfigurationError, StorageError
 from landed.cli import app as door
-from landed.cli.addresses import ListenAddress, parse_address
-from landed.cli.log_lines import FREQUENT, LogFormat, log_to
+from landed.cli.options import FREQUENT, ListenAddress, LogFormat, log_to, parse_address
 from landed.log.limits import Limits
 from landed.log.server.access import Access
 from landed.log.storage.memory import open_memory
-from landed.shared.clock import WallMs
-from landed.shared.errors import ConfigurationError, StorageError
-from landed.testing.clock import ManualClock
+from landed.testing.app_harness import ManualClock
 from tests.unit.log.server.peer import dial, write
 
 
@@ -135,7 +134,7 @@ def test_a_fact_is_one_line(form, line):
 def test_frequent_facts_are_called_as_those_who_note_them_call_them():
     """Guards against a fact that gets another name and is printed with every commit since."""
     sources = Path(landed.__file__).parent.rglob("*.py")
-    noted = "".join(path.read_text() for path in sources if path.name != "log_lines.py")
+    noted = "".join(path.read_text() for path in sources if path.name != "cli/options.py")
     assert {name for name in FREQUENT if f'"{name}"' not in noted} == set()
 
 
@@ -173,8 +172,8 @@ def test_a_reader_that_stands_still_stops_nothing():
     """Guards against a server that waits for the reader of its log."""
     program = """
 import sys
-from landed.cli.log_lines import LogFormat, log_to
-from landed.shared.clock import SystemClock
+from landed.cli.options import LogFormat, log_to
+from landed._internal.clock import SystemClock
 note = log_to(LogFormat.TEXT, SystemClock())
 for number in range(20_000):
     note("server.closed", {"port": "x" * 100})
@@ -266,7 +265,7 @@ async def test_a_certificate_is_renewed_although_the_callers_make_no_sense(tmp_p
     callers.write_text("[till]\ncertificate = 'till'\nclient_id = 'any'\n")
     certificate.touch()
     loaded = asyncio.Event()
-    monkeypatch.setattr("landed.shared.tls.load_certificate", lambda *_: loaded.set())
+    monkeypatch.setattr("landed._internal.sockets.load_certificate", lambda *_: loaded.set())
     notes = []
     guard = cli_serve.SecurityFiles(callers, certificate, certificate)
     following = asyncio.create_task(

@@ -5,7 +5,7 @@ import sys
 
 STUCK = """
 import threading
-from landed.cli.webhooks.worker import leave_after
+from landed.cli.worker import leave_after
 
 threading.Thread(target=threading.Event().wait).start()  # waits for a database that is silent
 leave_after(0.2)

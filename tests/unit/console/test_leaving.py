@@ -8,8 +8,8 @@ from typing import Any, cast
 import pytest
 from starlette.exceptions import HTTPException
 
-from landed.console import Console
-from landed.fastapi.body import RecordedBody
+from landed.dashboard import Console
+from landed.fastapi.exchange import RecordedBody
 
 
 async def test_who_leaves_while_a_button_is_pressed_is_no_error():

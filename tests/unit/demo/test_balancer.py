@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from demo.balancer import Backend, Balancer
-from landed.shared.listening import bind
+from landed._internal.sockets import bind
 
 pytestmark = pytest.mark.real_loop
 

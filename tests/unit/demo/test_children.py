@@ -12,7 +12,7 @@ import pytest
 from demo import processes
 from demo.command import _telling
 from demo.processes import Child, State
-from landed.shared.instrumentation import ignore_event
+from landed._internal.instrumentation import ignore_event
 
 pytestmark = pytest.mark.real_loop
 

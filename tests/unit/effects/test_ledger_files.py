@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 from sqlalchemy import text
 
-from landed.effects.database import cancellable
-from landed.effects.database.session import open_engine, transact
-from landed.shared.errors import StorageError
+from landed._internal.errors import StorageError
+from landed.db import drivers as cancellable
+from landed.db.connection import open_engine, transact
 
 
 def test_a_commit_into_a_file_that_was_taken_away_is_not_acknowledged(tmp_path: Path) -> None:

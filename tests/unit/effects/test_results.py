@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from landed.effects.sending.results import AttemptCompleter
+from landed.effects.sending import AttemptCompleter
 
 
 async def test_a_program_that_ends_waits_for_no_answer_that_is_written_no_more():

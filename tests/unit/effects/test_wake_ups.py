@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 
-from landed.effects.queue.agent import QueueAgent, WorkerRun
-from landed.shared.instrumentation import ignore_event
+from landed._internal.instrumentation import ignore_event
+from landed.worker.loops import QueueAgent, WorkerRun
 
 
 class Passing(QueueAgent[int]):

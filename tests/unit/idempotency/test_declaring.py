@@ -15,8 +15,8 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import Session
 
 from landed import Aggregate, Landed, event
+from landed._internal.errors import ConfigurationError
 from landed.idempotency.key_store import KeyStore
-from landed.shared.errors import ConfigurationError
 
 landed = Landed("shop", create_async_engine("sqlite+aiosqlite://"), caller="anonymous")
 

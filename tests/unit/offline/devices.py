@@ -10,13 +10,13 @@ from uuid import UUID
 
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.errors import AggregateMissingError, TrimmedError
+from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
-from landed.log.rules import Event, Read, ReadFilters
+from landed.log.model import Event, Read, ReadFilters
+from landed.log.offline import AsyncQueue, QueueLimits
+from landed.log.offline.store import QueueStore
 from landed.log.storage.memory import open_memory
 from landed.log.testing import HostClock, on_host, sim_loop
-from landed.offline import AsyncQueue, QueueLimits
-from landed.offline.store import QueueStore
-from landed.shared.ids import AggregateKey
 from tests.stories.faulty import FaultyLog
 
 NOTES = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))

@@ -8,7 +8,7 @@ from itertools import permutations
 from pathlib import Path
 from uuid import UUID
 
-from landed.log.rules import Event
+from landed.log.model import Event
 from tests.stories.faulty import LoseAnswer
 from tests.unit.offline.devices import Device, landed, world
 

@@ -4,19 +4,13 @@ from uuid import UUID
 
 import pytest
 
+from landed._internal.errors import OutcomeUnknownError
 from landed.log.errors import TrimmedError
-from landed.log.rules import ANY, Event, Trim, Write
-from landed.offline.entries import ConfirmedRun, QueuedEvent, Run
-from landed.offline.outbox import SequencedWriter, from_stream, from_upstream
-from landed.offline.recovery.plan import plan_repair
-from landed.offline.sending.taken_numbers import (
-    Contradiction,
-    NotVisible,
-    Regressed,
-    classify_taken,
-)
-from landed.shared.errors import OutcomeUnknownError
-from landed.shared.ids import EventId
+from landed.log.ids import EventId
+from landed.log.model import ANY, Event, Trim, Write
+from landed.log.offline.models import ConfirmedRun, QueuedEvent, Run, plan_repair
+from landed.log.offline.sender import Contradiction, NotVisible, Regressed, classify_taken
+from landed.log.offline.sequences import SequencedWriter, from_stream, from_upstream
 from tests.stories.faulty import LoseAnswer, LoseRequest
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, Device, landed, world
 

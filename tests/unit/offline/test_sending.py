@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from landed._internal.errors import OutcomeUnknownError
 from landed.log.errors import (
     BusyError,
     ConnectFailedError,
@@ -15,11 +16,10 @@ from landed.log.errors import (
     SequenceTakenError,
     VersionConflictError,
 )
-from landed.log.rules import ANY, Delete, DeletePart
+from landed.log.model import ANY, Delete, DeletePart
+from landed.log.offline import QueueLimits, SendingPolicy
+from landed.log.offline.models import SendingFaultError
 from landed.log.testing import sim_loop
-from landed.offline import QueueLimits, SendingPolicy
-from landed.offline.errors import SendingFaultError
-from landed.shared.errors import OutcomeUnknownError
 from tests.stories.faulty import Answer, DelayApply, LoseAnswer, LoseRequest, Pass
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
 

@@ -5,9 +5,10 @@ from uuid import UUID
 
 import pytest
 
+from landed._internal.errors import ConfigurationError, OutcomeUnknownError
 from landed.log.errors import SequenceTakenError
-from landed.log.rules import ANY, Event, Write
-from landed.offline import (
+from landed.log.model import ANY, Event, Write
+from landed.log.offline import (
     Sequence,
     SequencedWriter,
     allocate_sequence,
@@ -16,8 +17,7 @@ from landed.offline import (
     from_stream,
     from_upstream,
 )
-from landed.offline.errors import SequenceOrderError
-from landed.shared.errors import ConfigurationError, OutcomeUnknownError
+from landed.log.offline.models import SequenceOrderError
 from tests.stories.faulty import LoseAnswer
 from tests.unit.offline.devices import CLIENT, NOTES, landed, world
 

@@ -8,17 +8,17 @@ from uuid import UUID
 
 import pytest
 
-from landed.log.errors import MalformedWriteError, RequestTooLargeError
-from landed.offline import DeviceQueue, QueueLimits, status_of
-from landed.offline.errors import EventIdReusedError, QueueError, QueueFullError
-from landed.offline.store import QueueStore
-from landed.shared.clock import SystemClock
-from landed.shared.errors import (
+from landed._internal.clock import SystemClock
+from landed._internal.errors import (
     ConfigurationError,
     IncompatibleStorageError,
     StorageError,
     StorageInUseError,
 )
+from landed.log.errors import MalformedWriteError, RequestTooLargeError
+from landed.log.offline import DeviceQueue, QueueLimits, status_of
+from landed.log.offline.models import EventIdReusedError, QueueError, QueueFullError
+from landed.log.offline.store import QueueStore
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
 
 
@@ -178,7 +178,7 @@ def test_a_file_that_is_something_else_is_left_alone(tmp_path):
 
 @pytest.mark.real_loop
 async def test_saves_of_twenty_tasks_are_whole_or_absent_beside_housekeeping(tmp_path):
-    from landed.offline import AsyncQueue
+    from landed.log.offline import AsyncQueue
 
     queue = await AsyncQueue.open(tmp_path / "q.db")
 

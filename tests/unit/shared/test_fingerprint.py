@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from landed.shared.fingerprint import (
+from landed._internal.fingerprint import (
     NotExactError,
     canonical_json,
     fingerprint_json,

@@ -11,14 +11,14 @@ from uuid import UUID
 import pytest
 from sqlalchemy import text
 
-from landed.effects.database.session import open_engine, transact
+from landed._internal.clock import SystemClock
+from landed._internal.errors import ConfigurationError
+from landed.db.connection import open_engine, transact
 from landed.log.client.embedded import EmbeddedLog
+from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
+from landed.log.offline import AsyncQueue, DeviceQueue
 from landed.log.storage.sqlite import SqliteStore, open_sqlite
-from landed.offline import AsyncQueue, DeviceQueue
-from landed.shared.clock import SystemClock
-from landed.shared.errors import ConfigurationError
-from landed.shared.ids import AggregateKey
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 

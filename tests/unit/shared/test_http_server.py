@@ -7,8 +7,8 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from landed.shared import http_server
-from landed.shared.listening import bind, is_direct_host
+from landed._internal import http_server
+from landed._internal.sockets import bind, is_direct_host
 
 pytestmark = pytest.mark.real_loop
 

@@ -7,7 +7,7 @@ from urllib.parse import urlencode
 
 import pytest
 
-from landed.shared.mentions import reference_pattern
+from landed._internal.mentions import reference_pattern
 
 PERSON = "jörg.o'neil+shop@example.org"
 

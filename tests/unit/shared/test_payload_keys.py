@@ -10,10 +10,9 @@ from pathlib import Path
 import pytest
 from sqlalchemy import Connection, create_engine
 
-from landed.idempotency.tables import check_tables, create_tables
-from landed.shared import payload_keys
-from landed.shared.errors import ConfigurationError
-from landed.shared.payload_keys import (
+from landed._internal import keys as payload_keys
+from landed._internal.errors import ConfigurationError
+from landed._internal.keys import (
     MARK,
     TEXT_MARK,
     PayloadKeys,
@@ -21,6 +20,7 @@ from landed.shared.payload_keys import (
     UnreadablePayload,
     set_encryption_keys,
 )
+from landed.idempotency.models import check_tables, create_tables
 
 ONE, TWO = (base64.b64encode(bytes([n]) * 32).decode() for n in (251, 2))
 

@@ -9,14 +9,14 @@ from uuid import UUID
 import pytest
 
 import landed
-from landed.aggregates.projections.postgres import PostgresProjection
+from landed._internal.config import redacted
+from landed._internal.errors import LandedError
 from landed.cli import app as commands
-from landed.effects.database.session import open_engine
-from landed.effects.publishing.http_sink import HttpSink
-from landed.shared.errors import LandedError
-from landed.shared.ids import ClientId
-from landed.shared.postgres.dsn import parse_dsn
-from landed.shared.redaction import redacted
+from landed.db.connection import open_engine
+from landed.log.ids import ClientId
+from landed.log.postgres.dsn import parse_dsn
+from landed.log.projections.postgres import PostgresProjection
+from landed.outbox.sinks import HttpSink
 
 ADDRESSES = [
     "postgresql+psycopg://me:hunter2@db/x",

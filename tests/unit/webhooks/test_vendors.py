@@ -8,25 +8,21 @@ import json
 
 import pytest
 
-from landed.shared.errors import ConfigurationError
-from landed.webhooks.deliveries.events import RejectedDelivery, Verified
-from landed.webhooks.vendors import (
-    CloudEvents,
+from landed._internal.errors import ConfigurationError
+from landed.inbox.events import RejectedDelivery, Verified
+from landed.inbox.provider import Provider, ProviderEvent
+from landed.providers.services import (
     GitHub,
     Paystack,
-    Provider,
-    ProviderEvent,
     SendGrid,
     Shopify,
     Slack,
     Square,
-    StandardWebhooks,
     Stripe,
-    Svix,
     Twilio,
-    Webhook,
     Zendesk,
 )
+from landed.providers.standards import CloudEvents, StandardWebhooks, Svix, Webhook
 
 NOW_S = 1_767_225_600
 OLD, NEW = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw", "whsec_C2FVsBQIhrscChlQIMV+b5sSYspob7oD"
@@ -141,7 +137,7 @@ def test_a_vendors_published_example_verifies_and_no_other_body(
     vendor, headers, body, now_s, monkeypatch
 ):
     """Guards against a signature that only our own tests can make."""
-    monkeypatch.setattr("landed.shared.signing_key.SECRET_BYTES_MIN", 8)  # Square's example has 8
+    monkeypatch.setattr("landed._internal.keys.SECRET_BYTES_MIN", 8)  # Square's example has 8
     loaded(vendor)
     assert isinstance(vendor.verify(lines(headers), body, now_s * 1_000_000), Verified)
     refused = vendor.verify(lines(headers), body + b" ", now_s * 1_000_000)

@@ -10,13 +10,13 @@ from urllib.parse import unquote
 
 import typer
 
-from landed.shared.errors import ConfigurationError
-from landed.shared.redaction import redacted
+from landed._internal.config import redacted
+from landed._internal.errors import ConfigurationError
 
 if TYPE_CHECKING:
+    from landed.log.postgres.dsn import Dsn
     from landed.log.storage.copy import CopyProgress, CopyResult, CopySource, CopyTarget
     from landed.log.storage.jetstream.address import StreamAddress
-    from landed.shared.postgres.dsn import Dsn
 
 _SQLITE: Final = "sqlite:///"
 _POSTGRES: Final = ("postgresql://", "postgres://")
@@ -66,7 +66,7 @@ def copy(
 @contextmanager
 def _source(url: str) -> Iterator[CopySource]:
     if path := _path(url):
-        from landed.log.storage.sqlite.tools.copy import FileSource
+        from landed.log.storage.sqlite.copy import FileSource
 
         file = FileSource(path)
         try:
@@ -94,7 +94,7 @@ def _source(url: str) -> Iterator[CopySource]:
 @contextmanager
 def _target(url: str) -> Iterator[CopyTarget]:
     if path := _path(url):
-        from landed.log.storage.sqlite.tools.copy import FileTarget
+        from landed.log.storage.sqlite.copy import FileTarget
 
         file = FileTarget(path)
         try:
@@ -138,7 +138,7 @@ def _stream(url: str) -> StreamAddress:
 
 
 def _dsn(url: str) -> Dsn:
-    from landed.shared.postgres.dsn import SCHEME, parse_dsn
+    from landed.log.postgres.dsn import SCHEME, parse_dsn
 
     for scheme in _POSTGRES:
         if url.startswith(scheme):

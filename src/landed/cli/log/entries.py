@@ -14,13 +14,42 @@ import typer
 from landed.cli.log.copy import copy
 from landed.cli.log.key import keygen
 from landed.cli.log.offline import queue
-from landed.cli.log.projection import projection
 from landed.cli.log.serve import serve
 from landed.cli.operator import Answer, command, key_of
 
 if TYPE_CHECKING:
     from landed.log import Log
-    from landed.log.rules import Batch, FeedEntry
+    from landed.log.model import Batch, FeedEntry
+
+
+# --- The ``landed log projection`` commands, for projections stored in PostgreSQL.
+
+projection = typer.Typer()
+
+
+@command(projection)
+def rebuild(
+    database: Annotated[
+        str, typer.Option("--database", metavar="URL", help="postgresql://user@host/database")
+    ],
+    name: Annotated[str, typer.Option("--name", help="Name of the projection.")] = "accounts",
+) -> Answer:
+    """Recompute all states from the log.
+
+    This is safe while replicas are running, and stored responses are recovered too. Run it after
+    restoring a log without `landed log restored`, or after changing how events are applied. A
+    different log under the same name is detected automatically.
+
+    Example: landed log projection rebuild --database postgresql://app@db/app --name accounts
+    """
+    from landed.log.projections.postgres import rebuild as rebuild_projection
+
+    folds = rebuild_projection(database, name)
+    line = f"{name}: reset {folds} projection(s). Each state is recomputed when it is next read."
+    return Answer({"projection": name, "folds": folds}, [line])
+
+
+# --- The ``landed log`` group, and its commands that read and write an embedded or remote log.
 
 T = TypeVar("T")
 
@@ -68,7 +97,7 @@ def read(
 
     Example: landed log read sqlite:///log.db ORG/TYPE/ID --from 10
     """
-    from landed.log.rules import Read, ReadFilters
+    from landed.log.model import Read, ReadFilters
 
     wanted = Read(key_of(key), ReadFilters(first))
 
@@ -142,7 +171,7 @@ def append(
 
     Example: landed log append sqlite:///log.db ORG/TYPE/ID '{"cents": 5}' --expect 3
     """
-    from landed.log.rules import Event, Write
+    from landed.log.model import Event, Write
 
     event = Event.new(event_type, value.encode(), client_seq=0, event_id=uuid4())
     write = Write.to(
@@ -169,8 +198,8 @@ def trim(
 
     Example: landed log trim sqlite:///log.db ORG/TYPE/ID --keep-from 100
     """
-    from landed.log.rules import Trim
-    from landed.shared.ids import ClientId
+    from landed.log.ids import ClientId
+    from landed.log.model import Trim
 
     wanted = Trim(key_of(key), keep_from, ClientId(client_id or uuid4()))
     _run_on_log(url, lambda log: log.trim(wanted))
@@ -193,8 +222,8 @@ def delete(
 
     Example: landed log delete sqlite:///log.db ORG/TYPE/ID --expect 12
     """
-    from landed.log.rules import Delete, DeletePart
-    from landed.shared.ids import ClientId
+    from landed.log.ids import ClientId
+    from landed.log.model import Delete, DeletePart
 
     part = DeletePart(key_of(key), expect, allow_recreate, allow_continuation=allow_recreate)
     wanted = Delete(ClientId(client_id or uuid4()), (part,))
@@ -215,7 +244,7 @@ def _run_on_log(url: str, operation: Callable[[Log], Awaitable[T]]) -> T:
 
 async def _follow(log: Log, after: int, take: Callable[[FeedEntry], None]) -> None:
     """Pass each feed entry to ``take`` until cancelled."""
-    from landed.log.rules import FeedRead
+    from landed.log.model import FeedRead
 
     while True:
         page = await log.feed(FeedRead(after, wait_ms=10_000))

@@ -47,10 +47,10 @@ def keygen(
 
     Example: landed log keygen till-1 --app-name shop
     """
-    from landed.aggregates.key_records import Names
+    from landed._internal.errors import ConfigurationError
+    from landed.log.aggregates.records import Names
     from landed.log.protocol.key_pair import KeyPair
     from landed.log.server.access import ANYBODY, KEY_BYTES, hashed
-    from landed.shared.errors import ConfigurationError
 
     organisation = None if program is None else Names(program).client_id
     try:

@@ -10,7 +10,7 @@ import typer
 from landed.cli.operator import Answer, command, key_of
 
 if TYPE_CHECKING:
-    from landed.offline import AsyncQueue, Status, Synced
+    from landed.log.offline import AsyncQueue, Status, Synced
 
 queue = typer.Typer()
 
@@ -28,7 +28,7 @@ def status(store: _Store) -> Answer:
 
     Example: landed log queue status notes.db
     """
-    from landed.offline import status_of
+    from landed.log.offline import status_of
 
     found = status_of(store)
     lines = [
@@ -60,7 +60,7 @@ def sync(
     from rich.console import Console
     from rich.progress import Progress
 
-    from landed.offline import status_of
+    from landed.log.offline import status_of
 
     console = Console(stderr=True)
     queued = status_of(store).queued if store.is_file() else 0
@@ -109,7 +109,7 @@ def abandon(
 
     Example: landed log queue abandon notes.db --number 17 --reason "the form no longer exists"
     """
-    from landed.offline import DeviceQueue
+    from landed.log.offline import DeviceQueue
 
     _require_file(store)
     with DeviceQueue.open(store) as device:
@@ -126,7 +126,7 @@ def unblock(
 
     Example: landed log queue unblock notes.db --key ORG/TYPE/ID
     """
-    from landed.offline import DeviceQueue
+    from landed.log.offline import DeviceQueue
 
     aggregate = key_of(key)
     _require_file(store)
@@ -140,7 +140,7 @@ def _with_queue(store: Path, url: str, work: Any, **options: Any) -> Any:
     import asyncio
 
     from landed.log.connect import connect
-    from landed.offline import AsyncQueue
+    from landed.log.offline import AsyncQueue
 
     _require_file(store)
 
@@ -153,7 +153,7 @@ def _with_queue(store: Path, url: str, work: Any, **options: Any) -> Any:
 
 def _require_file(store: Path) -> None:
     """Reject a missing file, so that a mistyped path does not create a new queue."""
-    from landed.shared.errors import ConfigurationError
+    from landed._internal.errors import ConfigurationError
 
     if not store.is_file():
         raise ConfigurationError(f"There is no queue at {store}. Check the path.")

@@ -26,7 +26,7 @@ def verify(path: _Log) -> Answer:
     from rich.console import Console
     from rich.progress import Progress
 
-    from landed.log.storage.sqlite.tools.verify import verify as check
+    from landed.log.storage.sqlite.maintenance import verify as check
 
     console = Console(stderr=True)
     with Progress(console=console, transient=True, disable=not console.is_terminal) as bar:
@@ -61,7 +61,7 @@ def backup(
 
     Example: landed log backup log.db /backups/monday.db
     """
-    from landed.shared.sqlite_files import back_up
+    from landed._internal.sqlite_files import back_up
 
     size = back_up(path, target)
     return Answer({"bytes": size}, [f"{target}: {size} bytes"])
@@ -89,11 +89,11 @@ def lower_sequence(
     Example: landed log lower-sequence log.db --key ORG/TYPE/ID --client-id
     5b0c64f7-6a0b-4b1f-9d55-5f3f5d1f4f0e --to 41 --reason "a test sent 2^60"
     """
-    from landed.log.storage.sqlite.tools import repair
-    from landed.shared.clock import SystemClock
-    from landed.shared.ids import ClientId
+    from landed._internal.clock import SystemClock
+    from landed.log.ids import ClientId
+    from landed.log.storage.sqlite import maintenance
 
-    change = repair.lower_sequence(
+    change = maintenance.lower_sequence(
         path,
         key=key_of(key),
         client_id=ClientId(client_id),
@@ -113,10 +113,10 @@ def restored(path: _Log, reason: _Reason, by: ByOption = None) -> Answer:
 
     Example: landed log restored log.db --reason "the disk failed, backup of Monday"
     """
-    from landed.log.storage.sqlite.tools import repair
-    from landed.shared.clock import SystemClock
+    from landed._internal.clock import SystemClock
+    from landed.log.storage.sqlite import maintenance
 
-    change = repair.raise_restore_epoch(
+    change = maintenance.raise_restore_epoch(
         path, reason=reason, at_ms=SystemClock().wall_ms(), by=actor_of(by)
     )
     return _changed("restore epoch", change.before, change.after)
@@ -128,9 +128,9 @@ def repairs(path: _Log) -> Answer:
 
     Example: landed log repairs log.db
     """
-    from landed.log.storage.sqlite.tools import repair
+    from landed.log.storage.sqlite import maintenance
 
-    recorded = repair.repairs(path)
+    recorded = maintenance.repairs(path)
     lines = [
         f"{item.at_ms}  {item.action}  {item.subject}  {item.before} -> {item.after}  {item.by}: {item.reason}"
         for item in recorded

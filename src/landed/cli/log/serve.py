@@ -16,16 +16,15 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple
 
 import typer
 
-from landed.cli.addresses import ListenAddress, parse_address
-from landed.cli.log_lines import LogFormat
+from landed.cli.options import ListenAddress, LogFormat, parse_address
 
 if TYPE_CHECKING:
     from ssl import SSLContext
 
+    from landed._internal.instrumentation import EventCallback
     from landed.log.limits import Limits
     from landed.log.server import Server
     from landed.log.server.access import Access
-    from landed.shared.instrumentation import EventCallback
 
 FILES_EVERY_S: Final = 1.0
 """Interval between checks for a changed certificate or callers file."""
@@ -231,7 +230,7 @@ def run_on(choice: LoopChoice, main: Callable[[], Coroutine[None, None, None]]) 
             import uvloop
         except ImportError:
             if choice is LoopChoice.UVLOOP:
-                from landed.shared.errors import ConfigurationError
+                from landed._internal.errors import ConfigurationError
 
                 raise ConfigurationError(
                     "uvloop is not installed. Run pip install 'landed[speed]', or use "
@@ -245,13 +244,12 @@ def run_on(choice: LoopChoice, main: Callable[[], Coroutine[None, None, None]]) 
 
 async def _serve(options: ServeOptions) -> None:
     """Open the engine, serve until shutdown, and close everything in reverse order."""
-    from landed.cli.log_lines import log_to
+    from landed._internal.clock import SystemClock
+    from landed._internal.errors import StorageError
+    from landed.cli.options import log_to
     from landed.log.connect import open_engine
     from landed.log.server import serve as serve_engine
-    from landed.log.server.admin import serve_admin
-    from landed.log.server.metrics import EventCounts, pages
-    from landed.shared.clock import SystemClock
-    from landed.shared.errors import StorageError
+    from landed.log.server.metrics import EventCounts, pages, serve_admin
 
     ending = _shutdown_signal()
     clock = SystemClock()
@@ -319,7 +317,7 @@ def _make_exception_handler(
 def _engine_options(
     engine: str, advertise: str | None, *, accepts_data_loss: bool
 ) -> dict[str, str]:
-    from landed.shared.errors import ConfigurationError
+    from landed._internal.errors import ConfigurationError
 
     options = {"accept_data_loss": "true"} if accepts_data_loss else {}
     is_jetstream = engine.startswith("nats:")
@@ -349,7 +347,7 @@ def _check_security(options: ServeOptions, *, insecure: bool) -> None:
     Raises:
         ConfigurationError: The options are unsafe or incomplete. The message names the fix.
     """
-    from landed.shared.errors import ConfigurationError
+    from landed._internal.errors import ConfigurationError
 
     security, listen, admin = options.security, options.listen, options.admin
     if (security.certificate is None) != (security.key is None):
@@ -376,9 +374,9 @@ def _check_security(options: ServeOptions, *, insecure: bool) -> None:
 
 
 def _load_security(security: SecurityFiles) -> tuple[Access | None, SSLContext | None]:
+    from landed._internal.errors import ConfigurationError
+    from landed._internal.sockets import server_context
     from landed.log.server.access import Access
-    from landed.shared.errors import ConfigurationError
-    from landed.shared.tls import server_context
 
     access = None if security.callers is None else Access(security.callers)
     if access is not None and access.needs_certificates and security.client_ca is None:
@@ -399,8 +397,8 @@ async def _watch_files(
     note: EventCallback,
 ) -> None:
     """Reload the callers file and the certificate whenever they change."""
-    from landed.shared.errors import ConfigurationError
-    from landed.shared.tls import load_certificate
+    from landed._internal.errors import ConfigurationError
+    from landed._internal.sockets import load_certificate
 
     def reload_callers() -> None:
         if access is not None:

@@ -5,16 +5,14 @@ from __future__ import annotations
 import asyncio
 import os
 
-from landed.log.client.log import Log, LogInfo, LogRequest, T
-from landed.log.client.validation import check_values
+from landed._internal.errors import ConfigurationError, OutcomeUnknownError
+from landed.log.client.base import Log, LogInfo, LogRequest, T, check_values
 from landed.log.errors import PoolClosedError, ReadTimeoutError
+from landed.log.model import LogResponse, Mutation, Request
 from landed.log.protocol.codes import error_of
 from landed.log.protocol.messages import ListAggregates, WireResponse, operation_of
-from landed.log.rules import LogResponse, Mutation, Request
-from landed.log.storage.ask import submit_request
-from landed.log.storage.interface import Engine
+from landed.log.storage.interface import Engine, submit_request
 from landed.log.storage.listing import list_page
-from landed.shared.errors import ConfigurationError, OutcomeUnknownError
 
 
 class EmbeddedLog(Log):

@@ -11,8 +11,8 @@ from enum import Enum
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
+from landed._internal.errors import ConfigurationError
 from landed.log.limits import MIB
-from landed.shared.errors import ConfigurationError
 
 PORT: Final = 10_000
 """Where a node listens by default."""

@@ -15,7 +15,10 @@ from uuid import UUID
 import msgspec
 
 from landed.log.limits import EVENTS_MAX
+from landed.log.model import Deleted, Details, Event, Trimmed, VersionConflict
+from landed.log.model.requests import PlainEvent, PlainWrite
 from landed.log.protocol import fields, packing
+from landed.log.protocol.fields import Cursor, MalformedBodyError
 from landed.log.protocol.messages import (
     Failure,
     ListAggregates,
@@ -28,10 +31,7 @@ from landed.log.protocol.messages import (
     WireRequest,
     WireResponse,
 )
-from landed.log.protocol.msgpack_reader import Cursor, MalformedBodyError
 from landed.log.protocol.packing import Correlation, Decoded
-from landed.log.rules import Deleted, Details, Event, Trimmed, VersionConflict
-from landed.log.rules.writes import PlainEvent, PlainWrite
 
 _encode: Final = msgspec.msgpack.Encoder(uuid_format="bytes").encode
 

@@ -13,14 +13,19 @@ from typing import Final, Literal, NamedTuple
 
 from msgspec import Struct
 
+from landed._internal.errors import import_optional, install_hint
 from landed.log.errors import LocalProtocolError, RemoteProtocolError, RequestTooLargeError
 from landed.log.limits import AGGREGATES_MAX, EVENTS_MAX, Limits
-from landed.log.protocol import codec
-from landed.log.protocol.compression import decompressor
-from landed.log.protocol.frames import (
+from landed.log.model import Appended, Unknown, VersionConflict, Write
+from landed.log.model.requests import PlainWrite
+from landed.log.protocol import codec, fixed_width
+from landed.log.protocol.codes import failure_from, failure_of, rejection_of, text_for
+from landed.log.protocol.fields import MalformedBodyError
+from landed.log.protocol.messages import (
     CLIENT_VERSIONS,
     CONFLICT_TYPES,
     ERROR_TYPE,
+    EXTENSIONS,
     FIXED_BODY_MAX,
     HEADER,
     HEADER_SIZE,
@@ -29,24 +34,126 @@ from landed.log.protocol.frames import (
     RESPONSE_TYPES,
     RESPONSES_VARIABLE,
     VERSION,
+    Failure,
     FrameBuffer,
     Header,
-    frame,
-)
-from landed.log.protocol.messages import (
-    Failure,
     Identified,
     NotUnderstood,
     Operation,
     WireRequest,
     WireResponse,
+    frame,
     operation_of,
 )
-from landed.log.protocol.msgpack_reader import MalformedBodyError
-from landed.log.protocol.refusals import failure_from, failure_of, rejection_of, text_for
-from landed.log.protocol.versions import OURS, VERSIONS, ProtocolVersion
-from landed.log.rules import Appended, Unknown, VersionConflict, Write
-from landed.log.rules.writes import PlainWrite
+from landed.log.protocol.packing import Correlation, Decoded
+
+# --- Decompression of responses. Landed's own servers never compress.
+
+
+def decompressor(dictionary: bytes) -> Callable[[bytes, int], bytes]:
+    """Return a function that decompresses a body, given its declared uncompressed size.
+
+    Raises:
+        MalformedBodyError: ``zstandard`` is not installed. The returned function raises it for a
+            corrupt body.
+    """
+    zstandard = import_optional("zstandard")
+    if zstandard is None:
+        raise MalformedBodyError(
+            f"the server compresses its responses: {install_hint('zstandard')}"
+        )
+    reader = zstandard.ZstdDecompressor(dict_data=zstandard.ZstdCompressionDict(dictionary))
+
+    def plain(body: bytes, size: int) -> bytes:
+        try:
+            # zstandard ignores max_output_size if the frame declares its own size.
+            if zstandard.frame_content_size(body) not in (-1, size):
+                raise MalformedBodyError("the decompressed size differs from the declared size")
+            found: bytes = reader.decompress(body, max_output_size=size)
+        except zstandard.ZstdError as error:
+            raise MalformedBodyError(f"cannot decompress the body: {error}") from None
+        if len(found) != size:
+            raise MalformedBodyError("the decompressed size differs from the declared size")
+        return found
+
+    return plain
+
+
+# --- The supported protocol versions.
+#
+# Versions 2 and 4 use fixed-width bodies, and versions 3 and 5 use MessagePack. From version 4 on, a
+# connection must start with ``Identify`` and cannot change its version, and version conflicts have
+# their own message type.
+
+RequestForm = tuple[Operation, Callable[[bytes], Decoded], bool]
+"""A request's operation, its decoder, and whether it uses a fixed-size frame."""
+
+
+class ProtocolVersion(NamedTuple):
+    """The server's encoders and decoders for one protocol version."""
+
+    number: int
+    requests: Mapping[int, RequestForm]
+    """By message type."""
+    encode_response: Callable[[WireResponse | Failure, Correlation], bytes | None]
+    encode_error: Callable[[int, str, Correlation], bytes]
+    encode_conflict: Callable[[VersionConflict, Correlation], bytes] | None
+    """``None`` if this version reports conflicts as ordinary errors."""
+    error_bytes: int
+    """Extra bytes of overhead in an error body, compared with version 3."""
+    not_understood: bytes
+    """The complete ProtocolError frame."""
+
+    @property
+    def begins_with_identify(self) -> bool:
+        """Whether a connection must start with ``Identify`` and keep its version."""
+        return self.encode_conflict is not None
+
+
+def _in_msgpack(number: int, *, is_new: bool) -> ProtocolVersion:
+    return ProtocolVersion(
+        number,
+        {
+            operation.value: (operation, read, operation in REQUESTS_FIXED)
+            for operation, read in codec.REQUEST_READERS.items()
+        },
+        codec.encode_response,
+        codec.encode_error,
+        codec.encode_conflict if is_new else None,
+        0,
+        frame(PROTOCOL_ERROR_TYPE, codec.PROTOCOL_ERROR_BODY, version=number),
+    )
+
+
+def _in_fixed_width(number: int, *, is_new: bool) -> ProtocolVersion:
+    return ProtocolVersion(
+        number,
+        {
+            operation.value: (operation, read, operation in REQUESTS_FIXED)
+            for operation, read in fixed_width.REQUEST_READERS.items()
+            if operation not in EXTENSIONS
+        },
+        fixed_width.encode_response,
+        fixed_width.encode_error,
+        fixed_width.encode_conflict if is_new else None,
+        8,
+        frame(PROTOCOL_ERROR_TYPE, b"", version=number),
+    )
+
+
+VERSIONS: Final[Mapping[int, ProtocolVersion]] = {
+    2: _in_fixed_width(2, is_new=False),
+    3: _in_msgpack(3, is_new=False),
+    4: _in_fixed_width(4, is_new=True),
+    5: _in_msgpack(5, is_new=True),
+}
+"""All versions that the server supports."""
+
+OURS: Final = VERSIONS[VERSION]
+"""The version assumed until a connection's first frame arrives."""
+
+
+# --- Sans-I/O state machines for the server and client sides of a connection.
 
 
 class NeedData(Enum):

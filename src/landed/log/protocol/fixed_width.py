@@ -8,7 +8,9 @@ from typing import Any, Final, NamedTuple
 from uuid import UUID
 
 from landed.log.limits import AGGREGATES_MAX, EVENTS_MAX
+from landed.log.model import Appended, Deleted, Details, Event, Page, Trimmed, VersionConflict
 from landed.log.protocol import packing
+from landed.log.protocol.fields import MalformedBodyError
 from landed.log.protocol.messages import (
     Changes,
     Identified,
@@ -20,8 +22,6 @@ from landed.log.protocol.messages import (
     ListTypes,
     Operation,
 )
-from landed.log.protocol.msgpack_reader import MalformedBodyError
-from landed.log.rules import Appended, Deleted, Details, Event, Page, Trimmed, VersionConflict
 
 
 class Body:

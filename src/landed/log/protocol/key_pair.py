@@ -8,10 +8,14 @@ from hashlib import sha256
 from typing import Any, Final
 from uuid import UUID
 
+from landed._internal.errors import (
+    ConfigurationError,
+    import_optional,
+    install_hint,
+    missing_extra_error,
+)
+from landed.log.ids import ClientId
 from landed.log.protocol.messages import Failure, Identify
-from landed.shared.errors import ConfigurationError
-from landed.shared.extras import import_optional, install_hint, missing_extra_error
-from landed.shared.ids import ClientId
 
 BITS_MAX: Final = 2048
 """The largest key that fits into an ``Identify`` message."""

@@ -7,25 +7,8 @@ from functools import lru_cache
 from typing import Any, Final
 from uuid import UUID
 
-from landed.log.protocol.messages import (
-    AccessLevel,
-    Changes,
-    Identified,
-    Identify,
-    ListAggregates,
-    ListedAggregate,
-    ListedAggregates,
-    ListedOrgs,
-    ListedTypes,
-    ListOrgs,
-    ListTypes,
-    Probe,
-    ProbedLog,
-    WatchChanges,
-    WireRequest,
-)
-from landed.log.protocol.msgpack_reader import MalformedBodyError
-from landed.log.rules import (
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.model import (
     Appended,
     Batch,
     Delete,
@@ -46,7 +29,24 @@ from landed.log.rules import (
     VersionConflict,
     Write,
 )
-from landed.shared.ids import AggregateKey, ClientId
+from landed.log.protocol.fields import MalformedBodyError
+from landed.log.protocol.messages import (
+    AccessLevel,
+    Changes,
+    Identified,
+    Identify,
+    ListAggregates,
+    ListedAggregate,
+    ListedAggregates,
+    ListedOrgs,
+    ListedTypes,
+    ListOrgs,
+    ListTypes,
+    Probe,
+    ProbedLog,
+    WatchChanges,
+    WireRequest,
+)
 
 Correlation = bytes | None
 Decoded = tuple[WireRequest, Correlation]

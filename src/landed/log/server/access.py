@@ -27,6 +27,11 @@ from uuid import UUID
 
 import msgspec
 
+from landed._internal.errors import ConfigurationError
+from landed._internal.instrumentation import EventCallback
+from landed.log.ids import ClientId
+from landed.log.model import Delete, Deleted, FeedRead, Trim, Trimmed, Write
+from landed.log.model.requests import PlainWrite
 from landed.log.protocol.key_pair import client_id_of, verify_proof
 from landed.log.protocol.messages import (
     AccessLevel,
@@ -36,11 +41,10 @@ from landed.log.protocol.messages import (
     ListRequest,
     Probe,
     WatchChanges,
+    WireResponse,
 )
-from landed.log.rules import Delete, FeedRead, Trim, Write
-from landed.log.rules.writes import PlainWrite
-from landed.shared.errors import ConfigurationError
-from landed.shared.ids import ClientId
+
+# --- Authentication and authorization for a log server.
 
 ANYBODY: Final = "any"
 KEY_BYTES: Final = 32
@@ -237,3 +241,42 @@ def _names_in(certificate: Mapping[str, Any]) -> Iterator[str]:
     yield from (name for _kind, name in certificate.get("subjectAltName", ()))
     for part in certificate.get("subject", ()):
         yield from (value for field, value in part if field == "commonName")
+
+
+# --- Audit events for rejected requests, deletes and trims.
+
+_NAMED_MAX: Final = 3
+"""Maximum aggregate keys listed in one event."""
+
+
+def record(
+    on_event: EventCallback, who: str, request: Any, response: WireResponse | Failure
+) -> None:
+    """Emit an audit event for a rejection, delete or trim.
+
+    Args:
+        on_event: Receives the event.
+        who: The caller's name, or its address if it is not authenticated.
+        request: The request.
+        response: The response.
+    """
+    if isinstance(response, Failure):
+        details = {"code": response.code, "why": response.fields.get("detail", "")}
+    else:
+        details = {"outcome": type(response).__name__}
+    match response:
+        case Deleted() | Trimmed():
+            kind = type(response).__name__.lower()
+        case _:
+            kind = "rejected"
+    keys = [part.key for part in getattr(request, "parts", ())] or [getattr(request, "key", None)]
+    fields = {
+        "who": who,
+        "asked": type(request).__name__.lower(),
+        "aggregates": " ".join(str(key) for key in keys[:_NAMED_MAX] if key is not None),
+        "count": len(keys),
+        **details,
+    }
+    if isinstance(request, Write | Trim | Delete):
+        fields["client_id"] = str(request.client_id)
+    on_event(f"audit.{kind}", fields)

@@ -6,18 +6,15 @@ import asyncio
 import ssl
 from typing import Final
 
+from landed._internal.clock import Clock, WallMs
+from landed._internal.errors import ListenFailedError
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed._internal.sockets import ACCEPTED_AT_ONCE, bind, bind_unix, raise_backlog
 from landed.log.limits import Limits
 from landed.log.server.access import Access
-from landed.log.server.counters import Counters
-from landed.log.server.handshakes import Handshakes
-from landed.log.server.memory_limit import Admission
-from landed.log.server.session import Session
-from landed.log.server.shared import Shared
+from landed.log.server.session import Handshakes, Session
+from landed.log.server.state import Admission, Counters, Shared
 from landed.log.storage.interface import Engine
-from landed.shared.clock import Clock, WallMs
-from landed.shared.errors import ListenFailedError
-from landed.shared.instrumentation import EventCallback, ignore_event
-from landed.shared.listening import ACCEPTED_AT_ONCE, bind, bind_unix, raise_backlog
 
 SUSPENDED_S: Final = 1.0
 """A sweep that is this late indicates that the process or machine was suspended."""

@@ -14,6 +14,7 @@ from typing import Final
 
 from msgspec import Struct
 
+from landed.log.model import Busy, FeedPage, FeedRead, Misrouted, Request, Unknown, Write
 from landed.log.protocol.connection import (
     NEED_DATA,
     ProtocolViolation,
@@ -21,23 +22,57 @@ from landed.log.protocol.connection import (
     ReceivedPlain,
     ServerConnection,
 )
+from landed.log.protocol.key_pair import client_id_of, verify_proof
 from landed.log.protocol.messages import (
     MUTATIONS,
     Changes,
     Failure,
     Identified,
     Identify,
+    ListRequest,
     Operation,
+    Probe,
+    ProbedLog,
     WatchChanges,
     WireResponse,
 )
-from landed.log.rules import Busy, FeedPage, FeedRead, Misrouted, Unknown, Write
-from landed.log.server.access import UNKNOWN_CALLER, Access, Caller
-from landed.log.server.audit import record
-from landed.log.server.dispatch import dispatch
-from landed.log.server.shared import Shared
-from landed.log.server.shares import Share
-from landed.log.server.watches import LATENCY_MAX_MS, Watcher
+from landed.log.server.access import UNKNOWN_CALLER, Access, Caller, now_ms, record
+from landed.log.server.state import LATENCY_MAX_MS, Share, Shared, Watcher
+from landed.log.storage.interface import Engine
+from landed.log.storage.listing import list_page
+
+# --- Dispatch of requests to the storage engine or the server's own handlers.
+
+
+def _identified(identify: Identify) -> Identified | Failure:
+    """Handle ``Identify`` on a server without access control, verifying any RSA proof."""
+    if None in (identify.public_key, identify.nonce, identify.signature):
+        return Identified()
+    public = verify_proof(identify, now_ms())
+    return public if isinstance(public, Failure) else Identified(client_id_of(public))
+
+
+def dispatch(
+    request: Request | Identify | Probe | ListRequest,
+    engine: Engine,
+    done: Callable[[WireResponse | Failure], None],
+) -> None:
+    """Start a request. ``done`` receives the response, immediately or later."""
+    if isinstance(request, Identify):
+        done(_identified(request))
+    elif isinstance(request, Probe):
+        if (rejection := engine.not_leader) is not None:
+            done(rejection)
+            return
+        identity = engine.identity
+        done(ProbedLog(identity.log_id, identity.restore_epoch, engine.position))
+    elif isinstance(request, ListRequest):
+        list_page(request, engine, done)
+    else:
+        engine.submit(request, done)
+
+
+# --- Decoding, execution and response ordering for the requests of one connection.
 
 _WRITE: Final = Operation.WRITE
 UNAUTHENTICATED_BYTES_MAX: Final = 16 * 1024

@@ -14,9 +14,9 @@ from typing import Any, Final, NamedTuple, Protocol, TypeVar
 
 import msgspec
 
-from landed.log.rules import Head
+from landed._internal.errors import ConfigurationError
+from landed.log.model import Head
 from landed.log.storage.interface import LogIdentity
-from landed.shared.errors import ConfigurationError
 
 RECORDS: Final = 2_000
 """Records per transaction. An interrupted transaction is repeated when the copy resumes."""

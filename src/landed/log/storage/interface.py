@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Mapping, Sequence
-from types import MappingProxyType
-from typing import NamedTuple, Protocol
+from types import MappingProxyType, MethodType
+from typing import Any, NamedTuple, Protocol
 from uuid import UUID
 
 from msgspec import Struct
 
-from landed.log.protocol.codec import decode_events, encode_events
-from landed.log.rules import (
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.model import (
     AggregateMissing,
     Batch,
     BelowFirstVersion,
@@ -25,9 +26,63 @@ from landed.log.rules import (
     Read,
     Request,
 )
-from landed.log.rules.writes import PlainWrite
-from landed.log.storage.aggregate_state import AggregateState
-from landed.shared.ids import AggregateKey, ClientId
+from landed.log.model.requests import PlainWrite
+from landed.log.protocol.codec import decode_events, encode_events
+
+# --- Cached state of one aggregate.
+#
+# With many aggregates, each dictionary lookup causes several CPU cache misses. A write therefore
+# looks up one object and passes it along until the commit.
+
+
+class AggregateState:
+    """The writer's cache entry for one aggregate, shared with the store."""
+
+    __slots__ = (
+        "accepted",
+        "client",
+        "highest_seq",
+        "key",
+        "pending_client",
+        "pending_seq",
+        "row",
+        "used_in",
+        "visible",
+    )
+
+    key: AggregateKey
+    """The aggregate's key. All requests for the aggregate share this object."""
+    visible: Head
+    """The head that readers see. It includes durable changes only."""
+    accepted: Head
+    """The head including uncommitted changes. The same object as ``visible`` if there are none."""
+    pending_client: int | None
+    """The client that made all uncommitted changes with rising sequences, otherwise None."""
+    pending_seq: int
+    """The highest uncommitted client_seq of ``pending_client``."""
+    client: int | None
+    """The client (as ``UUID.int``) that ``highest_seq`` belongs to. Usually the only writer."""
+    highest_seq: int
+    """The highest committed client_seq of ``client``."""
+    row: Any
+    """The store's row for the aggregate as of the last commit, or None if it must be looked up.
+
+    Only the store uses it, on the commit thread.
+    """
+    used_in: int
+    """The lookup count when this entry was last marked as recently used, or -1."""
+
+    def __init__(self, key: AggregateKey, head: Head) -> None:
+        self.key = key
+        self.visible = self.accepted = head
+        self.pending_client = self.client = None
+        self.pending_seq = 0
+        self.highest_seq = 0
+        self.row = None
+        self.used_in = -1
+
+
+# --- The ``Engine`` and ``LogStore`` protocols and their data types.
 
 ResponseCallback = Callable[[LogResponse], None]
 
@@ -200,3 +255,45 @@ class LogStore(Protocol):
 
     def close(self) -> None:
         """Release the store's files and connections."""
+
+
+# --- Awaitable wrappers around the callback-based ``Engine.submit``.
+
+
+def submit_request(engine: Engine, request: Request) -> asyncio.Future[LogResponse]:
+    """Submit a request immediately and return a future for its response.
+
+    Cancelling the future does not cancel the request (rule W20).
+    """
+    future: asyncio.Future[LogResponse] = asyncio.get_running_loop().create_future()
+
+    def done(response: LogResponse) -> None:
+        if not future.done():
+            future.set_result(response)
+
+    engine.submit(request, done)
+    return future
+
+
+def submit_all(engine: Engine, requests: Sequence[Request]) -> asyncio.Future[list[LogResponse]]:
+    """Submit requests in order and return one future for all their responses, in the same order.
+
+    Creates no task or future per request, so benchmarks can use it to measure an engine.
+    """
+    loop = asyncio.get_running_loop()
+    future: asyncio.Future[list[LogResponse]] = loop.create_future()
+    responses: list[LogResponse | None] = [None] * len(requests)
+    missing = len(requests)
+
+    def done(at: int, response: LogResponse) -> None:
+        nonlocal missing
+        responses[at] = response
+        missing -= 1
+        if not missing and not future.done():
+            future.set_result([response for response in responses if response is not None])
+
+    for at, request in enumerate(requests):
+        engine.submit(request, MethodType(done, at))  # cheaper than functools.partial
+    if not requests:
+        future.set_result([])
+    return future

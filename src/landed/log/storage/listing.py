@@ -5,6 +5,16 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Sequence
 
+from landed.log.model import (
+    Details,
+    FeedEntry,
+    FeedKind,
+    FeedPage,
+    FeedRead,
+    GetDetails,
+    LogResponse,
+    Misrouted,
+)
 from landed.log.protocol.messages import (
     ListAggregates,
     Listed,
@@ -16,18 +26,7 @@ from landed.log.protocol.messages import (
     ListRequest,
     ListTypes,
 )
-from landed.log.rules import (
-    Details,
-    FeedEntry,
-    FeedKind,
-    FeedPage,
-    FeedRead,
-    GetDetails,
-    LogResponse,
-    Misrouted,
-)
-from landed.log.storage.ask import submit_all
-from landed.log.storage.interface import Engine
+from landed.log.storage.interface import Engine, submit_all
 
 
 def list_page(

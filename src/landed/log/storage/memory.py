@@ -10,8 +10,12 @@ from itertools import count
 from typing import Final, NamedTuple
 from uuid import UUID
 
+from landed._internal.clock import Clock
+from landed._internal.errors import IncompatibleStorageError, StorageDamagedError
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import Limits
-from landed.log.rules import (
+from landed.log.model import (
     NEVER,
     AggregateMissing,
     Batch,
@@ -26,13 +30,9 @@ from landed.log.rules import (
     Read,
     ReadFilters,
 )
-from landed.log.rules.reads import select, selects_batch
+from landed.log.model.requests import select, selects_batch
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import LogIdentity, Staged, Stored
-from landed.shared.clock import Clock
-from landed.shared.errors import IncompatibleStorageError, StorageDamagedError
-from landed.shared.ids import AggregateKey, ClientId
-from landed.shared.instrumentation import EventCallback, ignore_event
 
 _OVERHEAD: Final = 64
 """Approximate encoded size of an event or batch without payloads, for page size limits."""

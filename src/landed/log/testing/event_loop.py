@@ -31,6 +31,8 @@ from typing import Any, Final, NamedTuple, TypeVar
 
 from msgspec import Struct
 
+from landed._internal.clock import MonotonicMs, WallMs
+from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.testing.faults import CALM, FaultSettings
 from landed.log.testing.network import (
     HERE,
@@ -41,8 +43,6 @@ from landed.log.testing.network import (
     on_host,
     this_host,
 )
-from landed.shared.clock import MonotonicMs, WallMs
-from landed.shared.instrumentation import EventCallback, ignore_event
 
 __all__ = [
     "RunFailedError",

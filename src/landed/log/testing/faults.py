@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from random import Random
 from typing import TYPE_CHECKING, Final
 
+from landed._internal.errors import LandedError, OutcomeUnknownError
 from landed.log.errors import SequenceInFlightError, SequenceTakenError, VersionConflictError
-from landed.log.rules import Appended, Write
-from landed.shared.errors import LandedError, OutcomeUnknownError
+from landed.log.model import Appended, Write
 
 if TYPE_CHECKING:
-    from landed.log.client.log import Log
+    from landed.log.client.base import Log
 
 
 # --- The faults of a simulated run: how late, how lossy, how slow. All of them, on one page.

@@ -14,8 +14,8 @@ from random import Random
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 if TYPE_CHECKING:
+    from landed._internal.instrumentation import EventCallback
     from landed.log.testing.faults import FaultSettings
-    from landed.shared.instrumentation import EventCallback
 
 
 # --- Addresses of the simulated network, and what stands in for a socket there.

@@ -6,8 +6,8 @@ import inspect
 from collections.abc import Callable
 from typing import NamedTuple
 
-from landed.effects.rules import outcome
-from landed.effects.sending import observation
+from landed.effects import client as observation
+from landed.effects import outcomes as outcome
 from tests.both_databases.effects.generated.grammar import REDIRECTS, Case
 
 

@@ -23,10 +23,10 @@ from sqlalchemy import create_engine, select
 from sqlalchemy.orm import sessionmaker
 
 from landed import Api, Landed
-from landed.effects.database.tables import effects as rows
-from landed.effects.records import ending
-from landed.effects.sending import executor
-from landed.effects.sending.context import WorkerSettings
+from landed.db.tables import effects as rows
+from landed.effects import attempts as ending
+from landed.effects import executor
+from landed.effects.context import WorkerSettings
 from landed.providers import Smtp, Stripe
 from tests.both_databases.effects.generated.mutations import apply_mutation
 

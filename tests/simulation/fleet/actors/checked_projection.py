@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from landed.aggregates.projections import MemoryProjection
-from landed.aggregates.projections.interface import Advance
-from landed.shared.clock import Clock
-from landed.shared.ids import AggregateKey
+from landed._internal.clock import Clock
+from landed.log.ids import AggregateKey
+from landed.log.projections import MemoryProjection
+from landed.log.projections.base import Advance
 from tests.simulation.fleet.history import History
 
 

@@ -11,13 +11,13 @@ import asyncio
 from typing import Final
 from uuid import UUID
 
+from landed._internal.errors import LandedError
 from landed.log.client.options import PoolOptions
-from landed.log.client.pool.pool import Pool
+from landed.log.client.pool import Pool
 from landed.log.errors import SequenceTakenError
-from landed.log.rules import ANY, Event, Read, ReadFilters, Write
+from landed.log.ids import AggregateKey, EventId
+from landed.log.model import ANY, Event, Read, ReadFilters, Write
 from landed.log.testing.event_loop import sim_loop
-from landed.shared.errors import LandedError
-from landed.shared.ids import AggregateKey, EventId
 from tests.simulation.fleet.actors.recording import WatchedLog
 from tests.simulation.fleet.bank.domain import BankEventType, Movement, account_key, encode
 from tests.simulation.fleet.history import History, Shipped

@@ -14,11 +14,13 @@ from random import Random
 from typing import Final, NamedTuple
 from uuid import UUID
 
+from landed._internal.errors import LandedError
+from landed.log.client.node import BreakerState
 from landed.log.client.options import PoolOptions
-from landed.log.client.pool.assign import BreakerState
-from landed.log.client.pool.pool import Pool
+from landed.log.client.pool import Pool
 from landed.log.errors import AggregateMissingError, TrimmedError
-from landed.log.rules import (
+from landed.log.ids import AggregateKey, ClientId, EventId
+from landed.log.model import (
     ANY,
     Delete,
     DeletePart,
@@ -30,10 +32,8 @@ from landed.log.rules import (
     Trim,
     Write,
 )
-from landed.log.rules.writes import keys_of
+from landed.log.model.requests import keys_of
 from landed.log.testing.event_loop import sim_loop
-from landed.shared.errors import LandedError
-from landed.shared.ids import AggregateKey, ClientId, EventId
 from tests.simulation.fleet.actors.recording import WatchedLog
 from tests.simulation.fleet.history import History, WriterAct
 from tests.simulation.fleet.plan import RunPlan

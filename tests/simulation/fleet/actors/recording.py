@@ -12,8 +12,9 @@ from contextvars import ContextVar
 from functools import partial
 from typing import Final
 
-from landed.log.client.log import Log, LogInfo, LogRequest, T, for_decisions
-from landed.log.rules import (
+from landed.log.client.base import Log, LogInfo, LogRequest, T, for_decisions
+from landed.log.ids import AggregateKey
+from landed.log.model import (
     Appended,
     Batch,
     Busy,
@@ -26,11 +27,10 @@ from landed.log.rules import (
     Unknown,
     Write,
 )
-from landed.log.rules.writes import PlainWrite
+from landed.log.model.requests import PlainWrite
 from landed.log.storage.interface import Engine, LogIdentity, ResponseCallback
 from landed.log.testing.event_loop import sim_loop
 from landed.log.testing.faults import CALM, OLD_POOL, DuplicatedWrites
-from landed.shared.ids import AggregateKey
 from tests.simulation.fleet.disk.faulty_store import SimStore
 from tests.simulation.fleet.history import History, RecordedCall
 

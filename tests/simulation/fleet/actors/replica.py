@@ -7,14 +7,14 @@ from collections.abc import Callable
 from random import Random
 from typing import Any
 
-from landed.aggregates import Command, CommandOutcome, SafeLoop, ServiceIdentity, StateAt
-from landed.aggregates.projections.interface import Projection
-from landed.log.client.log import Log
+from landed.log.aggregates import Command, CommandOutcome, SafeLoop, ServiceIdentity, StateAt
+from landed.log.client.base import Log
 from landed.log.client.options import PoolOptions
-from landed.log.client.pool.pool import Pool
+from landed.log.client.pool import Pool
+from landed.log.ids import AggregateKey
+from landed.log.projections.base import Projection
 from landed.log.testing.event_loop import on_host, sim_loop
 from landed.log.testing.faults import DuplicatedWrites
-from landed.shared.ids import AggregateKey
 from tests.simulation.fleet.actors.cancellation import CancelledAtStep
 from tests.simulation.fleet.actors.checked_projection import CheckedProjection
 from tests.simulation.fleet.actors.recording import CALL, WatchedLog

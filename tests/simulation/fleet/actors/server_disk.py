@@ -16,12 +16,12 @@ from random import Random
 from typing import Final
 from uuid import UUID
 
+from landed._internal.clock import Clock
+from landed._internal.instrumentation import EventCallback
 from landed.log.limits import Limits
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import LogStore
 from landed.log.storage.memory import MemoryStore
-from landed.shared.clock import Clock
-from landed.shared.instrumentation import EventCallback
 from tests.simulation.fleet.disk.expected_log import Durable
 from tests.simulation.fleet.disk.faulty_store import SimStore
 from tests.simulation.fleet.disk.torn_writes import (

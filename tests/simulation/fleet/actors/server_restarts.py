@@ -13,7 +13,7 @@ from random import Random
 from typing import Final
 
 from landed.log.server.listener import Server, serve
-from landed.log.storage.group_commit.flush_gate import FlushGate
+from landed.log.storage.group_commit.scheduling import FlushGate
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.testing.event_loop import on_host, sim_loop
 from tests.simulation.fleet.actors.recording import WatchedEngine

@@ -11,8 +11,8 @@ from random import Random
 from typing import TypeVar
 from uuid import UUID
 
-from landed.aggregates.projections.interface import Advance, Domain, Projection, View
-from landed.shared.ids import AggregateKey, EventId
+from landed.log.ids import AggregateKey, EventId
+from landed.log.projections.base import Advance, Domain, Projection, View
 
 S = TypeVar("S")
 

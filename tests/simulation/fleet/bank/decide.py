@@ -7,8 +7,8 @@ from uuid import UUID
 
 import msgspec
 
-from landed.aggregates import Accept, Command, Decision, NewEvent, Reject
-from landed.shared.ids import AggregateKey, EventId
+from landed.log.aggregates import Accept, Command, Decision, NewEvent, Reject
+from landed.log.ids import AggregateKey, EventId
 from tests.simulation.fleet.bank.domain import (
     AMOUNT_CENTS_MAX,
     BALANCE_CENTS_MAX,

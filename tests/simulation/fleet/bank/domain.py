@@ -13,10 +13,10 @@ from uuid import UUID
 
 import msgspec
 
-from landed.aggregates import fingerprint
+from landed.log.aggregates import fingerprint
 from landed.log.errors import UndecodableEventError
-from landed.log.rules import Event
-from landed.shared.ids import AggregateKey
+from landed.log.ids import AggregateKey
+from landed.log.model import Event
 
 ORG: Final = UUID("6c616e64-6564-4000-8000-6163636f756e")
 """The organisation every account lies in. With ``ACCOUNT`` it makes an account's full key."""

@@ -6,9 +6,9 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any
 
-from landed.aggregates import Applied, KeyReused, ResponseSource
-from landed.log.rules import Event
-from landed.shared.ids import AggregateKey
+from landed.log.aggregates import Applied, KeyReused, ResponseSource
+from landed.log.ids import AggregateKey
+from landed.log.model import Event
 from tests.simulation.fleet.bank.domain import decode, order_of
 from tests.simulation.fleet.history import CallerRequest, History, RecordedCall
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from landed.aggregates import Done, ResponseSource
-from landed.log.rules import FeedKind, Write
+from landed.log.aggregates import Done, ResponseSource
+from landed.log.model import FeedKind, Write
 from tests.simulation.fleet.history import History
 
 _ALWAYS: Final = "any"

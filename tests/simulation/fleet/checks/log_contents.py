@@ -6,9 +6,9 @@ from collections import Counter
 from collections.abc import Iterator
 from uuid import UUID
 
-from landed.aggregates import ResponseSource
-from landed.log.rules import Batch, Delete, Event, FeedKind, Write
-from landed.shared.ids import AggregateKey, ClientId
+from landed.log.aggregates import ResponseSource
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.model import Batch, Delete, Event, FeedKind, Write
 from tests.simulation.fleet.actors.foreign_writer import CLIENT
 from tests.simulation.fleet.bank.domain import Transfer, decode
 from tests.simulation.fleet.disk.expected_log import Act

@@ -10,7 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
-from landed.log.rules import (
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.model import (
     AggregateMissing,
     Appended,
     Batch,
@@ -39,7 +40,6 @@ from landed.log.rules import (
     Write,
 )
 from landed.log.storage.interface import LogStore, Staged
-from landed.shared.ids import AggregateKey, ClientId
 
 AggregateAndClient = tuple[AggregateKey, ClientId]
 

@@ -6,7 +6,10 @@ from collections.abc import Callable, Iterator, Sequence
 from enum import StrEnum
 from typing import Protocol
 
-from landed.log.rules import (
+from landed._internal.errors import StorageError
+from landed._internal.instrumentation import EventCallback
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.model import (
     AggregateMissing,
     BelowFirstVersion,
     FeedPage,
@@ -18,9 +21,6 @@ from landed.log.rules import (
     Request,
 )
 from landed.log.storage.interface import LogIdentity, LogStore, Staged, Stored
-from landed.shared.errors import StorageError
-from landed.shared.ids import AggregateKey, ClientId
-from landed.shared.instrumentation import EventCallback
 from tests.simulation.fleet.disk.expected_log import Durable, VisibleState
 from tests.simulation.fleet.disk.torn_writes import DiskImage
 

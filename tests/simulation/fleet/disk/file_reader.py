@@ -11,8 +11,8 @@ from uuid import UUID
 
 from msgspec import msgpack
 
-from landed.log.rules import Batch, Event, FeedKind
-from landed.shared.ids import AggregateKey, ClientId, EventId, UserId
+from landed.log.ids import AggregateKey, ClientId, EventId, UserId
+from landed.log.model import Batch, Event, FeedKind
 from tests.simulation.fleet.disk.expected_log import Act
 
 _KEYS: Final = "SELECT number, key FROM aggregates"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from landed.aggregates import CommandRejected, Done
-from landed.shared.ids import AggregateKey
+from landed.log.aggregates import CommandRejected, Done
+from landed.log.ids import AggregateKey
 from tests.simulation.fleet.bank.decide import AccountAnswer
 from tests.simulation.fleet.bank.domain import Deposit, Transfer, Withdrawal, account_key
 from tests.simulation.fleet.history import History, TimelineEntry

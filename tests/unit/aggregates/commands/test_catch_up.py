@@ -3,11 +3,11 @@
 from math import inf
 from uuid import UUID
 
-from landed.aggregates.commands.catch_up import CatchUpReader, catch_up
-from landed.aggregates.projections import OwnWrites
-from landed.aggregates.projections.interface import RecordedResult, View
-from landed.log.rules import Batch, Event, Page
-from landed.shared.ids import ClientId, EventId
+from landed.log.commands.catch_up import CatchUpReader, catch_up
+from landed.log.ids import ClientId, EventId
+from landed.log.model import Batch, Event, Page
+from landed.log.projections import OwnWrites
+from landed.log.projections.base import RecordedResult, View
 from tests.simulation.fleet.bank.domain import (
     Accounts,
     BankEventType,

@@ -6,8 +6,16 @@ from uuid import UUID
 
 import pytest
 
-from landed.aggregates import Accept, Command, CommandRejected, Done, NewEvent, Reject, fingerprint
-from landed.shared.ids import AggregateKey
+from landed.log.aggregates import (
+    Accept,
+    Command,
+    CommandRejected,
+    Done,
+    NewEvent,
+    Reject,
+    fingerprint,
+)
+from landed.log.ids import AggregateKey
 from tests.simulation.fleet.bank.domain import Deposit, fingerprint_of
 from tests.stories.fleet import X, fleet, key
 

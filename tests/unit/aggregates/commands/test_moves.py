@@ -7,7 +7,9 @@ from uuid import UUID
 import pytest
 from tools import moves as printed
 
-from landed.aggregates.commands.moves import (
+from landed._internal.errors import LandedError, OutcomeUnknownError, StorageError
+from landed.log import errors
+from landed.log.commands.transitions import (
     TRANSITIONS,
     Attempt,
     AttemptStatus,
@@ -21,10 +23,8 @@ from landed.aggregates.commands.moves import (
     classify_attempt,
     next_seq,
 )
-from landed.aggregates.projections.interface import View
-from landed.log import errors
-from landed.shared.errors import LandedError, OutcomeUnknownError, StorageError
-from landed.shared.ids import AggregateKey
+from landed.log.ids import AggregateKey
+from landed.log.projections.base import View
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 

@@ -6,16 +6,10 @@ from uuid import UUID
 
 import pytest
 
-from landed.aggregates.commands.ownership import (
-    ForeignEvent,
-    OwnEvent,
-    Unwritten,
-    find_owner,
-    find_request,
-)
+from landed.log.commands.catch_up import ForeignEvent, OwnEvent, Unwritten, find_owner, find_request
 from landed.log.errors import AggregateMissingError, ReadFailedError, ReadTimeoutError, TrimmedError
-from landed.log.rules import Batch, Event, Page, Read
-from landed.shared.ids import AggregateKey, ClientId, EventId
+from landed.log.ids import AggregateKey, ClientId, EventId
+from landed.log.model import Batch, Event, Page, Read
 from tests.simulation.fleet.bank.domain import Accounts
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))

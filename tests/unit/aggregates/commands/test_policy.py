@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from landed.aggregates import RetryPolicy
-from landed.shared.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError
+from landed.log.aggregates import RetryPolicy
 
 
 def test_the_defaults_are_the_published_ones() -> None:

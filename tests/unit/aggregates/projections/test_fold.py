@@ -8,17 +8,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from landed.aggregates.projections import (
-    Folded,
-    OwnWrites,
-    VersionGap,
-    View,
-    fold_page,
-    from_snapshot,
-)
 from landed.log.errors import UndecodableEventError
-from landed.log.rules import Batch, Event
-from landed.shared.ids import ClientId, EventId
+from landed.log.ids import ClientId, EventId
+from landed.log.model import Batch, Event
+from landed.log.projections import Folded, OwnWrites, VersionGap, View, fold_page, from_snapshot
 from tests.simulation.fleet.bank.domain import Accounts, Deposit, account_key, fingerprint_of
 from tests.stories.snapshots import SNAPSHOT, SnapshotAccounts
 

@@ -6,15 +6,9 @@ from uuid import UUID
 
 import pytest
 
-from landed.aggregates.projections import (
-    Advance,
-    MemoryProjection,
-    RecordedResult,
-    ResultEntry,
-    View,
-)
-from landed.shared.clock import MonotonicMs, WallMs
-from landed.shared.ids import AggregateKey, EventId
+from landed._internal.clock import MonotonicMs, WallMs
+from landed.log.ids import AggregateKey, EventId
+from landed.log.projections import Advance, MemoryProjection, RecordedResult, ResultEntry, View
 from tests.simulation.fleet.bank.domain import Accounts, account_key
 
 DOMAIN = Accounts()

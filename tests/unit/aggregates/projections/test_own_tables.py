@@ -24,14 +24,14 @@ from sqlalchemy import (
 )
 from sqlalchemy.exc import OperationalError, ProgrammingError
 
-from landed.aggregates.projections.tables import TableProjection
+from landed._internal.clock import Clock, SystemClock, WallMs
+from landed._internal.errors import IncompatibleStorageError
 from landed.log.client.embedded import EmbeddedLog
+from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
-from landed.log.rules import ANY, Event, FeedEntry, Write
+from landed.log.model import ANY, Event, FeedEntry, Write
+from landed.log.projections.tables import TableProjection
 from landed.log.storage.memory import open_memory
-from landed.shared.clock import Clock, SystemClock, WallMs
-from landed.shared.errors import IncompatibleStorageError
-from landed.shared.ids import AggregateKey
 
 pytestmark = pytest.mark.real_loop
 

@@ -7,16 +7,10 @@ from uuid import UUID
 
 import pytest
 
-from landed.aggregates.projections import (
-    Advance,
-    MemoryProjection,
-    RecordedResult,
-    ResultEntry,
-    View,
-)
-from landed.aggregates.projections.interface import Projection
-from landed.shared.clock import MonotonicMs, WallMs
-from landed.shared.ids import AggregateKey, ClientId, EventId
+from landed._internal.clock import MonotonicMs, WallMs
+from landed.log.ids import AggregateKey, ClientId, EventId
+from landed.log.projections import Advance, MemoryProjection, RecordedResult, ResultEntry, View
+from landed.log.projections.base import Projection
 from tests.simulation.fleet.bank.domain import Accounts, account_key
 
 DOMAIN = Accounts()

@@ -12,12 +12,12 @@ from uuid import UUID
 import psycopg
 import pytest
 
-from landed.aggregates.projections import RecordedResult, ResultEntry
-from landed.aggregates.projections.postgres import PostgresProjection, rebuild, store
-from landed.shared.errors import ConfigurationError, StorageError
-from landed.shared.ids import ClientId
-from landed.shared.postgres.connections import Connections
-from landed.shared.postgres.dsn import parse_dsn
+from landed._internal.errors import ConfigurationError, StorageError
+from landed.log.ids import ClientId
+from landed.log.postgres.connections import Connections
+from landed.log.postgres.dsn import parse_dsn
+from landed.log.projections import RecordedResult, ResultEntry
+from landed.log.projections.postgres import PostgresProjection, rebuild, store
 from tests.unit.aggregates.projections.test_port import CLIENT, DOMAIN, id_of, key, look, met, step
 
 CONFIG = {"windowSeconds": 90.0}

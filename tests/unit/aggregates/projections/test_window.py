@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from landed.aggregates.projections.answer_lifetime import ExpiringResult, life_left_ms, merge
-from landed.aggregates.projections.interface import RecordedResult
+from landed.log.projections.base import ExpiringResult, RecordedResult, life_left_ms, merge
 
 
 @pytest.mark.parametrize(

@@ -11,12 +11,12 @@ from uuid import UUID, uuid5
 import httpx
 
 from demo.accounts import AccountService, Settings
-from landed.aggregates import RetryPolicy, ServiceIdentity
+from landed.log.aggregates import RetryPolicy, ServiceIdentity
+from landed.log.client.base import Log
 from landed.log.client.embedded import EmbeddedLog
-from landed.log.client.log import Log
 from landed.log.errors import AggregateMissingError
 from landed.log.limits import Limits
-from landed.log.rules import Event, Read
+from landed.log.model import Event, Read
 from landed.log.storage.memory import open_memory
 from landed.log.testing import HostClock
 from tests.simulation.fleet.bank.domain import account_key

@@ -11,10 +11,10 @@ import pytest
 from demo.accounts import changes as changes_room
 from demo.accounts.changes import WAITING_ACCOUNTS_MAX, Change, Changes, Listener
 from demo.accounts.history import history_of
-from landed.aggregates import StateAt
+from landed.log.aggregates import StateAt
 from landed.log.errors import ReadFailedError
-from landed.log.rules import ANY, Event, Write
-from landed.shared.ids import AggregateKey
+from landed.log.ids import AggregateKey
+from landed.log.model import ANY, Event, Write
 from tests.unit.demo.accounts.replicas import X, Y, replicas
 
 

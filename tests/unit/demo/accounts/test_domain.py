@@ -10,10 +10,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from landed.aggregates import Accept, Reject
+from landed.log.aggregates import Accept, Reject
 from landed.log.errors import UndecodableEventError
-from landed.log.rules import Event
-from landed.shared.ids import EventId
+from landed.log.ids import EventId
+from landed.log.model import Event
 from tests.simulation.fleet.bank.decide import command_of
 from tests.simulation.fleet.bank.domain import (
     AMOUNT_CENTS_MAX,

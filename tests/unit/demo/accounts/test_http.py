@@ -10,11 +10,11 @@ from fastapi import Request
 
 from demo.accounts.problems import ProblemError
 from demo.accounts.reading import read_json
-from landed.aggregates import RetryPolicy, ServiceIdentity
+from landed._internal.errors import OutcomeUnknownError
+from landed.log.aggregates import RetryPolicy, ServiceIdentity
 from landed.log.errors import NoFeedError
-from landed.log.rules import Delete, DeletePart, Trim
-from landed.shared.errors import OutcomeUnknownError
-from landed.shared.ids import ClientId
+from landed.log.ids import ClientId
+from landed.log.model import Delete, DeletePart, Trim
 from tests.simulation.fleet.bank.domain import account_key
 from tests.unit.demo.accounts.replicas import CLIENT_ID, X, Y, replicas
 

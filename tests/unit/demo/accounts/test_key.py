@@ -9,8 +9,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from demo.accounts.headers import RequestKey, read_key
-from landed.aggregates import ServiceIdentity
-from landed.shared.idempotency_key import BadKeyError, key_text
+from landed._internal.idempotency_key import BadKeyError, key_text
+from landed.log.aggregates import ServiceIdentity
 
 CLIENT = "0d9e9cd1-0000-4000-8000-000000000001"
 IDENTITY = ServiceIdentity.from_config(CLIENT)

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from demo.accounts.problems import TABLE, problem, problem_of, respond
-from landed.aggregates import (
+from landed.log.aggregates import (
     Applied,
     CommandRejected,
     Conflicted,

@@ -12,14 +12,14 @@ from typing import Any
 
 import pytest
 
-from landed.effects.database import cancellable
-from landed.effects.database.cancellable import CancellableConnection
+from landed.db import drivers as cancellable
+from landed.db.drivers import CancellableConnection
 from tests.support import forked
 
 _CHILD = """
 import sqlite3, sys, threading, time
-from landed.effects.database import cancellable as cancellable
-from landed.effects.database.cancellable import CancellableConnection
+from landed.db import cancellable as cancellable
+from landed.db.drivers import CancellableConnection
 
 path, seconds, way = sys.argv[1], float(sys.argv[2]), sys.argv[3]
 factory = CancellableConnection if way == "cancelled" else sqlite3.Connection

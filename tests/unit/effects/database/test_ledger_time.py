@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from landed.shared.clock import MonotonicMs, NonDecreasingClock, WallMs
+from landed._internal.clock import MonotonicMs, NonDecreasingClock, WallMs
 
 T_MS = 1_700_000_000_000
 

@@ -6,7 +6,7 @@ import ast
 from pathlib import Path
 
 import landed
-from landed.effects.rules.states import EffectState
+from landed.effects.models import EffectState
 
 SOURCE = Path(landed.__file__).parent
 PACKAGES = (
@@ -18,7 +18,7 @@ PACKAGES = (
     "effects/transactions",
     "webhooks",
 )
-CREATES = ("effects/records/effects.py", EffectState.PENDING)
+CREATES = ("effects/records.py", EffectState.PENDING)
 """An effect begins as pending."""
 
 

@@ -11,8 +11,9 @@ from hypothesis import strategies as st
 from sqlalchemy.orm import sessionmaker
 
 from landed import Api, Landed
-from landed.effects.rules import answers
-from landed.effects.rules.contract import (
+from landed._internal.errors import ConfigurationError
+from landed.effects import models as answers
+from landed.effects.contracts import (
     Ambiguity,
     Contract,
     EvidenceEvent,
@@ -28,8 +29,7 @@ from landed.effects.rules.contract import (
     check_contract,
     contract_of,
 )
-from landed.effects.rules.states import Finality
-from landed.shared.errors import ConfigurationError
+from landed.effects.models import Finality
 
 SAFE = Contract(key=Key(same_key=SameKey.REPLAYS, retention_s=7 * 86_400.0))
 FINE = Contract(

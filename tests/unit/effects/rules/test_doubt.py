@@ -8,19 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from landed.effects.rules.answers import (
-    Abandoned,
-    Accepted,
-    Ambiguous,
-    Fenced,
-    InFlight,
-    KeyConflict,
-    NotExecuted,
-    NotSent,
-    RejectedByRecipient,
-    Success,
-)
-from landed.effects.rules.contract import (
+from landed.effects.contracts import (
     RESEND_MARGIN_S,
     Ambiguity,
     Contract,
@@ -30,9 +18,29 @@ from landed.effects.rules.contract import (
     Lookup,
     SameKey,
 )
-from landed.effects.rules.doubt import (
+from landed.effects.models import (
+    TERMINAL,
+    Abandoned,
+    Accepted,
+    Ambiguous,
+    Certainty,
+    EffectState,
+    Fenced,
+    Finality,
+    InFlight,
+    KeyConflict,
+    NotExecuted,
+    NotSent,
+    RejectedByRecipient,
+    Success,
+)
+from landed.effects.transitions import (
     Doubt,
+    VerdictKind,
+    certainty_of,
+    decide,
     doubt_after,
+    final_absence,
     happening_of,
     may_resend,
     raises_doubt,
@@ -40,9 +48,6 @@ from landed.effects.rules.doubt import (
     situation_of,
     weakest,
 )
-from landed.effects.rules.finality import certainty_of, final_absence
-from landed.effects.rules.states import TERMINAL, Certainty, EffectState, Finality
-from landed.effects.rules.transitions import VerdictKind, decide
 
 S = 1_000_000
 WORST = Contract()

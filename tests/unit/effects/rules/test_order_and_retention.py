@@ -6,21 +6,21 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from landed.effects.rules.keys import idempotency_key
-from landed.effects.rules.ordering import (
-    FenceVerdict,
-    FreeVersion,
-    SameVersion,
-    compare_fence,
-    judge_version,
-)
-from landed.effects.rules.retention_periods import (
+from landed._internal.retention_periods import (
     DAY_S,
     InstallationDelays,
     ProducerDelays,
     RecipientDelays,
     effect_retention,
     receipt_retention,
+)
+from landed.effects.contracts import idempotency_key
+from landed.effects.transitions import (
+    FenceVerdict,
+    FreeVersion,
+    SameVersion,
+    compare_fence,
+    judge_version,
 )
 
 H = 3600.0

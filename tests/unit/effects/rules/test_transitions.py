@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from landed.effects.rules.states import TERMINAL, EffectState
-from landed.effects.rules.transitions import (
+from landed.effects.models import TERMINAL, EffectState
+from landed.effects.transitions import (
     TABLE,
     EffectSituation,
     Happening,

@@ -16,22 +16,12 @@ from random import Random
 from typing import NamedTuple
 from uuid import UUID
 
+from landed.log.client.node import NodeStats
 from landed.log.client.options import PoolOptions, parse_address
-from landed.log.client.pool.node import NodeStats
-from landed.log.client.pool.pool import Pool
+from landed.log.client.pool import Pool
+from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import Limits
-from landed.log.protocol.connection import NEED_DATA, ProtocolViolation, Received, ServerConnection
-from landed.log.protocol.frames import CLIENT_VERSIONS, HEADER
-from landed.log.protocol.messages import (
-    Failure,
-    Identified,
-    Identify,
-    Probe,
-    ProbedLog,
-    WireRequest,
-    WireResponse,
-)
-from landed.log.rules import (
+from landed.log.model import (
     Appended,
     Batch,
     Delete,
@@ -48,9 +38,20 @@ from landed.log.rules import (
     Trimmed,
     Write,
 )
+from landed.log.protocol.connection import NEED_DATA, ProtocolViolation, Received, ServerConnection
+from landed.log.protocol.messages import (
+    CLIENT_VERSIONS,
+    HEADER,
+    Failure,
+    Identified,
+    Identify,
+    Probe,
+    ProbedLog,
+    WireRequest,
+    WireResponse,
+)
 from landed.log.testing import SimLoop
 from landed.log.testing.network import SimTransport, connection_error
-from landed.shared.ids import AggregateKey, ClientId
 
 PORT = 10_000
 CLIENT = UUID(int=7)

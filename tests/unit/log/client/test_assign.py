@@ -6,8 +6,8 @@ from collections import Counter
 from dataclasses import dataclass
 from random import Random
 
-from landed.log.client.pool.assign import Assignment, BreakerState, PoolLimits, assign, is_stale
-from landed.log.client.pool.exchange import Sharing
+from landed.log.client.connection import Sharing
+from landed.log.client.node import Assignment, BreakerState, PoolLimits, assign, is_stale
 
 NOW = 1_000.0
 IDLE_S = 25.0

@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from landed.log.rules import Appended
-from landed.shared.errors import OutcomeUnknownError
+from landed._internal.errors import OutcomeUnknownError
+from landed.log.model import Appended
 from tests.unit.log.client.node import (
     HostileNode,
     after,

@@ -7,8 +7,9 @@ import threading
 import pytest
 
 import landed
+from landed._internal.errors import ConfigurationError, Outcome, OutcomeUnknownError
+from landed.log.client.base import for_decisions
 from landed.log.client.embedded import EmbeddedLog
-from landed.log.client.log import for_decisions
 from landed.log.errors import (
     AggregateMissingError,
     LocalProtocolError,
@@ -20,7 +21,7 @@ from landed.log.errors import (
     TrimmedError,
     VersionConflictError,
 )
-from landed.log.rules import (
+from landed.log.model import (
     AggregateMissing,
     Appended,
     BelowFirstVersion,
@@ -40,7 +41,6 @@ from landed.log.rules import (
     Write,
 )
 from landed.log.storage.interface import LogIdentity
-from landed.shared.errors import ConfigurationError, Outcome, OutcomeUnknownError
 from tests.unit.log.client.node import CLIENT, batch, key, now, read, write
 
 

@@ -4,12 +4,12 @@ import asyncio
 
 import pytest
 
+from landed._internal.errors import LandedError, Outcome, OutcomeUnknownError
+from landed.log.client.connection import PoolConnection
+from landed.log.client.node import BreakerState
 from landed.log.client.options import parse_address
-from landed.log.client.pool.assign import BreakerState
-from landed.log.client.pool.connection import PoolConnection
 from landed.log.errors import PoolClosedError, PoolExhaustedError, VersionConflictError
-from landed.log.rules import Appended
-from landed.shared.errors import LandedError, Outcome, OutcomeUnknownError
+from landed.log.model import Appended
 from tests.unit.log.client.node import (
     HostileNode,
     after,

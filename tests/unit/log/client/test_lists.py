@@ -3,7 +3,9 @@
 import pytest
 
 from landed.log.client.embedded import EmbeddedLog
+from landed.log.ids import ClientId
 from landed.log.limits import Limits
+from landed.log.model import Delete, DeletePart, FeedRead, Trim
 from landed.log.protocol.messages import (
     ListAggregates,
     ListedOrgs,
@@ -11,8 +13,6 @@ from landed.log.protocol.messages import (
     ListOrgs,
     ListTypes,
 )
-from landed.log.rules import Delete, DeletePart, FeedRead, Trim
-from landed.shared.ids import ClientId
 from tests.unit.log.client.node import CLIENT, ORG, TYPE, key, write
 from tests.unit.log.client.test_watch import each, log_in
 from tests.unit.log.server.harness import running

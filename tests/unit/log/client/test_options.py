@@ -7,11 +7,11 @@ from random import Random
 import pytest
 
 import landed
+from landed._internal.errors import ConfigurationError
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.client.options import Address, Consistency, PoolOptions, parse_address
-from landed.log.client.pool.pool import Pool
+from landed.log.client.pool import Pool
 from landed.log.connect import connect
-from landed.shared.errors import ConfigurationError
 from tests.unit.log.client.node import HostileNode, read, running, scene
 
 WRONG = [

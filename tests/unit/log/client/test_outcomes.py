@@ -5,6 +5,7 @@ import tracemalloc
 
 import pytest
 
+from landed._internal.errors import LandedError, Outcome, OutcomeUnknownError, RetryAction
 from landed.log.errors import (
     BusyError,
     ConnectFailedError,
@@ -20,10 +21,9 @@ from landed.log.errors import (
     RequestTooLargeError,
     SequenceTakenError,
 )
+from landed.log.model import Appended, Delete, DeletePart, Trim, Write
 from landed.log.protocol.codes import TABLE, CodeClass
-from landed.log.protocol.frames import CLIENT_VERSIONS
-from landed.log.rules import Appended, Delete, DeletePart, Trim, Write
-from landed.shared.errors import LandedError, Outcome, OutcomeUnknownError, RetryAction
+from landed.log.protocol.messages import CLIENT_VERSIONS
 from tests.unit.log.client.node import (
     CLIENT,
     HostileNode,

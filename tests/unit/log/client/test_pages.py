@@ -4,14 +4,14 @@ import asyncio
 
 import pytest
 
-from landed.log.client.pages import RESUMES_MAX
+from landed.log.client.base import RESUMES_MAX
 from landed.log.errors import (
     AggregateMissingError,
     ConnectionLostError,
     RemoteProtocolError,
     TrimmedError,
 )
-from landed.log.rules import Appended, BelowFirstVersion, Page, Read
+from landed.log.model import Appended, BelowFirstVersion, Page, Read
 from tests.unit.log.client.node import (
     HostileNode,
     batch,

@@ -4,15 +4,15 @@ import asyncio
 
 import pytest
 
+from landed._internal.errors import Outcome, OutcomeUnknownError
 from landed.log.errors import (
     ConnectionLostError,
     LogRejectedError,
     ReadTimeoutError,
     RemoteProtocolError,
 )
+from landed.log.model import Appended
 from landed.log.protocol.messages import Identified
-from landed.log.rules import Appended
-from landed.shared.errors import Outcome, OutcomeUnknownError
 from tests.unit.log.client.node import (
     HostileNode,
     after,

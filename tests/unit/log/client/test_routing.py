@@ -6,11 +6,11 @@ from random import Random
 
 import pytest
 
-from landed.log.client.log import for_decisions
+from landed._internal.errors import LandedError, NotSentError, Outcome, OutcomeUnknownError
+from landed.log.client.base import for_decisions
+from landed.log.client.node import BreakerState
 from landed.log.client.options import Consistency, parse_address
-from landed.log.client.pool.assign import BreakerState
-from landed.log.client.pool.node_order import DISCOVERED_MAX, VISITS_MAX, AddressBook, LeaderSearch
-from landed.log.client.pool.pool import Pool
+from landed.log.client.pool import DISCOVERED_MAX, VISITS_MAX, AddressBook, LeaderSearch, Pool
 from landed.log.errors import (
     BusyError,
     ConnectFailedError,
@@ -24,10 +24,9 @@ from landed.log.errors import (
     VersionConflictError,
 )
 from landed.log.limits import Limits
+from landed.log.model import Appended, FeedRead
 from landed.log.protocol.connection import ServerConnection
 from landed.log.protocol.messages import Identified
-from landed.log.rules import Appended, FeedRead
-from landed.shared.errors import LandedError, NotSentError, Outcome, OutcomeUnknownError
 from tests.unit.log.client.node import (
     HostileNode,
     after,

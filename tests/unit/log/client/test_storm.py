@@ -5,9 +5,9 @@ from random import Random
 
 import pytest
 
+from landed._internal.errors import LandedError, NotSentError, Outcome
 from landed.log import testing
-from landed.log.rules import Appended, Write
-from landed.shared.errors import LandedError, NotSentError, Outcome
+from landed.log.model import Appended, Write
 from tests.unit.log.client.node import (
     HostileNode,
     after,

@@ -6,12 +6,14 @@ from contextlib import asynccontextmanager
 
 import pytest
 
+from landed._internal.errors import NotSentError
+from landed.log.client.base import Log
 from landed.log.client.embedded import EmbeddedLog
-from landed.log.client.log import Log
-from landed.log.client.watching import SILENT_S
+from landed.log.client.watch import SILENT_S
 from landed.log.errors import AggregateMissingError, TrimmedError
+from landed.log.ids import ClientId
 from landed.log.limits import Limits
-from landed.log.rules import (
+from landed.log.model import (
     AggregateMissing,
     Busy,
     Delete,
@@ -23,8 +25,6 @@ from landed.log.rules import (
     Request,
     Trim,
 )
-from landed.shared.errors import NotSentError
-from landed.shared.ids import ClientId
 from tests.unit.log.client.node import CLIENT, key, now, pool_of, write
 from tests.unit.log.server.harness import Scene, running
 

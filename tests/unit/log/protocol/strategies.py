@@ -6,15 +6,8 @@ from uuid import UUID
 
 from hypothesis import strategies as st
 
-from landed.log.protocol.messages import (
-    AccessLevel,
-    Identified,
-    Identify,
-    Operation,
-    Probe,
-    ProbedLog,
-)
-from landed.log.rules import (
+from landed.log.ids import AggregateKey
+from landed.log.model import (
     Appended,
     Batch,
     Delete,
@@ -35,7 +28,14 @@ from landed.log.rules import (
     Trimmed,
     Write,
 )
-from landed.shared.ids import AggregateKey
+from landed.log.protocol.messages import (
+    AccessLevel,
+    Identified,
+    Identify,
+    Operation,
+    Probe,
+    ProbedLog,
+)
 
 # Both sides of every width that MessagePack knows.
 EDGES = [

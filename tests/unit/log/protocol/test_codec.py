@@ -9,11 +9,11 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from landed.log.ids import AggregateKey
+from landed.log.model import Event, Part, Write
 from landed.log.protocol import codec
+from landed.log.protocol.fields import VALUES_MAX, Cursor, MalformedBodyError
 from landed.log.protocol.messages import Identify, Operation
-from landed.log.protocol.msgpack_reader import VALUES_MAX, Cursor, MalformedBodyError
-from landed.log.rules import Event, Part, Write
-from landed.shared.ids import AggregateKey
 from tests.unit.log.protocol import loose
 from tests.unit.log.protocol.loose import Node
 from tests.unit.log.protocol.strategies import any_request, any_success, correlations, some_events

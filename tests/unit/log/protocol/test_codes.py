@@ -10,18 +10,17 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from landed.log import errors
-from landed.log.protocol.codes import TABLE, CodeClass, error_of
-from landed.log.protocol.messages import MUTATIONS, Failure, NotUnderstood, Operation
-from landed.log.protocol.refusals import (
-    JUMP_ALLOWED_BY,
-    failure_from,
-    failure_of,
-    number_of,
-    rejection_of,
-    text_for,
+from landed._internal.errors import (
+    ConfigurationError,
+    LandedError,
+    Outcome,
+    OutcomeUnknownError,
+    RetryAction,
+    StorageError,
 )
-from landed.log.rules import (
+from landed.log import errors
+from landed.log.ids import AggregateKey
+from landed.log.model import (
     AggregateClosed,
     AggregateMissing,
     Appended,
@@ -40,15 +39,18 @@ from landed.log.rules import (
     Unknown,
     VersionConflict,
 )
-from landed.shared.errors import (
-    ConfigurationError,
-    LandedError,
-    Outcome,
-    OutcomeUnknownError,
-    RetryAction,
-    StorageError,
+from landed.log.protocol.codes import (
+    JUMP_ALLOWED_BY,
+    TABLE,
+    CodeClass,
+    error_of,
+    failure_from,
+    failure_of,
+    number_of,
+    rejection_of,
+    text_for,
 )
-from landed.shared.ids import AggregateKey
+from landed.log.protocol.messages import MUTATIONS, Failure, NotUnderstood, Operation
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 WRITE, TRIM, DELETE = Operation.WRITE, Operation.TRIM, Operation.DELETE

@@ -10,29 +10,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from landed._internal.errors import LandedError
 from landed.log.errors import LocalProtocolError, RemoteProtocolError, RequestTooLargeError
+from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import AGGREGATES_MAX, EVENTS_MAX, Limits
-from landed.log.protocol import fixed_width
-from landed.log.protocol.codec import encode_request
-from landed.log.protocol.connection import (
-    NEED_DATA,
-    NEXT_STATE,
-    ClientConnection,
-    ConnectionState,
-    ProtocolViolation,
-    Received,
-    ServerConnection,
-)
-from landed.log.protocol.frames import frame
-from landed.log.protocol.messages import (
-    Failure,
-    Identified,
-    Identify,
-    NotUnderstood,
-    Operation,
-    Probe,
-)
-from landed.log.rules import (
+from landed.log.model import (
     Appended,
     Batch,
     Delete,
@@ -49,8 +31,26 @@ from landed.log.rules import (
     VersionConflict,
     Write,
 )
-from landed.shared.errors import LandedError
-from landed.shared.ids import AggregateKey, ClientId
+from landed.log.protocol import fixed_width
+from landed.log.protocol.codec import encode_request
+from landed.log.protocol.connection import (
+    NEED_DATA,
+    NEXT_STATE,
+    ClientConnection,
+    ConnectionState,
+    ProtocolViolation,
+    Received,
+    ServerConnection,
+)
+from landed.log.protocol.messages import (
+    Failure,
+    Identified,
+    Identify,
+    NotUnderstood,
+    Operation,
+    Probe,
+    frame,
+)
 from tests.unit.log.protocol.vectors import requests, section, successes
 
 LIMITS = Limits()

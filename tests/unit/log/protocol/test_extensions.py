@@ -7,11 +7,11 @@ from uuid import UUID
 import pytest
 
 from landed.log.errors import RemoteProtocolError
+from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
+from landed.log.model import Batch, Event, FeedEntry, FeedKind, FeedPage, FeedRead
 from landed.log.protocol.connection import ClientConnection, Received, ServerConnection
 from landed.log.protocol.messages import Operation, Probe, ProbedLog
-from landed.log.rules import Batch, Event, FeedEntry, FeedKind, FeedPage, FeedRead
-from landed.shared.ids import AggregateKey
 
 LIMITS = Limits()
 CORRELATION = bytes.fromhex("66" * 16)

@@ -8,10 +8,9 @@ from uuid import UUID
 import pytest
 
 from landed.log.limits import Limits
+from landed.log.model import Appended, Busy, Event, VersionConflict, Write
 from landed.log.protocol.connection import ClientConnection, Received, ServerConnection
-from landed.log.protocol.frames import HEADER_SIZE, frame
-from landed.log.protocol.messages import Identify, Operation, Probe
-from landed.log.rules import Appended, Busy, Event, VersionConflict, Write
+from landed.log.protocol.messages import HEADER_SIZE, Identify, Operation, Probe, frame
 from tests.conformance.suite.trial import A, B, key
 
 LIMITS = Limits()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from landed.log.limits import Limits
+from landed.log.protocol.codes import failure_from, rejection_of
 from landed.log.protocol.connection import (
     NEED_DATA,
     ClientConnection,
@@ -13,7 +14,6 @@ from landed.log.protocol.connection import (
     ServerConnection,
 )
 from landed.log.protocol.messages import Failure, NotUnderstood, Operation
-from landed.log.protocol.refusals import failure_from, rejection_of
 from tests.unit.log.protocol.vectors import Vector, named, requests, section, successes
 
 LIMITS = Limits()

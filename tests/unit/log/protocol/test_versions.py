@@ -6,12 +6,17 @@ from uuid import UUID
 
 import pytest
 
+from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
-from landed.log.protocol.connection import NEED_DATA, ProtocolViolation, Received, ServerConnection
+from landed.log.model import Appended, VersionConflict
+from landed.log.protocol.connection import (
+    NEED_DATA,
+    VERSIONS,
+    ProtocolViolation,
+    Received,
+    ServerConnection,
+)
 from landed.log.protocol.messages import Failure, Identified, Identify, Operation
-from landed.log.protocol.versions import VERSIONS
-from landed.log.rules import Appended, VersionConflict
-from landed.shared.ids import AggregateKey
 from tests.unit.log.protocol.vectors import OPERATION_OF_ANSWER, Vector, named, section
 
 LIMITS = Limits()

@@ -7,19 +7,8 @@ from pathlib import Path
 from typing import Any
 from uuid import UUID
 
-from landed.log.protocol.messages import (
-    AccessLevel,
-    Identified,
-    Identify,
-    ListAggregates,
-    ListedOrgs,
-    ListedTypes,
-    ListOrgs,
-    ListTypes,
-    Operation,
-    WatchChanges,
-)
-from landed.log.rules import (
+from landed.log.ids import AggregateKey
+from landed.log.model import (
     Appended,
     Batch,
     Delete,
@@ -36,7 +25,18 @@ from landed.log.rules import (
     Trimmed,
     Write,
 )
-from landed.shared.ids import AggregateKey
+from landed.log.protocol.messages import (
+    AccessLevel,
+    Identified,
+    Identify,
+    ListAggregates,
+    ListedOrgs,
+    ListedTypes,
+    ListOrgs,
+    ListTypes,
+    Operation,
+    WatchChanges,
+)
 
 HEADER_SIZE = 17
 _DATA = json.loads((Path(__file__).parent / "vectors.json").read_text())

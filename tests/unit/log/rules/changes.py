@@ -7,8 +7,8 @@ from uuid import UUID
 
 from hypothesis import strategies as st
 
-from landed.log.rules import Delete, DeletePart, Event, Mutation, Part, Trim, Write
-from landed.shared.ids import AggregateKey, ClientId
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.model import Delete, DeletePart, Event, Mutation, Part, Trim, Write
 
 KEYS = [AggregateKey(UUID(int=1), UUID(int=2), UUID(int=n)) for n in (1, 2)]
 CLIENTS = [ClientId(UUID(int=n)) for n in (10, 11)]

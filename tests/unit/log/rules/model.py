@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from landed.log.rules import (
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.model import (
     AggregateClosed,
     AggregateMissing,
     Delete,
@@ -26,7 +27,6 @@ from landed.log.rules import (
     VersionConflict,
     Write,
 )
-from landed.shared.ids import AggregateKey, ClientId
 
 
 @dataclass

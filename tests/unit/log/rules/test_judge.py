@@ -7,7 +7,8 @@ from uuid import UUID
 import pytest
 from msgspec.structs import replace
 
-from landed.log.rules import (
+from landed.log.ids import AggregateKey, ClientId, UserId
+from landed.log.model import (
     ANY,
     NEVER,
     AggregateClosed,
@@ -29,14 +30,13 @@ from landed.log.rules import (
     VersionConflict,
     Write,
 )
-from landed.log.rules.judge import (
+from landed.log.model.validation import (
     AdmittedChanges,
     AggregateChange,
     validate_delete,
     validate_trim,
     validate_write,
 )
-from landed.shared.ids import AggregateKey, ClientId, UserId
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 OTHER = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=4))

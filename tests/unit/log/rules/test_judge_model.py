@@ -6,7 +6,8 @@ from collections import Counter
 
 from hypothesis import given, settings
 
-from landed.log.rules import (
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.model import (
     NEVER,
     AggregateClosed,
     AggregateMissing,
@@ -23,9 +24,13 @@ from landed.log.rules import (
     VersionConflict,
     Write,
 )
-from landed.log.rules import Lifecycle as HeadLife
-from landed.log.rules.judge import AdmittedChanges, validate_delete, validate_trim, validate_write
-from landed.shared.ids import AggregateKey, ClientId
+from landed.log.model import Lifecycle as HeadLife
+from landed.log.model.validation import (
+    AdmittedChanges,
+    validate_delete,
+    validate_trim,
+    validate_write,
+)
 from tests.unit.log.rules.changes import KEYS, histories, long_history
 from tests.unit.log.rules.model import Model
 

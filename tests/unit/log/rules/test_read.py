@@ -6,9 +6,9 @@ from uuid import UUID
 
 import pytest
 
-from landed.log.rules import Batch, Event, ReadFilters
-from landed.log.rules.reads import has_event_conditions, select, selects_batch, selects_event
-from landed.shared.ids import ClientId, UserId
+from landed.log.ids import ClientId, UserId
+from landed.log.model import Batch, Event, ReadFilters
+from landed.log.model.requests import has_event_conditions, select, selects_batch, selects_event
 
 A, B = ClientId(UUID(int=1)), ClientId(UUID(int=2))
 USER, STRANGER = UserId(UUID(int=3)), UserId(UUID(int=4))

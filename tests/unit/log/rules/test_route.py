@@ -7,10 +7,10 @@ from uuid import UUID
 
 import pytest
 
+from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import Limits
-from landed.log.rules import ANY, Delete, DeletePart, Event, Misrouted, Part, Write
-from landed.log.rules.shards import check_routing, shard_of
-from landed.shared.ids import AggregateKey, ClientId
+from landed.log.model import ANY, Delete, DeletePart, Event, Misrouted, Part, Write
+from landed.log.model.validation import check_routing, shard_of
 
 CLIENT = ClientId(UUID(int=7))
 LARGE = 2**128 - 1

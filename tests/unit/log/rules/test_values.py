@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from uuid import UUID
 
-from landed.log.rules import (
+from landed.log.ids import AggregateKey
+from landed.log.model import (
     Appended,
     Busy,
     Deleted,
@@ -15,7 +16,6 @@ from landed.log.rules import (
     Trimmed,
     Write,
 )
-from landed.shared.ids import AggregateKey
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 

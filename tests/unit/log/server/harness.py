@@ -7,11 +7,11 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from typing import Any
 
+from landed._internal.clock import SystemClock
 from landed.log.limits import Limits
 from landed.log.server import Server, serve
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.memory import open_memory
-from landed.shared.clock import SystemClock
 
 
 class Scene:

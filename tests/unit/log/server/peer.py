@@ -8,11 +8,11 @@ from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager, suppress
 from uuid import UUID
 
+from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
+from landed.log.model import Event, Write
 from landed.log.protocol.connection import NEED_DATA, ClientConnection
 from landed.log.protocol.messages import Operation, WireRequest, operation_of
-from landed.log.rules import Event, Write
-from landed.shared.ids import AggregateKey
 
 CLIENT = UUID(int=7)
 ORG = UUID(int=1)

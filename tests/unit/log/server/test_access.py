@@ -17,17 +17,17 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
 import landed
+from landed._internal.errors import ConfigurationError
+from landed._internal.sockets import client_context, load_certificate, server_context
 from landed.cli import app as door
 from landed.log.errors import ConnectFailedError, IdentityRejectedError, NotAllowedError
+from landed.log.ids import ClientId
 from landed.log.limits import Limits
+from landed.log.model import Delete, DeletePart, FeedRead, GetDetails, Read, Trim
 from landed.log.protocol.key_pair import WRONG_SIGNATURE, KeyPair
 from landed.log.protocol.messages import Failure, Identified, Identify
-from landed.log.rules import Delete, DeletePart, FeedRead, GetDetails, Read, Trim
 from landed.log.server.access import KEY_UNKNOWN, Access, hashed, now_ms
-from landed.log.server.handshakes import network_of
-from landed.shared.errors import ConfigurationError
-from landed.shared.ids import ClientId
-from landed.shared.tls import client_context, load_certificate, server_context
+from landed.log.server.session import network_of
 from tests.support.certificates import Authority
 from tests.unit.log.server.harness import Scene, running, until
 from tests.unit.log.server.peer import CLIENT, dial, key, write
@@ -94,7 +94,7 @@ async def test_a_caller_of_one_organisation_watches_and_is_rejected_the_feed_onc
     tmp_path, monkeypatch
 ):
     """Guards against a record of refusals in which those that matter are not seen."""
-    monkeypatch.setattr("landed.log.client.follower.PAUSE_S", 0.01)
+    monkeypatch.setattr("landed.log.client.watch.PAUSE_S", 0.01)
     access = Access(callers(tmp_path, organisation=str(key(1).org)))
     async with running(host=str(tmp_path / "log"), access=access) as scene:
         async with await landed.connect(f"landed+unix://{scene.server.host}", api_key=KEY) as log:
@@ -343,7 +343,7 @@ async def test_a_key_is_never_sent_in_the_clear():
 
 
 def test_only_its_user_and_group_connect_to_a_socket_file(tmp_path):
-    from landed.shared.listening import bind_unix
+    from landed._internal.sockets import bind_unix
 
     with bind_unix(str(tmp_path / "log")):
         assert (tmp_path / "log").stat().st_mode & 0o777 == 0o660
@@ -351,7 +351,7 @@ def test_only_its_user_and_group_connect_to_a_socket_file(tmp_path):
 
 def test_a_socket_that_is_in_use_is_not_taken_over(tmp_path):
     """Guards against a server that removes a socket because it could not connect to it."""
-    from landed.shared.listening import bind_unix
+    from landed._internal.sockets import bind_unix
 
     path = str(tmp_path / "log")
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as other:

@@ -5,8 +5,7 @@ import asyncio
 import pytest
 
 from landed.log.protocol.messages import Probe
-from landed.log.server.admin import serve_admin
-from landed.log.server.metrics import EventCounts, pages
+from landed.log.server.metrics import EventCounts, pages, serve_admin
 from tests.unit.log.server.harness import running
 from tests.unit.log.server.peer import dial, write
 

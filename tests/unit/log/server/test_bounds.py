@@ -7,12 +7,12 @@ from contextlib import AsyncExitStack
 import pytest
 
 from landed.log.limits import Limits
+from landed.log.model import Appended, Busy, Event, FeedRead, Page, Read, Write
 from landed.log.protocol.connection import ClientConnection, Received, ServerConnection
 from landed.log.protocol.messages import Probe
-from landed.log.rules import Appended, Busy, Event, FeedRead, Page, Read, Write
 from landed.log.server.pipeline import EVENT_S, PART_S
 from landed.log.server.session import READ_AHEAD_BYTES
-from landed.log.server.shared import CROWDED_RECEIVE_BYTES, RECEIVE_BYTES
+from landed.log.server.state import CROWDED_RECEIVE_BYTES, RECEIVE_BYTES
 from tests.unit.log.server.harness import running, until
 from tests.unit.log.server.peer import CLIENT, dial, event, key, write
 from tests.unit.log.server.test_order import PROTOCOL_ERROR

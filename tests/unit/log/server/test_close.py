@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
+from landed.log.model import Appended, FeedRead, Read
 from landed.log.protocol.messages import Probe
-from landed.log.rules import Appended, FeedRead, Read
 from tests.unit.log.server.harness import running, until
 from tests.unit.log.server.peer import dial, key, write
 

@@ -5,8 +5,8 @@ import asyncio
 import pytest
 
 from landed.log.limits import Limits
+from landed.log.model import Appended, FeedRead, Read, ReadFilters, SequenceTaken, Trim
 from landed.log.protocol.messages import Probe
-from landed.log.rules import Appended, FeedRead, Read, ReadFilters, SequenceTaken, Trim
 from tests.unit.log.server.harness import running, until
 from tests.unit.log.server.peer import CLIENT, dial, key, write
 

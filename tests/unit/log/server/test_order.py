@@ -6,8 +6,7 @@ import struct
 import pytest
 
 from landed.log.limits import Limits
-from landed.log.protocol.messages import Identified, Identify, Probe, ProbedLog
-from landed.log.rules import (
+from landed.log.model import (
     Appended,
     FeedPage,
     FeedRead,
@@ -22,6 +21,7 @@ from landed.log.rules import (
     Unknown,
     VersionConflict,
 )
+from landed.log.protocol.messages import Identified, Identify, Probe, ProbedLog
 from tests.unit.log.server.harness import running, until
 from tests.unit.log.server.peer import CLIENT, dial, key, write
 
@@ -170,6 +170,6 @@ async def test_a_commit_with_unknown_outcome_drops_every_connection_without_a_re
 
 
 def storage_error(*, is_outcome_known: bool):
-    from landed.shared.errors import StorageError
+    from landed._internal.errors import StorageError
 
     return StorageError("the test said so", is_outcome_known=is_outcome_known)

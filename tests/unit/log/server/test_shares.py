@@ -9,10 +9,10 @@ from hashlib import sha256
 from pathlib import Path
 from uuid import UUID
 
-from landed.cli.log_lines import PROVOKED
+from landed.cli.options import PROVOKED
 from landed.log.limits import Limits
+from landed.log.model import Appended, Delete, Deleted, DeletePart, FeedRead, Trim, Write
 from landed.log.protocol.messages import Identify, Probe
-from landed.log.rules import Appended, Delete, Deleted, DeletePart, FeedRead, Trim, Write
 from landed.log.server.access import Access, hashed
 from landed.log.server.pipeline import EVENT_S, REQUEST_S
 from tests.unit.log.server.harness import Scene, running, until

@@ -7,14 +7,20 @@ from uuid import UUID
 
 import pytest
 
+from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import Limits
-from landed.log.protocol.connection import Received, ServerConnection
-from landed.log.protocol.frames import HEADER, HEADER_SIZE
-from landed.log.protocol.messages import Change, ChangeKind, Changes, Operation, WatchChanges
-from landed.log.protocol.versions import VERSIONS
-from landed.log.rules import Busy, Delete, DeletePart, Trim
-from landed.log.server.watches import KEEP_ALIVE_S, POLL_S
-from landed.shared.ids import AggregateKey, ClientId
+from landed.log.model import Busy, Delete, DeletePart, Trim
+from landed.log.protocol.connection import VERSIONS, Received, ServerConnection
+from landed.log.protocol.messages import (
+    HEADER,
+    HEADER_SIZE,
+    Change,
+    ChangeKind,
+    Changes,
+    Operation,
+    WatchChanges,
+)
+from landed.log.server.state import KEEP_ALIVE_S, POLL_S
 from tests.unit.log.client.node import now
 from tests.unit.log.server.harness import running, until
 from tests.unit.log.server.peer import CLIENT, Peer, dial, key, write
@@ -120,7 +126,7 @@ async def test_a_watch_that_cannot_be_is_rejected() -> None:
 
 async def test_watchers_name_no_more_than_the_server_has_room_for(monkeypatch) -> None:
     """Guards against a request of some megabytes that takes half a gigabyte for as long as it is connected."""
-    monkeypatch.setattr("landed.log.server.watches.NAMES_MAX", 3)
+    monkeypatch.setattr("landed.log.server.state.NAMES_MAX", 3)
     wanted = WatchChanges(orgs=frozenset({key(1).org}), ids=frozenset({key(1).id, key(2).id}))
     async with running() as scene, dial(scene.port) as late:
         async with dial(scene.port) as first:
@@ -176,7 +182,7 @@ async def test_watches_are_charged_to_the_share_of_their_address() -> None:
 
 
 async def test_watches_that_fall_too_far_behind_are_disconnected(monkeypatch) -> None:
-    monkeypatch.setattr("landed.log.server.watches.BACKLOG_MAX", 100, raising=False)
+    monkeypatch.setattr("landed.log.server.state.BACKLOG_MAX", 100, raising=False)
     async with running() as scene, dial(scene.port) as writer, AsyncExitStack() as stack:
         await watch_everything(stack, scene.port, 60)
         await writer.send(*[write(number) for number in range(1, 501)])

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from uuid import UUID
 
+from landed._internal.clock import SystemClock
+from landed._internal.errors import StorageDamagedError
+from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import Limits
-from landed.log.rules import FeedPage, FeedRead, Head, Page, Read
+from landed.log.model import FeedPage, FeedRead, Head, Page, Read
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import Staged, Stored
 from landed.log.storage.memory import MemoryStore
-from landed.shared.clock import SystemClock
-from landed.shared.errors import StorageDamagedError
-from landed.shared.ids import AggregateKey, ClientId
 
 
 class ScriptedStore(MemoryStore):

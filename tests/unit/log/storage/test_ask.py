@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from landed.log.rules import AggregateMissing, Appended, GetDetails
-from landed.log.storage.ask import submit_all, submit_request
+from landed.log.model import AggregateMissing, Appended, GetDetails
+from landed.log.storage.interface import submit_all, submit_request
 from tests.conformance.suite.trial import key, write
 from tests.unit.log.storage.scripted import open_scripted
 

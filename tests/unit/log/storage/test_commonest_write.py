@@ -7,13 +7,11 @@ from itertools import product
 from msgspec.structs import replace
 
 from landed.log.limits import Limits
-from landed.log.rules import ANY, NEVER, Appended, Event, Head, Lifecycle, Trim
-from landed.log.rules.judge import validate_trim, validate_write
-from landed.log.rules.writes import PlainWrite
-from landed.log.storage.ask import submit_all
-from landed.log.storage.group_commit.group import Group
-from landed.log.storage.group_commit.uncommitted import UncommittedState
-from landed.log.storage.interface import Stored
+from landed.log.model import ANY, NEVER, Appended, Event, Head, Lifecycle, Trim
+from landed.log.model.requests import PlainWrite
+from landed.log.model.validation import validate_trim, validate_write
+from landed.log.storage.group_commit.uncommitted import Group, UncommittedState
+from landed.log.storage.interface import Stored, submit_all
 from tests.conformance.suite.trial import A, B, key
 from tests.unit.log.storage.scripted import open_scripted
 

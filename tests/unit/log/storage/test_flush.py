@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from landed.log.rules import Appended, Unknown
-from landed.log.storage.ask import submit_request
-from landed.log.storage.group_commit.flush_gate import FlushGate
-from landed.shared.errors import StorageError
+from landed._internal.errors import StorageError
+from landed.log.model import Appended, Unknown
+from landed.log.storage.group_commit.scheduling import FlushGate
+from landed.log.storage.interface import submit_request
 from tests.conformance.suite.trial import key, write
 from tests.unit.log.storage.scripted import open_scripted
 

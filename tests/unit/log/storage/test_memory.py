@@ -8,8 +8,10 @@ from uuid import UUID
 import pytest
 from msgspec import structs
 
+from landed._internal.clock import SystemClock
+from landed._internal.errors import IncompatibleStorageError, StorageDamagedError
 from landed.log.limits import Limits
-from landed.log.rules import (
+from landed.log.model import (
     NEVER,
     AggregateMissing,
     Appended,
@@ -22,10 +24,8 @@ from landed.log.rules import (
     ReadFilters,
     Trim,
 )
-from landed.log.storage.ask import submit_all, submit_request
+from landed.log.storage.interface import submit_all, submit_request
 from landed.log.storage.memory import _RECLAIM_SLICE, MemoryStore, open_memory
-from landed.shared.clock import SystemClock
-from landed.shared.errors import IncompatibleStorageError, StorageDamagedError
 from tests.conformance.suite.trial import A, B, delete, key, write
 from tests.unit.log.storage.scripted import ScriptedStore, open_scripted
 

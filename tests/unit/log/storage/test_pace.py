@@ -11,15 +11,14 @@ from uuid import UUID
 
 import pytest
 
+from landed._internal.clock import MonotonicMs, SystemClock, WallMs
+from landed._internal.errors import StorageError
+from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
-from landed.log.rules import Appended, Event, LogResponse, Trim, Unknown, Write
-from landed.log.storage.ask import submit_all, submit_request
-from landed.log.storage.group_commit.timing import UNKNOWN_MS, CommitDelay, CommitTiming
+from landed.log.model import Appended, Event, LogResponse, Trim, Unknown, Write
+from landed.log.storage.group_commit.scheduling import UNKNOWN_MS, CommitDelay, CommitTiming
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.log.storage.interface import Staged, Stored
-from landed.shared.clock import MonotonicMs, SystemClock, WallMs
-from landed.shared.errors import StorageError
-from landed.shared.ids import AggregateKey
+from landed.log.storage.interface import Staged, Stored, submit_all, submit_request
 from tests.unit.log.storage.scripted import ScriptedStore
 
 pytestmark = pytest.mark.real_loop

@@ -7,13 +7,17 @@ from uuid import UUID
 import pytest
 from msgspec.structs import replace
 
-from landed.log.rules import Event, Lifecycle, Write
-from landed.log.rules.judge import AggregateChange
-from landed.log.storage.group_commit.group import Group
-from landed.log.storage.group_commit.interned import WRITERS_MAX, ClientIdCache
-from landed.log.storage.group_commit.uncommitted import CacheMiss, UncommittedState
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.model import Event, Lifecycle, Write
+from landed.log.model.validation import AggregateChange
+from landed.log.storage.group_commit.uncommitted import (
+    WRITERS_MAX,
+    CacheMiss,
+    ClientIdCache,
+    Group,
+    UncommittedState,
+)
 from landed.log.storage.interface import Stored
-from landed.shared.ids import AggregateKey, ClientId
 
 
 def key(number: int) -> AggregateKey:

@@ -10,8 +10,9 @@ from uuid import UUID
 import pytest
 from msgspec import structs
 
+from landed._internal.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from landed.log.limits import Limits, with_settings
-from landed.log.rules import (
+from landed.log.model import (
     AggregateMissing,
     Appended,
     BelowFirstVersion,
@@ -32,10 +33,9 @@ from landed.log.rules import (
     VersionConflict,
     Write,
 )
-from landed.log.storage.ask import submit_all, submit_request
-from landed.log.storage.group_commit.recent import RecentEntries
+from landed.log.storage.group_commit.reads import RecentEntries
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageError
+from landed.log.storage.interface import submit_all, submit_request
 from tests.conformance.suite.trial import A, B, count, delete, key, part, write
 from tests.unit.log.storage.scripted import Recorded, ScriptedStore, open_scripted
 

@@ -8,8 +8,10 @@ from random import Random
 
 import pytest
 
+from landed._internal.errors import StorageError
+from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
-from landed.log.rules import (
+from landed.log.model import (
     AggregateClosed,
     AggregateMissing,
     Appended,
@@ -28,10 +30,8 @@ from landed.log.rules import (
     Unknown,
     Write,
 )
-from landed.log.storage.ask import submit_request
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.shared.errors import StorageError
-from landed.shared.ids import AggregateKey
+from landed.log.storage.interface import submit_request
 from tests.conformance.suite.trial import A, part
 from tests.unit.log.rules.changes import KEYS, long_history
 from tests.unit.log.rules.model import Model

@@ -6,11 +6,11 @@ import asyncio
 import sys
 from uuid import UUID
 
-from landed.aggregates.projections.postgres import PostgresProjection
-from landed.shared.ids import ClientId
-from landed.shared.postgres.checks import open_connection
-from landed.shared.postgres.dsn import parse_dsn
-from landed.shared.postgres.migrate import LOCK_KEY, Migration, migrate
+from landed.log.ids import ClientId
+from landed.log.postgres.connections import open_connection
+from landed.log.postgres.dsn import parse_dsn
+from landed.log.postgres.migrations import LOCK_KEY, Migration, migrate
+from landed.log.projections.postgres import PostgresProjection
 
 SLOW = (Migration(1, "CREATE TABLE landed.slow (i int); SELECT pg_sleep(0.02)"),)
 

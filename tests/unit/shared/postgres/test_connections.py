@@ -13,10 +13,9 @@ from typing import Any
 import psycopg
 import pytest
 
-from landed.shared.errors import StorageError
-from landed.shared.postgres.connections import Connections
-from landed.shared.postgres.dsn import parse_dsn
-from landed.shared.postgres.failures import TransactionPhase
+from landed._internal.errors import StorageError
+from landed.log.postgres.connections import Connections, TransactionPhase
+from landed.log.postgres.dsn import parse_dsn
 
 pytestmark = pytest.mark.real_loop
 END_ALL = (

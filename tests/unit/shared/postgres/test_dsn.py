@@ -8,8 +8,8 @@ import sys
 import pytest
 from psycopg.conninfo import conninfo_to_dict
 
-from landed.shared.errors import ConfigurationError
-from landed.shared.postgres.dsn import parse_dsn
+from landed._internal.errors import ConfigurationError
+from landed.log.postgres.dsn import parse_dsn
 
 
 def test_several_hosts_mean_the_one_that_takes_writes() -> None:
@@ -71,8 +71,8 @@ def test_a_url_that_cannot_be_read_is_one_sentence(url: str, word: str) -> None:
 def test_without_the_driver_the_extra_is_named() -> None:
     code = (
         "import sys; sys.modules['psycopg'] = None\n"
-        "from landed.shared.errors import ConfigurationError\n"
-        "try:\n    import landed.aggregates.projections.postgres\n"
+        "from landed._internal.errors import ConfigurationError\n"
+        "try:\n    import landed.log.projections.postgres\n"
         "except ConfigurationError as e:\n    print(e)\n"
     )
     ran = subprocess.run(

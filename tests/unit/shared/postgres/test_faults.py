@@ -9,14 +9,14 @@ from typing import Any
 import psycopg
 import pytest
 
-from landed.shared.postgres.dsn import parse_dsn
-from landed.shared.postgres.failures import (
+from landed.log.postgres.connections import (
     BY_STATE,
     FailureKind,
     TransactionPhase,
     classify_error,
     storage_error,
 )
+from landed.log.postgres.dsn import parse_dsn
 
 COMMITTING, WORKING, CONNECTING = (
     TransactionPhase.COMMITTING,

@@ -10,16 +10,16 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from landed.shared.errors import IncompatibleStorageError, StorageError
-from landed.shared.postgres import migrate as room
-from landed.shared.postgres.checks import (
+from landed._internal.errors import IncompatibleStorageError, StorageError
+from landed.log.postgres import migrations as room
+from landed.log.postgres.connections import (
     ServerSettings,
     check_server,
     open_connection,
     query_settings,
 )
-from landed.shared.postgres.dsn import parse_dsn
-from landed.shared.postgres.migrate import Migration, migrate
+from landed.log.postgres.dsn import parse_dsn
+from landed.log.postgres.migrations import Migration, migrate
 from tests.support.lines import next_line
 
 STEPS = (

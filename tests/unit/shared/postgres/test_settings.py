@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from landed.shared.postgres.checks import open_connection
-from landed.shared.postgres.dsn import parse_dsn
-from landed.shared.postgres.settings import SESSION, transaction
+from landed.log.postgres.connections import SESSION, open_connection, transaction
+from landed.log.postgres.dsn import parse_dsn
 
 
 @pytest.mark.parametrize("is_ours_alone", [True, False])

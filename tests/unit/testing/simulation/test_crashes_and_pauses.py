@@ -8,12 +8,12 @@ from random import Random
 
 import pytest
 
+from landed._internal.errors import StorageError
 from landed.log import testing
 from landed.log.limits import Limits
-from landed.log.rules import Appended, Page, Read, SequenceTaken, Unknown
-from landed.log.storage.ask import submit_request
+from landed.log.model import Appended, Page, Read, SequenceTaken, Unknown
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.shared.errors import StorageError
+from landed.log.storage.interface import submit_request
 from tests.conformance.suite.trial import key, write
 from tests.simulation.fleet.actors.cancellation import CancelledAtStep
 from tests.simulation.fleet.actors.server_disk import Disk

@@ -5,9 +5,10 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
+from landed._internal.instrumentation import ignore_event
 from landed.log import testing
 from landed.log.limits import Limits
-from landed.log.rules import (
+from landed.log.model import (
     AggregateMissing,
     Appended,
     BelowFirstVersion,
@@ -20,10 +21,8 @@ from landed.log.rules import (
     Trim,
     Trimmed,
 )
-from landed.log.storage.ask import submit_request
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.log.storage.interface import Stored
-from landed.shared.instrumentation import ignore_event
+from landed.log.storage.interface import Stored, submit_request
 from tests.conformance.suite.trial import A, B, delete, key, write
 from tests.simulation.fleet.actors.server_disk import Disk
 from tests.simulation.fleet.disk.faulty_store import SimStore

@@ -5,10 +5,17 @@ from uuid import UUID
 
 import pytest
 
-from landed.aggregates import CommandRejected, Conflicted, Done, Reject, ResponseSource, Unresolved
-from landed.aggregates.commands.outcomes import Applied
-from landed.log.rules import Batch, Delete, DeletePart, Event, FeedEntry, FeedKind, Part, Write
-from landed.shared.ids import ClientId, EventId
+from landed.log.aggregates import (
+    CommandRejected,
+    Conflicted,
+    Done,
+    Reject,
+    ResponseSource,
+    Unresolved,
+)
+from landed.log.commands.models import Applied
+from landed.log.ids import ClientId, EventId
+from landed.log.model import Batch, Delete, DeletePart, Event, FeedEntry, FeedKind, Part, Write
 from tests.simulation.fleet.actors.foreign_writer import CLIENT
 from tests.simulation.fleet.bank.decide import AccountAnswer
 from tests.simulation.fleet.bank.domain import (

@@ -8,22 +8,20 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from landed.webhooks.deliveries.classify import (
+from landed.inbox.classification import (
     AcceptedEvent,
+    EventType,
     IgnoredEvent,
+    Invalid,
+    Producer,
     QuarantinedEvent,
     QuarantineReason,
+    UnsupportedVersionError,
     classify,
     fingerprint_event,
     is_beyond_floor,
 )
-from landed.webhooks.deliveries.events import DeliveredEvent, IdentityRule
-from landed.webhooks.deliveries.producers import (
-    EventType,
-    Invalid,
-    Producer,
-    UnsupportedVersionError,
-)
+from landed.inbox.events import DeliveredEvent, IdentityRule
 
 
 def validate(event):

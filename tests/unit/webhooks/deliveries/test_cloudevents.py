@@ -9,9 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from landed.webhooks.deliveries.classify import fingerprint_event
-from landed.webhooks.deliveries.cloudevents import BATCH, STRUCTURED, read
-from landed.webhooks.deliveries.events import DeliveredEvent, RejectedDelivery
+from landed.inbox.classification import fingerprint_event
+from landed.inbox.events import BATCH, STRUCTURED, DeliveredEvent, RejectedDelivery, read
 
 ATTRIBUTES = {"id": "e1", "source": "/shop", "type": "invoice.finalized", "specversion": "1.0"}
 

@@ -12,17 +12,17 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from landed.effects.publishing.http_sink import HttpSink
-from landed.shared.errors import ConfigurationError
-from landed.shared.signing_key import SigningKey
-from landed.webhooks.deliveries.events import RejectedDelivery, Verified
-from landed.webhooks.deliveries.signatures import (
+from landed._internal.errors import ConfigurationError
+from landed._internal.keys import SigningKey
+from landed.inbox.events import RejectedDelivery, Verified
+from landed.inbox.signatures import (
     PUBLIC_CHECKS_MAX,
     TOKENS_MAX,
     HmacScheme,
     StandardScheme,
     verify,
 )
+from landed.outbox.sinks import HttpSink
 
 NOW = 1_767_225_610_000_000
 BODY = bytes.fromhex(

@@ -12,8 +12,8 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from sqlalchemy.orm import sessionmaker
 
 from landed import Landed
+from landed.inbox.admission import Delivery, DeliveryVerifier, RefusedDelivery
 from landed.providers import CloudEvents, StandardWebhooks, Stripe
-from landed.webhooks.receiving.admission import Delivery, DeliveryVerifier, RefusedDelivery
 
 KEY = b"a secret of the shop"
 SECRET = "whsec_" + base64.b64encode(KEY).decode()

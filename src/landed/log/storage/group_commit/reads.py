@@ -3,33 +3,224 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections import defaultdict, deque
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Executor
 from functools import partial
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
+from landed._internal.clock import Clock
+from landed._internal.errors import StorageDamagedError, StorageError
+from landed._internal.instrumentation import EventCallback
+from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import Limits
-from landed.log.rules import (
+from landed.log.model import (
     AggregateMissing,
     BelowFirstVersion,
+    FeedEntry,
     FeedPage,
     FeedRead,
     GetDetails,
     Head,
     Lifecycle,
     LogResponse,
+    Mutation,
     Page,
     Read,
     Unknown,
 )
-from landed.log.rules.reads import build_details
-from landed.log.storage.group_commit.group import Group
-from landed.log.storage.group_commit.loader import CacheLoader, Damaged
-from landed.log.storage.group_commit.recent import RecentEntries
-from landed.log.storage.group_commit.uncommitted import CacheMiss, UncommittedState
-from landed.log.storage.interface import LogStore, ResponseCallback
-from landed.shared.errors import StorageError
-from landed.shared.instrumentation import EventCallback
+from landed.log.model.requests import PlainWrite, build_details
+from landed.log.storage.group_commit.scheduling import CommitTiming, run_inline
+from landed.log.storage.group_commit.uncommitted import (
+    CacheMiss,
+    Group,
+    UncommittedState,
+    WriterOfAggregate,
+)
+from landed.log.storage.interface import LogStore, ResponseCallback, Staged, Stored
+
+# --- Batched loading of cache misses, one lookup at a time.
+
+Damaged = Mapping[AggregateKey, StorageDamagedError]
+"""The error for each aggregate whose stored data is corrupt."""
+_KeyAndClient = tuple[AggregateKey, ClientId]
+
+
+class CacheLoader:
+    """Loader of heads and highest sequences from the store into the writer's cache.
+
+    Only one lookup runs at a time. Its results are therefore at least as new as everything
+    published before it started, and concurrent misses for one key share a lookup (rule I17).
+    """
+
+    def __init__(
+        self,
+        store: LogStore,
+        uncommitted: UncommittedState,
+        executor: Executor,
+        loaded: Callable[[BaseException | None, Damaged], None],
+        *,
+        clock: Clock,
+        inline_ms: float,
+    ) -> None:
+        """Create a loader.
+
+        ``loaded`` is called after each lookup with the error, if any, and the corrupt aggregates.
+        Lookups run on the event loop while they take less than ``inline_ms``, because a thread
+        switch would cost more.
+        """
+        self._store = store
+        self._uncommitted = uncommitted
+        self._executor = executor
+        self._loaded = loaded
+        self._loop = asyncio.get_running_loop()
+        # In order of arrival. The keys are built-in types, which hash faster.
+        self._keys: dict[bytes, AggregateKey] = {}
+        self._pairs: dict[WriterOfAggregate, _KeyAndClient] = {}
+        self._busy_keys: dict[bytes, AggregateKey] = {}
+        self._busy_pairs: dict[WriterOfAggregate, _KeyAndClient] = {}
+        self._is_busy = False
+        self._clock = clock
+        self._pace = CommitTiming(inline_ms)
+
+    def request_for(self, change: Mutation | PlainWrite) -> bool:
+        """Schedule a lookup of the uncached state that a change needs.
+
+        Return True if there is any.
+        """
+        keys, pairs = self._uncommitted.uncached_parts(change)
+        if is_cold := bool(keys or pairs):
+            self.request(keys, pairs)
+        return is_cold
+
+    def request(self, keys: Iterable[AggregateKey], pairs: Iterable[_KeyAndClient]) -> None:
+        """Schedule a lookup for the end of this loop iteration, or after the current lookup.
+
+        Keys in the current lookup are skipped. Otherwise a key could be loaded, changed and evicted
+        while its second lookup runs, and that lookup would restore stale state.
+        """
+        for key in keys:
+            if key.packed not in self._busy_keys:
+                self._keys[key.packed] = key
+        for pair in pairs:
+            if (name := (pair[0].packed, pair[1].int)) not in self._busy_pairs:
+                self._pairs[name] = pair
+        if not self._is_busy and (self._keys or self._pairs):
+            self._is_busy = True
+            self._loop.call_soon(self._begin)
+
+    def _begin(self) -> None:
+        self._busy_keys, self._keys = self._keys, {}
+        self._busy_pairs, self._pairs = self._pairs, {}
+        self._uncommitted.begin_lookup()
+        wanted = list(self._busy_keys.values()), list(self._busy_pairs.values())
+        if self._pace.is_fast:
+            self._finish(run_inline(self._load, *wanted))
+        else:
+            future = self._loop.run_in_executor(self._executor, self._load, *wanted)
+            future.add_done_callback(self._finish)
+
+    def _load(self, keys: list[AggregateKey], pairs: list[_KeyAndClient]) -> tuple[Stored, Damaged]:
+        """Load all keys at once. If some data is corrupt, load each aggregate separately."""
+        began_ms = self._clock.monotonic_ms()
+        try:
+            return self._store.load(keys, pairs), {}
+        except StorageDamagedError:
+            pass  # the loop below identifies the corrupt aggregates
+        finally:
+            self._pace.record(self._clock.monotonic_ms() - began_ms)
+        found, damaged = Stored({}, {}), {}
+        wanted, pairs_of = set(keys), defaultdict(list)
+        for pair in pairs:
+            pairs_of[pair[0]].append(pair)
+        for key in dict.fromkeys([*keys, *pairs_of]):
+            try:
+                part = self._store.load([key] if key in wanted else [], pairs_of[key])
+            except StorageDamagedError as error:
+                damaged[key] = error
+            else:
+                found.heads.update(part.heads)
+                found.sequences.update(part.sequences)
+        return found, damaged
+
+    def _finish(self, future: asyncio.Future[tuple[Stored, Damaged]]) -> None:
+        keys, self._busy_keys = list(self._busy_keys.values()), {}
+        pairs, self._busy_pairs = list(self._busy_pairs.values()), {}
+        error = future.exception()
+        damaged: Damaged = {}
+        if error is None:
+            stored, damaged = future.result()
+            if damaged:
+                keys = [key for key in keys if key not in damaged]
+                pairs = [pair for pair in pairs if pair[0] not in damaged]
+            self._uncommitted.finish_lookup(keys, pairs, stored)
+        else:
+            self._uncommitted.cancel_lookup()
+        self._is_busy = False
+        self.request((), ())
+        self._loaded(error, damaged)
+
+
+# --- An in-memory buffer of the latest feed entries.
+#
+# Most feed reads request only these, and reading them from the store costs as much as several writes.
+
+BYTES_MAX: Final = 2 * 1024 * 1024
+"""Approximate buffer size: 0.1 s of a busy log. The response size limit also applies."""
+_ENTRY_BYTES: Final = 256
+"""Maximum size of an entry in a response, without its events."""
+
+
+class RecentEntries:
+    """Entries published since the last trim or delete. Older entries are read from the store."""
+
+    def __init__(self, position: int, *, response_bytes: int) -> None:
+        """Create an empty buffer that starts after ``position``."""
+        self._bytes_max = min(BYTES_MAX, response_bytes)
+        self._groups: deque[tuple[Sequence[Staged], int]] = deque()
+        """Each group's changes and their size in bytes."""
+        self._after = position
+        self._bytes = 0
+        self._is_followed = False
+        """Whether the feed has been read. Buffering slows writes, so it starts only then."""
+
+    def add(self, group: Group) -> None:
+        """Add a newly visible group."""
+        if group.has_removals or not self._is_followed:
+            self._groups.clear()
+            self._bytes = 0
+            self._after = group.staged[-1].position
+            return
+        size = group.bytes + _ENTRY_BYTES * len(group.staged)
+        self._groups.append((group.staged, size))
+        self._bytes += size
+        while self._bytes > self._bytes_max:
+            oldest, size = self._groups.popleft()
+            self._bytes -= size
+            self._after = oldest[-1].position
+
+    def page(self, read: FeedRead) -> FeedPage | None:
+        """Return the entries after a position, or None if some are not in the buffer."""
+        self._is_followed = True
+        if read.after < self._after:
+            return None
+        newer: list[Sequence[Staged]] = []
+        for staged, _ in reversed(self._groups):
+            if staged[-1].position <= read.after:
+                break
+            newer.append(staged)
+        found = [one for staged in reversed(newer) for one in staged if one.position > read.after]
+        entries = tuple(
+            [
+                FeedEntry(one.position, one.key, one.kind, one.batch, one.head.version)
+                for one in found[: read.limit]
+            ]
+        )
+        next_after = entries[-1].position if entries else read.after
+        return FeedPage(entries, next_after, len(entries) == len(found))
+
+
+# --- Reads of pages, aggregate details and the feed. They see only durable state.
 
 
 class _PageRead(NamedTuple):

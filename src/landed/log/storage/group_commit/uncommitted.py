@@ -7,30 +7,244 @@ raises ``CacheMiss`` and is never assumed to be empty.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable
-from typing import Final
+from collections.abc import Iterable, Sequence
+from functools import lru_cache
+from itertools import islice
+from typing import Final, TypeVar
 
-from landed.log.protocol.codec import encode_events
-from landed.log.rules import (
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.limits import EVENTS_MAX, Limits
+from landed.log.model import (
     NEVER,
     AggregateClosed,
     AggregateMissing,
+    Appended,
     Delete,
+    Event,
     FeedKind,
     Head,
     Lifecycle,
+    LogResponse,
     Mutation,
     Rejection,
+    TooLarge,
     Trim,
     TrimBeyondEnd,
+    Write,
 )
-from landed.log.rules.judge import AdmittedChanges, check_version_and_sequence
-from landed.log.rules.writes import PlainWrite, keys_of
-from landed.log.storage.aggregate_state import AggregateState
-from landed.log.storage.group_commit.group import Group, WriterOfAggregate
-from landed.log.storage.group_commit.lru import evict_oldest
-from landed.log.storage.interface import Staged, Stored
-from landed.shared.ids import AggregateKey, ClientId
+from landed.log.model.requests import PlainWrite, keys_of
+from landed.log.model.validation import AdmittedChanges, check_version_and_sequence
+from landed.log.protocol.codec import encode_events, encode_request
+from landed.log.storage.interface import AggregateState, ResponseCallback, Staged, Stored
+
+# --- LRU eviction for dictionaries whose entries are reinserted on each use.
+
+_K = TypeVar("_K")
+_V = TypeVar("_V")
+
+SLACK: Final = 16
+"""A cache may exceed its limit by 1/SLACK, because eviction copies the dictionary."""
+
+
+def evict_oldest(cache: dict[_K, _V], bound: int) -> dict[_K, _V]:
+    """Return the cache if it is near its limit, otherwise a copy with the newest ``bound`` entries.
+
+    Deleting the oldest entries in place would leave empty slots, which double the dictionary's size
+    and slow down finding the oldest entry.
+    """
+    if len(cache) <= bound + bound // SLACK:
+        return cache
+    return dict(islice(cache.items(), len(cache) - bound, None))
+
+
+# --- Interning of client ids.
+
+WRITERS_MAX: Final = 1024
+"""Maximum number of interned ids. Exceeding it only increases memory use."""
+
+_new_tuple = tuple.__new__  # bypasses the constructor on the hot path
+
+
+class ClientIdCache:
+    """A cache that lets all writes of one client share a client id object.
+
+    Each decoded request has its own id object, and each cached head references the id of its last
+    write. Without interning, that costs about 100 bytes per aggregate.
+    """
+
+    def __init__(self) -> None:
+        # Keyed by integer, because UUID.__hash__ is implemented in Python.
+        self._known: dict[int, ClientId] = {}
+
+    def shared(self, write: Write) -> Write:
+        """Return the write with its client id replaced by the interned object."""
+        client_id = write.client_id
+        known = self._known.setdefault(client_id.int, client_id)
+        if known is client_id:
+            if len(self._known) > WRITERS_MAX:
+                self._known.clear()
+            return write
+        return _new_tuple(Write, (known, write.parts, write.user_id))
+
+
+# --- A group of accepted changes that share one flush, with their callbacks.
+
+WriterOfAggregate = tuple[bytes, int]
+"""A packed aggregate key and a client id as an integer. Built-in types hash faster."""
+
+EVENT_OVERHEAD: Final = 64
+"""Approximate size of an event without its payload, in memory and on disk."""
+VALUE: Final = 6
+"""Index of the payload in an event tuple."""
+_MANY_EVENTS: Final = EVENT_OVERHEAD * EVENTS_MAX
+"""Minimum size of a request that has more than ``EVENTS_MAX`` events."""
+
+_KIND_WRITTEN: Final = FeedKind.WRITTEN  # enum member lookups are slow
+
+_new = tuple.__new__
+
+
+class Group:
+    """Changes that are committed in one flush and succeed or fail together."""
+
+    __slots__ = (
+        "_gathered",
+        "_seqs",
+        "bytes",
+        "callbacks",
+        "deferred",
+        "has_removals",
+        "responses",
+        "staged",
+    )
+
+    def __init__(self) -> None:
+        self.staged: list[Staged] = []
+        """The changes, in the order in which they were accepted."""
+        self.responses: list[LogResponse] = []
+        """The responses to send once the group is durable."""
+        self.callbacks: list[ResponseCallback] = []
+        """The callback for each response."""
+        self.deferred: list[tuple[Mutation, ResponseCallback]] = []
+        """Requests to validate again because their result depends on this group (rule W19)."""
+        self.bytes = 0
+        self.has_removals = False
+        """Whether the group contains a trim or delete."""
+        self._seqs: dict[WriterOfAggregate, int] = {}
+        self._gathered = 0
+
+    @property
+    def heads(self) -> dict[bytes, Head]:
+        """The latest head of each aggregate in the group, by packed key."""
+        return {staged.key.packed: staged.head for staged in self.staged}
+
+    def highest_seq(self, pair: WriterOfAggregate) -> int | None:
+        """Return a client's highest client_seq on an aggregate in this group, or None.
+
+        Computed lazily and incrementally, because most groups never need it.
+        """
+        seqs = self._seqs
+        for staged in self.staged[self._gathered :]:
+            if staged.appended is not None:
+                one = (staged.key.packed, staged.client_id.int)
+                seqs[one] = max(seqs.get(one, 0), staged.highest_seq)
+        self._gathered = len(self.staged)
+        return seqs.get(pair)
+
+    def add_write(
+        self,
+        write: Write,
+        steps: AdmittedChanges,
+        states: Sequence[AggregateState],
+        position: int,
+    ) -> int:
+        """Stage an accepted write after a feed position, and return the last position used."""
+        parts = write.parts
+        if len(steps) < len(parts):
+            parts = tuple([part for part in parts if part.events])  # the rest are guards
+        for part, step, state in zip(parts, steps, states, strict=True):
+            _, head, highest_seq = step
+            position += 1
+            events = part.events
+            numbered = _numbered(events, head.event_seq - len(events))
+            self.staged.append(
+                Staged(state.key, _KIND_WRITTEN, position, head, numbered, highest_seq, state)
+            )
+            self.bytes += size_of(events)
+        return position
+
+    def add_other(
+        self,
+        change: Trim | Delete,
+        steps: AdmittedChanges,
+        states: Sequence[AggregateState],
+        position: int,
+    ) -> int:
+        """Stage an accepted trim or delete, and return the last position used."""
+        self.has_removals = True
+        kind = FeedKind.TRIMMED if type(change) is Trim else FeedKind.DELETED
+        for step, state in zip(steps, states, strict=True):
+            position += 1
+            self.staged.append(Staged(step.key, kind, position, step.head, None, 0, state))
+            self.bytes += EVENT_OVERHEAD
+        return position
+
+
+@lru_cache(4096)
+def appended(version: int) -> Appended:
+    """Return the response to a single-aggregate write. Cached, as most versions are small."""
+    return _new(Appended, ((version,),))
+
+
+def size_of(events: Sequence[Event]) -> int:
+    """Return the approximate size of events in bytes, for queue and group limits."""
+    if len(events) == 1:
+        return len(events[0].value) + EVENT_OVERHEAD
+    return sum([len(event.value) for event in events]) + EVENT_OVERHEAD * len(events)
+
+
+def _numbered(events: tuple[Event, ...], event_seq: int) -> tuple[Event, ...]:
+    """Assign event sequences after ``event_seq``, ignoring the client's values (rule W11)."""
+    numbered = []
+    for client_seq, _, event_id, event_ms, type_major, type_minor, value, iv in events:
+        event_seq += 1
+        event = (client_seq, event_seq, event_id, event_ms, type_major, type_minor, value, iv)
+        numbered.append(_new(Event, event))
+    return tuple(numbered)
+
+
+def largest_value(limits: Limits) -> int:
+    """Return the largest payload for which a single-event write cannot exceed the size limit."""
+    return limits.max_request_size // 3 - EVENT_OVERHEAD
+
+
+def too_large(change: Mutation, limits: Limits) -> TooLarge | None:
+    """Return ``TooLarge`` for a write that exceeds the server's limits, otherwise None.
+
+    Without this check, an in-process caller could store a batch that a server cannot return.
+    """
+    allowed = limits.max_request_size
+    if not isinstance(change, Write):
+        return None
+    # The encoded size is under three times the estimate, so few writes need encoding here.
+    if 3 * (about := size_of_change(change)) <= allowed and about < _MANY_EVENTS:
+        return None
+    if (events := sum(len(part.events) for part in change.parts)) > EVENTS_MAX:
+        return TooLarge(events, EVENTS_MAX, "events")
+    size = len(encode_request(change, bytes(16)))
+    return TooLarge(size, allowed) if size > allowed else None
+
+
+def size_of_change(change: Mutation | PlainWrite) -> int:
+    """Return the approximate size of a request in bytes."""
+    if type(change) is PlainWrite:
+        return len(change.event[VALUE]) + EVENT_OVERHEAD
+    if isinstance(change, Write):
+        return sum(size_of(part.events) for part in change.parts)
+    return EVENT_OVERHEAD
+
+
+# --- The writer's in-memory state: visible heads and accepted but uncommitted changes.
 
 # Enum member lookups are slow.
 _LIVE: Final = Lifecycle.LIVE

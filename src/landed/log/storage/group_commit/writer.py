@@ -13,8 +13,11 @@ from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from typing import cast
 
+from landed._internal.clock import Clock, ServerTime, WallMs
+from landed._internal.errors import StorageError
+from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.limits import Limits
-from landed.log.rules import (
+from landed.log.model import (
     Appended,
     Busy,
     Delete,
@@ -31,36 +34,38 @@ from landed.log.rules import (
     VersionConflict,
     Write,
 )
-from landed.log.rules.epochs import check_epoch_guard
-from landed.log.rules.judge import AdmittedChanges, validate_delete, validate_trim, validate_write
-from landed.log.rules.shards import check_routing
-from landed.log.rules.writes import PlainWrite
-from landed.log.storage.group_commit.committer import Committer
-from landed.log.storage.group_commit.flush_gate import FlushGate
-from landed.log.storage.group_commit.group import (
-    EVENT_OVERHEAD,
-    VALUE,
-    Group,
-    appended,
-    largest_value,
-    too_large,
+from landed.log.model.requests import PlainWrite
+from landed.log.model.validation import (
+    AdmittedChanges,
+    check_epoch_guard,
+    check_routing,
+    validate_delete,
+    validate_trim,
+    validate_write,
 )
-from landed.log.storage.group_commit.interned import ClientIdCache
-from landed.log.storage.group_commit.loader import CacheLoader, Damaged
-from landed.log.storage.group_commit.reads import LogReader
-from landed.log.storage.group_commit.reclaim import Reclaimer
-from landed.log.storage.group_commit.timing import CommitDelay
-from landed.log.storage.group_commit.uncommitted import CacheMiss, UncommittedState
-from landed.log.storage.group_commit.waiting import (
+from landed.log.storage.group_commit.reads import CacheLoader, Damaged, LogReader
+from landed.log.storage.group_commit.scheduling import (
+    CommitDelay,
+    Committer,
+    FlushGate,
+    Reclaimer,
     Waiting,
     WaitingChange,
     WaitingChanges,
     WaitingPlain,
 )
+from landed.log.storage.group_commit.uncommitted import (
+    EVENT_OVERHEAD,
+    VALUE,
+    CacheMiss,
+    ClientIdCache,
+    Group,
+    UncommittedState,
+    appended,
+    largest_value,
+    too_large,
+)
 from landed.log.storage.interface import LogIdentity, LogStore, ResponseCallback
-from landed.shared.clock import Clock, ServerTime, WallMs
-from landed.shared.errors import StorageError
-from landed.shared.instrumentation import EventCallback, ignore_event
 
 
 class GroupCommitWriter:

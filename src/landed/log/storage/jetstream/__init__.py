@@ -9,13 +9,12 @@ import asyncio
 from dataclasses import replace
 from typing import Final
 
+from landed._internal.clock import Clock
+from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.limits import MIB, Limits
-from landed.log.storage.jetstream.address import StreamAddress
+from landed.log.storage.jetstream.address import StreamAddress, check_flushing
 from landed.log.storage.jetstream.engine import JetStreamEngine
-from landed.log.storage.jetstream.flushing import check_flushing
-from landed.log.storage.jetstream.servers import Servers
-from landed.shared.clock import Clock
-from landed.shared.instrumentation import EventCallback, ignore_event
+from landed.log.storage.jetstream.stream import Servers
 
 __all__ = ["JetStreamEngine", "open_jetstream"]
 

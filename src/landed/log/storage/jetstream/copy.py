@@ -5,18 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from landed._internal.errors import ConfigurationError
 from landed.log.limits import Limits
 from landed.log.storage.interface import LogIdentity
-from landed.log.storage.jetstream.address import StreamAddress
-from landed.log.storage.jetstream.examine import query_nodes
-from landed.log.storage.jetstream.flushing import check_flushing
-from landed.log.storage.jetstream.servers import Servers
-from landed.log.storage.jetstream.snapshots import Snapshots
+from landed.log.storage.jetstream.address import StreamAddress, check_flushing
+from landed.log.storage.jetstream.engine import query_nodes
 from landed.log.storage.jetstream.store import JetStreamStore, build_metadata
-from landed.log.storage.jetstream.stream import Stream
+from landed.log.storage.jetstream.stream import Servers, Snapshots, Stream
 from landed.log.storage.sqlite import SqliteStore
-from landed.log.storage.sqlite.tools.copy import FileSource, FileTarget
-from landed.shared.errors import ConfigurationError
+from landed.log.storage.sqlite.copy import FileSource, FileTarget
 
 
 @contextmanager

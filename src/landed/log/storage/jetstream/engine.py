@@ -7,27 +7,165 @@ from __future__ import annotations
 
 import asyncio
 import json
+import subprocess
+import sys
+import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
-from typing import Final, TypeVar
+from typing import Any, Final, NamedTuple, TypeVar
 
+import msgspec
+
+from landed._internal.clock import Clock
+from landed._internal.errors import IncompatibleStorageError, LandedError, StorageError
+from landed._internal.instrumentation import EventCallback
 from landed.log.limits import Limits
-from landed.log.rules import Appended, LogResponse, NotLeader, Request, Unknown
-from landed.log.rules.writes import PlainWrite
+from landed.log.model import Appended, LogResponse, NotLeader, Request, Unknown
+from landed.log.model.requests import PlainWrite
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import LogIdentity, ResponseCallback
-from landed.log.storage.jetstream.address import StreamAddress
-from landed.log.storage.jetstream.background import SnapshotProcess
-from landed.log.storage.jetstream.examine import query_nodes, status_subject
-from landed.log.storage.jetstream.finding import AheadOfStreamError
-from landed.log.storage.jetstream.rules import POLL_SHARE, RENEW_SHARE, may_claim, may_respond
-from landed.log.storage.jetstream.servers import Servers
-from landed.log.storage.jetstream.store import DeposedError, JetStreamStore, boot_time_s
-from landed.shared.clock import Clock
-from landed.shared.errors import IncompatibleStorageError, LandedError, StorageError
-from landed.shared.instrumentation import EventCallback
+from landed.log.storage.jetstream.address import StreamAddress, describe_data_loss, query_flushing
+from landed.log.storage.jetstream.rules import (
+    POLL_SHARE,
+    RENEW_SHARE,
+    find_config_problems,
+    is_snapshot_due,
+    may_claim,
+    may_respond,
+)
+from landed.log.storage.jetstream.store import (
+    AheadOfStreamError,
+    DeposedError,
+    JetStreamStore,
+    boot_time_s,
+)
+from landed.log.storage.jetstream.stream import Servers, Snapshots, Stream
+
+# --- Read-only health check of a JetStream log's servers, stream and nodes.
+
+NODES_S = 0.5
+"""Seconds to wait for the nodes' status replies."""
+
+
+class StreamHealth(NamedTuple):
+    """The result of a health check."""
+
+    flushes: dict[str, bool | None]
+    """Whether each server flushes before acknowledging, by monitoring address. None if unknown."""
+    last: int | None
+    """Sequence of the latest message, or None if the stream is missing or has no leader."""
+    snapshot: int | None
+    """Position of the latest snapshot, if any."""
+    nodes: list[dict[str, Any]]
+    """Each node's ``address``, ``file``, ``position``, ``sequence`` and ``writes``."""
+    faults: list[str]
+    """Problems that could lose data or prevent writes."""
+
+
+def check_health(address: StreamAddress) -> StreamHealth:
+    """Query the servers and nodes, and return their status.
+
+    Raises:
+        StorageError: No server is reachable.
+    """
+    flushes = query_flushing(address)
+    faults = [why] if (why := describe_data_loss(flushes)) else []
+    servers = Servers(address)
+    try:
+        stream = Stream(servers, address.name, [f"landed.{address.name}"])
+        state = stream.state()
+        if state is None:
+            faults.append(f"Stream {address.name} does not exist or currently has no leader.")
+        else:
+            faults += find_config_problems(state.config, [f"landed.{address.name}"])
+        snapshot = Snapshots(servers, address.name).newest()
+        nodes = query_nodes(servers, address)
+    finally:
+        servers.close()
+    if not any(node["writes"] for node in nodes):
+        faults.append(
+            "No node is the leader. Check that `landed log serve` is running and can reach the "
+            "servers."
+        )
+    return StreamHealth(
+        flushes,
+        None if state is None else state.last,
+        None if snapshot is None else snapshot.position,
+        nodes,
+        faults,
+    )
+
+
+def query_nodes(servers: Servers, address: StreamAddress) -> list[dict[str, Any]]:
+    """Return the status of each running node, sorted by address."""
+    replies = servers.request_many(
+        status_subject(address), b"", lambda reply: "Status" in reply.headers, within_s=NODES_S
+    )
+    return sorted((json.loads(reply.data) for reply in replies), key=lambda node: node["address"])
+
+
+def status_subject(address: StreamAddress) -> str:
+    """Return the NATS subject for node status requests."""
+    return f"landed.{address.name}.nodes"
+
+
+# --- Scheduling of the snapshot subprocess.
+
+
+class SnapshotProcess:
+    """The leader's snapshot subprocess. At most one runs at a time, and killing it is safe."""
+
+    def __init__(
+        self, store: JetStreamStore, address: StreamAddress, on_event: EventCallback
+    ) -> None:
+        self._store = store
+        self._address = address
+        self._on_event = on_event
+        self._since_s = boot_time_s()
+        self._running: subprocess.Popen[bytes] | None = None
+        self._thread: threading.Thread | None = None
+
+    def start_if_due(self) -> None:
+        """Start a snapshot if none is running and enough data has changed."""
+        changed = self._store.changed_bytes
+        if changed and not self._is_running():
+            size = self._address.file.stat().st_size
+            if is_snapshot_due(changed, size, boot_time_s() - self._since_s):
+                self.start()
+
+    def start(self) -> None:
+        """Start a snapshot now."""
+        self._since_s = boot_time_s()
+        command = [sys.executable, "-m", "landed.log.storage.jetstream.snapshot_writer"]
+        self._running = subprocess.Popen(  # noqa: S603  # fixed command
+            command, stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        )
+        self._thread = threading.Thread(
+            target=self._wait, args=(self._running, self._store.changed_bytes), daemon=True
+        )
+        self._thread.start()
+
+    def _wait(self, process: subprocess.Popen[bytes], changed: int) -> None:
+        output, _ = process.communicate(msgspec.json.encode(self._address, enc_hook=str))
+        if process.returncode == 0:
+            self._store.changed_bytes -= changed
+            self._on_event("jetstream.snapshot", {"position": int(output)})
+        else:
+            self._on_event("jetstream.snapshot_failed", {"error": output.decode(errors="replace")})
+
+    def _is_running(self) -> bool:
+        return self._thread is not None and self._thread.is_alive()
+
+    def close(self) -> None:
+        """Kill the running snapshot process, if any."""
+        if self._running is not None and self._thread is not None:
+            self._running.kill()
+            self._thread.join()
+
+
+# --- The JetStream engine, which acts as either leader or follower.
 
 START_S: Final = 15.0
 """Seconds to wait at startup for the stream to have a leader."""

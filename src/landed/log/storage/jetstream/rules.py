@@ -7,7 +7,7 @@ from enum import Enum, auto
 from typing import Any, Final
 
 from landed.log.limits import MIB
-from landed.log.rules import Appended, Deleted, LogResponse, Trimmed, Unknown
+from landed.log.model import Appended, Deleted, LogResponse, Trimmed, Unknown
 
 
 class PublishResult(Enum):

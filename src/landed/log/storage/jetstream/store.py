@@ -8,45 +8,227 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Sequence
+from bisect import bisect_left, bisect_right
+from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import cache
 from typing import Final
 from uuid import UUID, uuid4
 
+import msgspec
+
+from landed._internal.errors import IncompatibleStorageError, StorageDamagedError, StorageError
+from landed.log.ids import AggregateKey, ClientId, UserId
 from landed.log.limits import Limits
-from landed.log.rules import (
+from landed.log.model import (
     NEVER,
     AggregateMissing,
     BelowFirstVersion,
+    FeedKind,
     FeedPage,
     FeedRead,
     Head,
+    Lifecycle,
     Page,
     Read,
 )
-from landed.log.storage.aggregate_state import AggregateState
-from landed.log.storage.interface import LogIdentity, Staged, Stored
+from landed.log.protocol.codec import decode_events
+from landed.log.storage.interface import AggregateState, LogIdentity, Staged, Stored
 from landed.log.storage.jetstream.address import StreamAddress
-from landed.log.storage.jetstream.finding import AheadOfStreamError, find_sequence
-from landed.log.storage.jetstream.messages import (
-    GroupMessage,
-    decode,
-    decode_group,
-    encode,
-    encode_rows,
-)
 from landed.log.storage.jetstream.rules import (
     Outcome,
     PublishResult,
     SequenceOwner,
     classify_publish,
 )
-from landed.log.storage.jetstream.servers import Servers
-from landed.log.storage.jetstream.snapshots import Snapshots
-from landed.log.storage.jetstream.stream import StoredMessage, Stream, StreamState
+from landed.log.storage.jetstream.stream import (
+    Servers,
+    Snapshots,
+    StoredMessage,
+    Stream,
+    StreamState,
+)
 from landed.log.storage.sqlite import SqliteStore
-from landed.shared.errors import IncompatibleStorageError, StorageError
-from landed.shared.ids import AggregateKey, ClientId
+
+# --- Encoding of a group of changes as one stream message.
+
+_RECREATE: Final = 1
+_CONTINUATION: Final = 2
+
+
+class ChangeRow(msgspec.Struct, array_like=True, frozen=True):
+    """An encoded ``Staged``. Its index in the message determines its position."""
+
+    key: bytes
+    kind: int
+    lifecycle: int
+    generation: int
+    version: int
+    event_seq: int
+    first_version: int
+    flags: int
+    server_ms: int
+    client: bytes
+    user: bytes | None
+    highest_seq: int
+    events: bytes | None
+
+
+class GroupMessage(msgspec.Struct, array_like=True, frozen=True):
+    """A stream message. One without rows only claims, renews or releases leadership."""
+
+    token: bytes
+    """A random id that is unique to this message."""
+    writer: str
+    """The advertised address of the publishing node. May be empty."""
+    after: int
+    """The log's position before this group."""
+    first: int
+    """Position of the first row. The positions of a failed group are not reused."""
+    rows: tuple[ChangeRow, ...]
+    is_last: bool = False
+    """Whether the node is stepping down, so that another can take over immediately."""
+
+    @property
+    def position(self) -> int:
+        """The log's position after this group."""
+        return self.first + len(self.rows) - 1 if self.rows else self.after
+
+
+encode: Final = msgspec.msgpack.Encoder().encode
+_decode: Final = msgspec.msgpack.Decoder(GroupMessage).decode
+
+
+def decode(data: bytes) -> GroupMessage:
+    """Decode a stream message.
+
+    Raises:
+        StorageDamagedError: Landed did not publish the message.
+    """
+    try:
+        return _decode(data)
+    except msgspec.DecodeError as error:
+        raise StorageDamagedError(
+            f"The stream contains a message that is not Landed's ({error}). Give Landed its "
+            "own NATS account, so that nothing else can publish to the stream."
+        ) from None
+
+
+def encode_rows(group: Sequence[Staged]) -> tuple[ChangeRow, ...]:
+    """Convert a group of changes to message rows."""
+    return tuple([_row(staged) for staged in group])
+
+
+def _row(staged: Staged) -> ChangeRow:
+    head = staged.head
+    return ChangeRow(
+        staged.key.packed,
+        int(staged.kind),
+        int(head.lifecycle),
+        head.generation,
+        head.version,
+        head.event_seq,
+        head.first_version,
+        (_RECREATE if head.allow_recreate else 0)
+        | (_CONTINUATION if head.allow_continuation else 0),
+        head.last_ms,
+        head.last_client.bytes,
+        None if head.last_user is None else head.last_user.bytes,
+        staged.highest_seq,
+        staged.body,
+    )
+
+
+def decode_group(
+    message: GroupMessage, state_of: Callable[[bytes], AggregateState]
+) -> list[Staged]:
+    """Convert a message back to a group of changes."""
+    return [
+        Staged(
+            AggregateKey.from_packed(row.key),
+            FeedKind(row.kind),
+            position,
+            Head(
+                Lifecycle(row.lifecycle),
+                row.generation,
+                row.version,
+                row.event_seq,
+                row.first_version,
+                bool(row.flags & _RECREATE),
+                bool(row.flags & _CONTINUATION),
+                row.server_ms,
+                ClientId(UUID(bytes=row.client)),
+                None if row.user is None else UserId(UUID(bytes=row.user)),
+            ),
+            None if row.events is None else decode_events(row.events),
+            row.highest_seq,
+            state_of(row.key),
+        )
+        for position, row in enumerate(message.rows, message.first)
+    ]
+
+
+# --- Finding the stream sequence that corresponds to a local file.
+#
+# Each message contains its log position, so a binary search finds the sequence. The sequence is not
+# stored, and so cannot become inconsistent with the file.
+
+TRIES: Final = 20
+TRY_AGAIN_S: Final = 0.1
+
+
+class AheadOfStreamError(IncompatibleStorageError):
+    """The local file has changes that the stream lacks, so the servers lost acknowledged data."""
+
+
+def find_sequence(stream: Stream, state: StreamState, position: int, last_ms: int) -> int:
+    """Return the sequence of the last message whose changes are in the file (rule J7).
+
+    Args:
+        stream: The log's stream.
+        state: The stream's current state.
+        position: The last position in the file.
+        last_ms: The server time of that entry.
+
+    Raises:
+        AheadOfStreamError: The stream ends before the file does, or has diverged from it.
+        StorageError: The servers did not respond.
+    """
+
+    @cache
+    def message(sequence: int) -> GroupMessage:
+        return next_message(stream, sequence)
+
+    if not state.messages and position == int(state.metadata.get("landed_position", "0")):
+        return state.last
+    all_left = range(state.first, state.last + 1) if state.messages else range(0)
+    following = bisect_right(all_left, position, key=lambda each: message(each).position)
+    if following == len(all_left) and (not all_left or message(state.last).position < position):
+        raise AheadOfStreamError(
+            f"the file ends at position {position}, after the end of the stream"
+        )
+    newest = bisect_left(all_left, position, key=lambda each: message(each).position)
+    if newest < following:
+        found = message(all_left[newest])
+        if found.rows and found.rows[-1].server_ms != last_ms:
+            raise AheadOfStreamError(f"the stream has a different change at position {position}")
+    return state.first + following - 1
+
+
+def next_message(stream: Stream, sequence: int) -> GroupMessage:
+    """Return the first available message at or after a sequence.
+
+    Raises:
+        StorageError: No server returned one.
+    """
+    for _ in range(TRIES):
+        if found := stream.read(sequence, 1):
+            return decode(found[0].data)
+        time.sleep(TRY_AGAIN_S)
+    raise StorageError(f"no server has message {sequence} of the stream {stream.name}")
+
+
+# --- A ``LogStore`` that commits to a replicated stream and reads from a local SQLite file.
 
 PUBLISH_TIMEOUT_S: Final = 15.0
 """Time for which a publish is retried. It exceeds a JetStream leader election (4 to 10 s)."""

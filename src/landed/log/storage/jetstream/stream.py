@@ -2,11 +2,30 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
+import os
+import threading
 import time
 from base64 import b64decode
-from typing import Any, Final, NamedTuple
+from collections.abc import Callable, Coroutine, Iterator
+from concurrent.futures import TimeoutError as FutureTimeoutError
+from contextlib import suppress
+from hashlib import blake2b
+from pathlib import Path
+from typing import Any, Final, NamedTuple, TypeVar
 
+import msgspec
+from nats.aio.client import Client
+from nats.aio.msg import Msg
+from nats.errors import Error as NatsError
+
+from landed._internal.errors import ConfigurationError, StorageDamagedError, StorageError
+from landed._internal.process import OwnedByProcess
+from landed._internal.sockets import client_context
+from landed._internal.sqlite_files import create_private
+from landed.log.limits import MIB
+from landed.log.storage.jetstream.address import StreamAddress
 from landed.log.storage.jetstream.rules import (
     OTHER_SEQUENCE,
     REJECTION_CODES,
@@ -14,8 +33,191 @@ from landed.log.storage.jetstream.rules import (
     PublishResult,
     find_config_problems,
 )
-from landed.log.storage.jetstream.servers import Reply, Servers, from_json
-from landed.shared.errors import ConfigurationError, StorageError
+
+# --- A blocking, thread-safe NATS client with a timeout on every request.
+
+VERSION_MIN: Final = (2, 15)
+"""The oldest nats-server version that has been tested."""
+CONNECT_S: Final = 10.0
+_LATE_S: Final = 0.5
+"""Extra time that a calling thread waits, so that the event loop's timeout fires first."""
+_T = TypeVar("_T")
+
+
+class Reply(NamedTuple):
+    """A reply from a server or node."""
+
+    headers: dict[str, str]
+    data: bytes
+
+
+class Servers(OwnedByProcess):
+    """A NATS connection with failover between servers. It runs an event loop on its own thread."""
+
+    def __init__(self, address: StreamAddress) -> None:
+        """Connect to the first reachable server.
+
+        Raises:
+            StorageError: No server is reachable.
+            ConfigurationError: A credentials file cannot be read, or the server is too old.
+        """
+        self.address = address
+        options = _options(address)
+        self._loop = asyncio.new_event_loop()
+        self._thread = threading.Thread(
+            target=self._loop.run_forever, name="landed-nats", daemon=True
+        )
+        self._thread.start()
+        self.own()
+        self._client = Client()
+        try:
+            self._do(self._client.connect(**options), CONNECT_S)
+            _check_version(self._client)
+        except (NatsError, OSError, TimeoutError, FutureTimeoutError) as error:
+            self.close()
+            raise StorageError(
+                f"No server of {address} can be reached: {str(error) or type(error).__name__}"
+            ) from None
+        except BaseException:
+            self.close()
+            raise
+
+    @property
+    def payload_max(self) -> int:
+        """Maximum message size in bytes."""
+        return int(self._client.max_payload)
+
+    def request(
+        self,
+        subject: str,
+        data: bytes = b"",
+        *,
+        within_s: float,
+        headers: dict[str, str] | None = None,
+    ) -> Reply | None:
+        """Send a request and return the reply, or None on a timeout or error."""
+        try:
+            response = self._do(
+                self._client.request(subject, data, timeout=within_s, headers=headers), within_s
+            )
+        except (NatsError, OSError, TimeoutError, FutureTimeoutError):
+            return None
+        return _reply(response)
+
+    def request_many(
+        self, subject: str, data: bytes, is_last: Callable[[Reply], bool], *, within_s: float
+    ) -> list[Reply]:
+        """Send a request and return the replies received before ``is_last`` or the timeout."""
+        with suppress(NatsError, OSError, TimeoutError, FutureTimeoutError):
+            return self._do(self._gather(subject, data, is_last, within_s), 2 * within_s)
+        return []
+
+    async def _gather(
+        self, subject: str, data: bytes, is_last: Callable[[Reply], bool], within_s: float
+    ) -> list[Reply]:
+        inbox = self._client.new_inbox()
+        subscription = await self._client.subscribe(inbox)
+        found: list[Reply] = []
+        try:
+            await self._client.publish(subject, data, reply=inbox)
+            async with asyncio.timeout(within_s):
+                while not is_last(reply := _reply(await subscription.next_msg(timeout=within_s))):
+                    found.append(reply)
+        except (NatsError, TimeoutError):
+            pass
+        finally:
+            with suppress(NatsError):
+                await subscription.unsubscribe()
+        return found
+
+    def serve(self, subject: str, build_reply: Callable[[], bytes]) -> None:
+        """Subscribe to a subject and reply to each request with the result of ``build_reply``."""
+
+        async def on_request(message: Msg) -> None:
+            if message.reply:
+                await message.respond(build_reply())
+
+        with suppress(NatsError, OSError, TimeoutError, FutureTimeoutError):
+            self._do(self._client.subscribe(subject, cb=on_request), CONNECT_S)
+
+    def close(self) -> None:
+        """Close the connection and stop its thread. Idempotent."""
+        if self._loop.is_closed():
+            return
+        with suppress(Exception):  # errors while closing are not actionable
+            self._do(self._client.close(), 2.0)
+        self._loop.call_soon_threadsafe(self._loop.stop)
+        self._thread.join(5.0)
+        if not self._loop.is_running():
+            self._loop.close()
+
+    def _do(self, work: Coroutine[Any, Any, _T], within_s: float) -> _T:
+        future = asyncio.run_coroutine_threadsafe(work, self._loop)
+        try:
+            return future.result(within_s + _LATE_S)
+        except FutureTimeoutError:
+            future.cancel()
+            raise
+
+
+def _check_version(client: Client) -> None:
+    version = client.connected_server_version
+    if (version.major, version.minor) < VERSION_MIN:
+        raise ConfigurationError(
+            f"nats-server {version.major}.{version.minor} is too old. Install 2.15 or newer."
+        )
+
+
+def _reply(message: Msg) -> Reply:
+    return Reply(dict(message.headers or {}), message.data)
+
+
+async def _ignore(_error: Exception) -> None:
+    """Ignore a connection error. The client reconnects, and callers see their requests fail."""
+
+
+def _options(address: StreamAddress) -> dict[str, Any]:
+    options: dict[str, Any] = {
+        "servers": [f"nats://{host}" for host in address.hosts],
+        "error_cb": _ignore,
+        "connect_timeout": 1,
+        "max_reconnect_attempts": -1,
+        "reconnect_time_wait": 0.1,
+        "ping_interval": 2,
+        "max_outstanding_pings": 2,
+        "name": f"landed {address.advertise}".strip(),
+    }
+    try:
+        if address.credentials:
+            Path(address.credentials).read_bytes()
+            options["user_credentials"] = address.credentials
+        if address.user:
+            options["user"] = address.user
+            options["password"] = Path(address.password_file).read_text().strip()
+        if address.uses_tls:
+            files = (address.tls_ca, address.tls_cert, address.tls_key)
+            ca, certificate, key = (Path(file) if file else None for file in files)
+            options["tls"] = client_context(ca=ca, certificate=certificate, key=key)
+    except OSError as error:
+        raise ConfigurationError(
+            f"Cannot read the credentials or TLS files for {address}: {error.filename or ''} "
+            f"{error.strerror}"
+        ) from None
+    return options
+
+
+def from_json(reply: Reply | None) -> dict[str, Any] | None:
+    """Return the JSON object in a JetStream API reply, or None if there is none."""
+    if reply is None:
+        return None
+    try:
+        found = json.loads(reply.data)
+    except ValueError:
+        return None
+    return found if isinstance(found, dict) else None
+
+
+# --- A client for one JetStream stream.
 
 ASK_S: Final = 2.0
 CREATE_S: Final = 15.0
@@ -180,3 +382,147 @@ def _state(found: dict[str, Any]) -> StreamState:
 
 def _stored(reply: Reply) -> StoredMessage:
     return StoredMessage(int(reply.headers["Nats-Sequence"]), reply.data)
+
+
+# --- Snapshots of the whole log, stored in a second stream.
+#
+# The main stream holds only recent commits. Snapshots are taken from a node's file, so they also
+# cover gaps in the main stream.
+
+PART_BYTES: Final = 4 * MIB
+HEADERS_BYTES: Final = 64 * 1024
+PART_S: Final = 20.0
+_READS_MAX: Final = 20
+_PARTS_READ: Final = 4
+_DIGEST_BYTES: Final = 16
+
+
+class Snapshot(msgspec.Struct, array_like=True, frozen=True):
+    """A snapshot's manifest, published after all its parts have been read back."""
+
+    first: int
+    """Sequence of the first part in the snapshot stream."""
+    parts: int
+    digest: bytes
+    position: int
+    """The last log position in the snapshot."""
+    sequence: int
+    """Sequence of the last message of the main stream that the snapshot covers."""
+    first_before: int = 0
+    """``first`` of the previous snapshot, or 0 if there is none."""
+    sequence_before: int = 0
+    """``sequence`` of the previous snapshot."""
+
+
+_decode: Final = msgspec.msgpack.Decoder(Snapshot).decode
+
+
+class Snapshots:
+    """The snapshot stream of one log. It retains the last two snapshots."""
+
+    def __init__(self, servers: Servers, name: str) -> None:
+        self._part = f"landed.{name}.part"
+        self._whole = f"landed.{name}.snapshot"
+        self._stream = Stream(servers, f"{name}_snapshot", [self._whole, self._part])
+        self._part_bytes = min(PART_BYTES, servers.payload_max - HEADERS_BYTES)
+
+    def newest(self) -> Snapshot | None:
+        """Return the latest complete snapshot, or None if there is none or no server responded."""
+        found = self._stream.newest(self._whole)
+        return None if found is None else _decode(found.data)
+
+    def add(self, file: Path, *, position: int, sequence: int) -> Snapshot:
+        """Publish a file in parts, verify them, then publish and return the manifest.
+
+        Parts from interrupted attempts are ignored and removed by a later purge.
+
+        Raises:
+            StorageError: The snapshot failed. The previous snapshot is unaffected.
+        """
+        # Read first, so that this attempt fails if another node publishes after this point.
+        last = self._stream.open({}).last
+        before = self.newest()
+        if before is not None and before.position >= position:
+            if before.position == position:
+                return before
+            raise StorageError("Another node has already published a newer snapshot.")
+        digest = blake2b(digest_size=_DIGEST_BYTES)
+        count = 0
+        for part in _parts(file, self._part_bytes):
+            digest.update(part)
+            self._publish(part, last + count, self._part)
+            count += 1
+        snapshot = Snapshot(
+            last + 1,
+            count,
+            digest.digest(),
+            position,
+            sequence,
+            before.first if before else 0,
+            min(before.sequence, sequence) if before else 0,
+        )
+        for _part in self._read(snapshot):
+            pass
+        self._publish(msgspec.msgpack.encode(snapshot), last + count, self._whole)
+        return snapshot
+
+    def fetch(self, snapshot: Snapshot, file: Path) -> None:
+        """Download a snapshot and atomically replace a closed file with it.
+
+        Raises:
+            StorageError: The download failed. The file is unchanged.
+        """
+        draft = file.with_name(file.name + ".fetching")
+        draft.unlink(missing_ok=True)
+        create_private(draft)
+        try:
+            with draft.open("wb") as out:
+                for part in self._read(snapshot):
+                    out.write(part)
+                out.flush()
+                os.fsync(out.fileno())
+            for end in ("-wal", "-shm"):
+                file.with_name(file.name + end).unlink(missing_ok=True)
+            draft.replace(file)
+        except OSError as error:
+            raise StorageError(f"cannot write {file}: {error.strerror}") from error
+        finally:
+            draft.unlink(missing_ok=True)
+
+    def purge_before(self, snapshot: Snapshot) -> None:
+        """Delete the snapshots that are older than this one's predecessor."""
+        self._stream.purge(snapshot.first_before)
+
+    def _publish(self, data: bytes, expected_last: int, subject: str) -> None:
+        result = self._stream.publish(
+            data, expected_last=expected_last, within_s=PART_S, subject=subject
+        )
+        if result is not PublishResult.ACKNOWLEDGED:
+            raise StorageError(
+                f"Publishing the snapshot failed at part {expected_last}: {result.name.lower()}"
+            )
+
+    def _read(self, snapshot: Snapshot) -> Iterator[bytes]:
+        """Yield the parts in order, and verify the digest after the last one."""
+        digest = blake2b(digest_size=_DIGEST_BYTES)
+        following, end = snapshot.first, snapshot.first + snapshot.parts
+        reads = 0
+        while following < end:
+            before = following
+            for stored in self._stream.read(following, min(_PARTS_READ, end - following)):
+                if stored.sequence != following:
+                    break
+                digest.update(stored.data)
+                yield stored.data
+                following += 1
+            reads = 0 if following > before else reads + 1
+            if reads == _READS_MAX:
+                raise StorageError(f"no server has part {following} of the snapshot")
+        if digest.digest() != snapshot.digest:
+            raise StorageDamagedError("The snapshot does not match its digest.")
+
+
+def _parts(file: Path, size: int) -> Iterator[bytes]:
+    with file.open("rb") as data:
+        while part := data.read(size):
+            yield part

@@ -5,12 +5,12 @@ Start with commit.py.
 
 from __future__ import annotations
 
+from landed._internal.clock import Clock
+from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.limits import Limits
+from landed.log.postgres.dsn import Dsn
 from landed.log.storage.postgres.engine import PostgresEngine
 from landed.log.storage.postgres.sessions import OPTIONS, Sessions
-from landed.shared.clock import Clock
-from landed.shared.instrumentation import EventCallback, ignore_event
-from landed.shared.postgres.dsn import Dsn
 
 __all__ = ["OPTIONS", "PostgresEngine", "open_postgres"]
 

@@ -9,58 +9,185 @@ positions follow each aggregate's version order.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from enum import Enum
 from hashlib import blake2b
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, cast
 
 import psycopg
 
+from landed._internal.clock import Clock, ServerTime, WallMs
+from landed._internal.errors import StorageDamagedError, StorageError
+from landed._internal.instrumentation import EventCallback
+from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import Limits
-from landed.log.rules import Busy, FeedKind, Head
-from landed.log.rules.writes import keys_of
-from landed.log.storage.group_commit.flush_gate import FlushGate
-from landed.log.storage.group_commit.waiting import WaitingChange
+from landed.log.model import (
+    Appended,
+    Busy,
+    Deleted,
+    FeedKind,
+    Head,
+    LogResponse,
+    Mutation,
+    Rejection,
+    Trim,
+    Trimmed,
+    Write,
+)
+from landed.log.model.requests import keys_of
+from landed.log.model.validation import (
+    AdmittedChanges,
+    validate_delete,
+    validate_trim,
+    validate_write,
+)
+from landed.log.postgres.connections import (
+    SET_LOCALLY,
+    FailureKind,
+    TransactionPhase,
+    classify_error,
+    storage_error,
+    transaction,
+)
+from landed.log.storage.group_commit.scheduling import FlushGate, WaitingChange
+from landed.log.storage.group_commit.uncommitted import Group, UncommittedState
 from landed.log.storage.interface import LogIdentity, Stored
-from landed.log.storage.postgres.arrays import blobs, ints, uuids
-from landed.log.storage.postgres.feed_positions import TIMELINE, sync_identity
-from landed.log.storage.postgres.judge_group import (
-    ChangeResult,
-    Pairs,
-    ResponseTiming,
-    ValidatedGroup,
-    collect_pairs,
-    validate_group,
-)
-from landed.log.storage.postgres.pages import NEWEST
-from landed.log.storage.postgres.pipeline import (
-    LOST_STATEMENT,
-    BoundStatement,
-    Statement,
-    StatementPipeline,
-)
-from landed.log.storage.postgres.rows import (
+from landed.log.storage.postgres.reads import NEWEST
+from landed.log.storage.postgres.schema import (
     HEAD_COLUMNS,
     HEAD_WIDTH,
+    ORDINAL_BITS,
+    TRANSACTIONS_MAX,
+    blobs,
     decode_head,
     decode_sequence,
     encode_entries,
     encode_heads,
     encode_sequences,
+    ints,
+    uuids,
 )
-from landed.log.storage.postgres.schema import ORDINAL_BITS, TRANSACTIONS_MAX
-from landed.log.storage.postgres.sessions import Sessions
-from landed.shared.clock import Clock, ServerTime, WallMs
-from landed.shared.errors import StorageDamagedError, StorageError
-from landed.shared.ids import AggregateKey, ClientId
-from landed.shared.instrumentation import EventCallback
-from landed.shared.postgres.failures import (
-    FailureKind,
-    TransactionPhase,
-    classify_error,
-    storage_error,
+from landed.log.storage.postgres.sessions import (
+    LOST_STATEMENT,
+    TIMELINE,
+    BoundStatement,
+    Sessions,
+    Statement,
+    StatementPipeline,
+    sync_identity,
 )
-from landed.shared.postgres.settings import SET_LOCALLY, transaction
+
+# --- Validation of a group of changes inside its transaction.
+
+Pairs = list[tuple[AggregateKey, ClientId]]
+
+
+class ResponseTiming(Enum):
+    """When a response can be sent, and what happens to it if the commit fails."""
+
+    IMMEDIATE = "immediately"
+    ACCEPTED = "after the commit, if it succeeds"
+    DEPENDENT = "after the commit; if it fails, the change is validated again"
+
+
+class ChangeResult(NamedTuple):
+    """The validation result for one change."""
+
+    arrival: WaitingChange
+    response: LogResponse
+    timing: ResponseTiming
+
+
+class ValidatedGroup(NamedTuple):
+    """A locked group that has been validated against the stored state."""
+
+    results: list[ChangeResult]
+    uncommitted: UncommittedState
+    """The state including all accepted changes."""
+    group: Group
+    """The accepted changes to write. May be empty."""
+
+
+def collect_pairs(changes: Iterable[Mutation]) -> Pairs:
+    """Return the distinct (aggregate, client) pairs of all writes."""
+    pairs = {
+        (part.key, change.client_id): None
+        for change in changes
+        if isinstance(change, Write)
+        for part in change.parts
+    }
+    return list(pairs)
+
+
+def validate_group(
+    arrivals: Sequence[WaitingChange],
+    keys: Sequence[AggregateKey],
+    pairs: Pairs,
+    stored: Stored,
+    *,
+    time: ServerTime,
+    limits: Limits,
+    position: int,
+) -> ValidatedGroup:
+    """Validate changes in order, each against the state that includes earlier accepted ones.
+
+    Args:
+        arrivals: The changes. All their aggregates must be locked.
+        keys: The aggregates that they affect.
+        pairs: The (aggregate, client) pairs of the writes.
+        stored: The state that was read under the locks.
+        time: The timestamp source. A timestamp is never earlier than the aggregate's last one,
+            which another process may have assigned.
+        limits: This process's limits.
+        position: The feed position after which the group's entries start.
+    """
+    uncommitted = UncommittedState(heads_max=len(keys), sequences_max=len(pairs))
+    uncommitted.begin_lookup()
+    uncommitted.finish_lookup(keys, pairs, stored)
+    group = Group()
+    uncommitted.begin(group)
+    results: list[ChangeResult] = []
+    stamp = time.stamp()
+    for arrival in arrivals:
+        change = arrival.change
+        now_ms = max([stamp, *[uncommitted.head(key).last_ms for key in keys_of(change)]])
+        result: AdmittedChanges | Rejection
+        if isinstance(change, Write):
+            result = validate_write(
+                change, uncommitted, now_ms=now_ms, seq_jump_max=limits.client_seq_jump_max
+            )
+        elif isinstance(change, Trim):
+            result = validate_trim(change, uncommitted, now_ms=now_ms)
+        else:
+            result = validate_delete(change, uncommitted, now_ms=now_ms)
+        if type(result) is not tuple:
+            rejection = cast("Rejection", result)
+            is_dependent = uncommitted.depends_on_uncommitted(rejection, change)
+            timing = ResponseTiming.DEPENDENT if is_dependent else ResponseTiming.IMMEDIATE
+            results.append(ChangeResult(arrival, rejection, timing))
+            continue
+        steps = cast("AdmittedChanges", result)
+        if not steps:
+            # A no-op trim may depend on an earlier trim in this group (rules C5, T3).
+            is_dependent = uncommitted.has_pending(cast("Trim", change).key)
+            timing = ResponseTiming.DEPENDENT if is_dependent else ResponseTiming.IMMEDIATE
+            results.append(ChangeResult(arrival, Trimmed(), timing))
+            continue
+        response: LogResponse
+        if isinstance(change, Write):
+            states = uncommitted.accept(steps, change.client_id)
+            position = group.add_write(change, steps, states, position)
+            response = Appended(tuple([step.head.version for step in steps]))
+        else:
+            states = uncommitted.accept(steps, None)
+            position = group.add_other(change, steps, states, position)
+            response = Trimmed() if isinstance(change, Trim) else Deleted()
+        results.append(ChangeResult(arrival, response, ResponseTiming.ACCEPTED))
+    return ValidatedGroup(results, uncommitted, group)
+
+
+# --- Group commit on PostgreSQL, in one transaction and two round trips.
 
 LOCKS_MAX: Final = 256
 """Aggregates that one transaction locks individually. All sessions of a PostgreSQL server share one
@@ -524,3 +651,48 @@ def _with_busy(
         else:
             every.append(ChangeResult(arrival, Busy(), ResponseTiming.IMMEDIATE))
     return every
+
+
+# --- Incremental removal of trimmed and deleted batches.
+#
+# Readers cannot observe it, because they read the head and its batches in one statement (rule C13).
+# Any process can run it. Ranges that another process has locked are skipped.
+
+SLICE: Final = 1_000
+"""Maximum batches removed per call."""
+
+_NEXT: Final = (
+    "SELECT position, number, generation, below FROM landed.landed_log_dead "
+    "ORDER BY position LIMIT 1 FOR UPDATE SKIP LOCKED"
+)
+_DROP: Final = (
+    "DELETE FROM landed.landed_log_entries WHERE position IN (SELECT position FROM landed.landed_log_entries "
+    "WHERE kind = 1 AND number = %s AND generation = %s AND version < %s "
+    f"ORDER BY version LIMIT {SLICE})"
+)
+_DONE: Final = "DELETE FROM landed.landed_log_dead WHERE position = %s"
+
+
+def reclaim(connection: psycopg.Connection[Any]) -> int:
+    """Remove batches from one dead range, and delete the range once it is empty.
+
+    Transaction: the removed batches and the range's row.
+
+    Returns:
+        The number of batches removed, or 0 if there is no unlocked range.
+
+    Raises:
+        psycopg.Error: The database failed.
+    """
+    while True:
+        with transaction(connection):
+            connection.execute("SET LOCAL lock_timeout = '1s'")
+            row = connection.execute(_NEXT).fetchone()
+            if row is None:
+                return 0
+            position, *which = row
+            dropped = connection.execute(_DROP, which).rowcount
+            if dropped < SLICE:
+                connection.execute(_DONE, (position,))
+        if dropped:
+            return dropped

@@ -12,8 +12,19 @@ from uuid import UUID
 
 import psycopg
 
+from landed._internal.errors import ConfigurationError, StorageDamagedError
 from landed.log.limits import Limits
-from landed.log.rules import FeedKind
+from landed.log.model import FeedKind
+from landed.log.postgres.connections import (
+    SESSION,
+    TransactionPhase,
+    check_server,
+    open_connection,
+    query_settings,
+    storage_error,
+)
+from landed.log.postgres.dsn import Dsn
+from landed.log.postgres.migrations import migrate
 from landed.log.storage.copy import (
     RECORDS,
     CopiedEntry,
@@ -23,26 +34,29 @@ from landed.log.storage.copy import (
     check_same_log,
 )
 from landed.log.storage.interface import LogIdentity
-from landed.log.storage.postgres.arrays import blobs, ints, uuids
-from landed.log.storage.postgres.feed_positions import UNFINISHED, sync_identity
-from landed.log.storage.postgres.pipeline import BoundStatement, Statement, StatementPipeline
-from landed.log.storage.postgres.rows import (
+from landed.log.storage.postgres.schema import (
     ENTRY_COLUMNS,
+    HALF,
     HEAD_COLUMNS,
     HEAD_WIDTH,
+    PART,
+    STEPS,
+    blobs,
     decode_head,
     decode_sequence,
     encode_heads,
     encode_sequences,
     entry_check,
+    ints,
+    uuids,
 )
-from landed.log.storage.postgres.schema import HALF, PART, STEPS
-from landed.shared.errors import ConfigurationError, StorageDamagedError
-from landed.shared.postgres.checks import check_server, open_connection, query_settings
-from landed.shared.postgres.dsn import Dsn
-from landed.shared.postgres.failures import TransactionPhase, storage_error
-from landed.shared.postgres.migrate import migrate
-from landed.shared.postgres.settings import SESSION
+from landed.log.storage.postgres.sessions import (
+    UNFINISHED,
+    BoundStatement,
+    Statement,
+    StatementPipeline,
+    sync_identity,
+)
 
 _T = TypeVar("_T")
 

@@ -12,8 +12,18 @@ from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
+from landed._internal.clock import Clock
+from landed._internal.errors import (
+    ConfigurationError,
+    IncompatibleStorageError,
+    StorageDamagedError,
+    StorageError,
+    StorageRejectedError,
+)
+from landed._internal.instrumentation import EventCallback
+from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
-from landed.log.rules import (
+from landed.log.model import (
     Busy,
     Delete,
     Mutation,
@@ -26,32 +36,34 @@ from landed.log.rules import (
     VersionConflict,
     Write,
 )
-from landed.log.rules.epochs import check_epoch_guard
-from landed.log.rules.judge import validate_write
-from landed.log.rules.shards import check_routing
-from landed.log.rules.writes import PlainWrite, keys_of
-from landed.log.storage.group_commit.flush_gate import FlushGate
-from landed.log.storage.group_commit.group import size_of_change, too_large
-from landed.log.storage.group_commit.reclaim import Reclaimer
-from landed.log.storage.group_commit.uncommitted import CacheMiss, UncommittedState
-from landed.log.storage.group_commit.waiting import WaitingChange, WaitingChanges
+from landed.log.model.requests import PlainWrite, keys_of
+from landed.log.model.validation import check_epoch_guard, check_routing, validate_write
+from landed.log.storage.group_commit.scheduling import (
+    FlushGate,
+    Reclaimer,
+    WaitingChange,
+    WaitingChanges,
+)
+from landed.log.storage.group_commit.uncommitted import (
+    CacheMiss,
+    UncommittedState,
+    size_of_change,
+    too_large,
+)
 from landed.log.storage.interface import LogIdentity, ResponseCallback
-from landed.log.storage.postgres.commit import LOCKS_MAX, CommitResult, Committer, EpochChangedError
-from landed.log.storage.postgres.judge_group import ChangeResult, ResponseTiming, ValidatedGroup
+from landed.log.storage.postgres.commit import (
+    LOCKS_MAX,
+    ChangeResult,
+    CommitResult,
+    Committer,
+    EpochChangedError,
+    ResponseTiming,
+    ValidatedGroup,
+    reclaim,
+)
 from landed.log.storage.postgres.reads import Readers
-from landed.log.storage.postgres.reclaim import reclaim
 from landed.log.storage.postgres.schema import PARTS_MAX
 from landed.log.storage.postgres.sessions import Sessions
-from landed.shared.clock import Clock
-from landed.shared.errors import (
-    ConfigurationError,
-    IncompatibleStorageError,
-    StorageDamagedError,
-    StorageError,
-    StorageRejectedError,
-)
-from landed.shared.ids import AggregateKey
-from landed.shared.instrumentation import EventCallback
 
 _SLOW_S: Final = 0.05
 """After a commit has run this long, queued changes that can be rejected stop waiting for it."""

@@ -2,25 +2,356 @@
 
 from __future__ import annotations
 
-from typing import Any, Final
+import os
+import select
+import socket
+from collections.abc import Sequence
+from contextlib import suppress
+from hashlib import blake2b
+from typing import Any, Final, NamedTuple
+from uuid import uuid4
 
 import psycopg
+from psycopg.adapt import Transformer
+from psycopg.errors import error_from_result
+from psycopg.pq import ConnStatus, ExecStatus, Format
+from psycopg.pq.abc import PGresult
 
+from landed._internal.errors import ConfigurationError, IncompatibleStorageError, StorageError
+from landed._internal.instrumentation import EventCallback
 from landed.log.limits import Limits
-from landed.log.storage.interface import LogIdentity
-from landed.log.storage.postgres.feed_positions import sync_identity
-from landed.log.storage.postgres.schema import PART, RIGHTS, STEPS
-from landed.shared.errors import ConfigurationError
-from landed.shared.instrumentation import EventCallback
-from landed.shared.postgres.checks import (
+from landed.log.postgres.connections import (
     ServerSettings,
+    TransactionPhase,
     check_privileges,
     check_server,
     open_connection,
     query_settings,
+    storage_error,
+    transaction,
 )
-from landed.shared.postgres.dsn import Dsn
-from landed.shared.postgres.migrate import migrate
+from landed.log.postgres.dsn import Dsn
+from landed.log.postgres.migrations import migrate
+from landed.log.storage.interface import LogIdentity
+from landed.log.storage.postgres.schema import (
+    MARGIN,
+    ORDINAL_BITS,
+    PART,
+    RIGHTS,
+    STEPS,
+    TRANSACTIONS_MAX,
+)
+
+# --- Execution of several prepared statements in one round trip, using libpq's pipeline mode.
+#
+# psycopg's own pipeline adds a cursor, adapters and a wait per statement, which cost a single write
+# more than the server's work. It also discards prepared statements after each rollback.
+
+LOST_STATEMENT: Final = (
+    psycopg.errors.InvalidSqlStatementName,
+    psycopg.errors.DuplicatePreparedStatement,
+)
+"""Errors raised when a pooler switches to a session with different prepared statements."""
+_FAILED: Final = (ExecStatus.FATAL_ERROR, ExecStatus.BAD_RESPONSE, ExecStatus.NONFATAL_ERROR)
+
+
+class Statement:
+    """A statement with numbered parameters (``$1``)."""
+
+    __slots__ = ("name", "sql")
+
+    def __init__(self, sql: str) -> None:
+        self.sql = sql.encode()
+        self.name = b"landed_" + blake2b(self.sql, digest_size=8).hexdigest().encode()
+        """The prepared statement's name.
+
+        It is a hash of the SQL, so that versions of Landed that share a pooled session cannot
+        collide.
+        """
+
+
+class BoundStatement(NamedTuple):
+    """A statement with its parameter values in PostgreSQL's binary format."""
+
+    statement: Statement
+    values: Sequence[bytes | None] = ()
+
+
+class StatementPipeline:
+    """A pipeline on one connection. Transactions are controlled by the statements that it runs."""
+
+    __slots__ = ("_connection", "_pgconn", "_poll", "_prepared", "_prepares")
+
+    def __init__(self, connection: psycopg.Connection[Any], *, prepares: bool) -> None:
+        """Create a pipeline. Set ``prepares`` to False for poolers without prepared statements."""
+        self._connection = connection
+        self._pgconn = connection.pgconn
+        self._prepares = prepares
+        self._prepared: set[bytes] = set()
+        self._poll = select.poll()
+
+    def run(
+        self, calls: Sequence[BoundStatement], *, within_s: float | None = None
+    ) -> list[list[tuple[Any, ...]]]:
+        """Send all statements at once and return the rows of each, in order.
+
+        The server skips all statements after the first failure.
+
+        Args:
+            calls: The statements to run.
+            within_s: Seconds of inactivity after which the connection is closed. None waits
+                indefinitely, which a commit needs if it waits for a standby.
+
+        Raises:
+            psycopg.Error: A statement failed or the connection was lost.
+        """
+        pgconn = self._pgconn
+        if pgconn.status != ConnStatus.OK:
+            raise psycopg.OperationalError("the connection is lost")
+        pgconn.enter_pipeline_mode()
+        try:
+            expected = [self._send(call) for call in calls]
+            pgconn.pipeline_sync()
+            results = self._receive(sum(expected), within_s)
+        except psycopg.Error:
+            # The connection may still hold unread results.
+            self._connection.close()
+            raise
+        pgconn.exit_pipeline_mode()
+        rows: list[list[tuple[Any, ...]]] = []
+        at = 0
+        for call, count in zip(calls, expected, strict=True):
+            if count == 2 and results[at].status == ExecStatus.COMMAND_OK:
+                self._prepared.add(call.statement.name)
+            at += count
+        self._raise_first(results)
+        at = -1
+        for count in expected:
+            at += count
+            rows.append(self._rows(results[at]))
+        return rows
+
+    def close(self) -> None:
+        """Close the connection. Idempotent."""
+        self._connection.close()
+
+    def interrupt(self) -> None:
+        """Interrupt the waiting thread by shutting down the socket. Thread-safe.
+
+        No cancel request is sent, so the server completes a COMMIT that it has received.
+        """
+        with (
+            suppress(OSError, psycopg.Error),
+            socket.socket(fileno=os.dup(self._connection.fileno())) as copy,
+        ):
+            copy.shutdown(socket.SHUT_RDWR)
+
+    def _send(self, call: BoundStatement) -> int:
+        """Queue a statement and return the number of results that it will produce."""
+        statement, values = call
+        name, sql = statement.name, statement.sql
+        formats = [Format.BINARY] * len(values)
+        if not self._prepares:
+            self._pgconn.send_query_params(
+                sql, values, param_formats=formats, result_format=Format.BINARY
+            )
+            return 1
+        is_new = name not in self._prepared
+        if is_new:
+            self._pgconn.send_prepare(name, sql)
+        self._pgconn.send_query_prepared(
+            name, values, param_formats=formats, result_format=Format.BINARY
+        )
+        return 1 + is_new
+
+    def _receive(self, count: int, within_s: float | None) -> list[PGresult]:
+        """Wait for ``count`` results and the pipeline sync."""
+        pgconn = self._pgconn
+        results: list[PGresult] = []
+        while True:
+            self._wait(within_s)
+            while not pgconn.is_busy():
+                result = pgconn.get_result()
+                if result is None:
+                    if pgconn.status != ConnStatus.OK:
+                        self._raise_first(results)
+                        raise psycopg.OperationalError(pgconn.get_error_message())
+                    continue
+                if result.status == ExecStatus.PIPELINE_SYNC:
+                    return results
+                results.append(result)
+                if len(results) > count:
+                    # libpq reports a lost connection as extra results.
+                    self._raise_first(results)
+                    raise psycopg.OperationalError(pgconn.get_error_message())
+
+    def _wait(self, within_s: float | None) -> None:
+        """Flush the output buffer and wait for input.
+
+        Raises:
+            psycopg.OperationalError: The socket was inactive for ``within_s`` seconds.
+        """
+        pgconn = self._pgconn
+        descriptor = pgconn.socket
+        while True:
+            is_flushed = not pgconn.flush()
+            self._poll.register(
+                descriptor, select.POLLIN if is_flushed else select.POLLIN | select.POLLOUT
+            )
+            ready = self._poll.poll(None if within_s is None else within_s * 1000)
+            self._poll.unregister(descriptor)
+            if not ready:
+                raise psycopg.OperationalError(f"the server did not respond within {within_s:g} s")
+            ((_, events),) = ready
+            if events & ~select.POLLOUT:
+                pgconn.consume_input()
+                return
+
+    def _rows(self, result: PGresult) -> list[tuple[Any, ...]]:
+        if not result.ntuples:
+            return []
+        transformer = Transformer.from_context(self._connection)
+        transformer.set_pgresult(result)
+        return transformer.load_rows(0, result.ntuples, tuple)
+
+    def _raise_first(self, results: Sequence[PGresult]) -> None:
+        for result in results:
+            if result.status in _FAILED:
+                raise error_from_result(result, encoding="utf-8")
+
+
+# --- The log's identity and the mapping from transaction ids to feed positions.
+#
+# A position is ``(transaction id + shift) * 2^18 + ordinal``. Transaction ids increase only within
+# one timeline of one cluster. In two cases, ``shift`` is raised so that new positions exceed all
+# earlier ones:
+#
+# - A standby was promoted. Its transaction ids may repeat those of the old primary.
+# - The log was restored from a dump. Transaction ids may be much lower and the history may have
+#   diverged, so ``restore_epoch`` is also incremented.
+#
+# The feed order therefore never changes, and no cursor is ahead of a future entry.
+
+TIMELINE: Final = "left(pg_walfile_name(pg_current_wal_insert_lsn()), 8)"
+"""SQL expression for the primary's current timeline."""
+
+UNFINISHED: Final = "unfinished copy"
+"""The value of ``cluster`` while a copy is incomplete."""
+
+_LOCK_KEY: Final = 0x6C64_6C6F_6770_6C61
+"""The advisory lock that serializes ``sync_identity``."""
+_FOUND: Final = (
+    "SELECT log_id, restore_epoch, num_shards, routing_rule, cluster, table_oid, timeline, shift "
+    "FROM landed.landed_log"
+)
+_NOW: Final = (
+    f"SELECT {TIMELINE}, 'landed.landed_log'::regclass::oid::bigint, pg_current_xact_id()::text::bigint, "
+    "coalesce((SELECT max(position) FROM landed.landed_log_entries), 0)"
+)
+
+
+class _Found(NamedTuple):
+    log_id: Any
+    restore_epoch: int
+    num_shards: int
+    routing_rule: str
+    cluster: str
+    table_oid: int
+    timeline: str
+    shift: int
+
+
+def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIdentity:
+    """Create or update the ``landed_log`` row for this server, and return the log's identity.
+
+    Called for each new write connection, and after a transaction detects a failover or restore.
+
+    Transaction: the row and the new shift, or nothing.
+
+    Raises:
+        IncompatibleStorageError: The sharding settings differ (rule G3), the log is an incomplete
+            copy, or its positions are exhausted.
+        StorageError: The database failed.
+    """
+    try:
+        with transaction(connection):
+            connection.execute("SET LOCAL lock_timeout = '30s'")
+            # Do not wait for a standby, so that a primary without one can still be read. This is
+            # safe: later commits follow this one in the WAL and do wait.
+            connection.execute("SET LOCAL synchronous_commit = local")
+            connection.execute("SELECT pg_advisory_xact_lock(%s)", (_LOCK_KEY,))
+            cluster = _cluster(connection)
+            row = connection.execute(_FOUND).fetchone()
+            found = None if row is None else _Found._make(row)
+            if found is not None:
+                _check_finished(found)
+                _check_sharding(found, limits)
+            now = connection.execute(_NOW).fetchone()
+            assert now is not None
+            timeline, table_oid, xid, highest = now
+            if found is None:
+                return _make(connection, limits, cluster, table_oid, timeline)
+            is_copy = (found.cluster, found.table_oid) != (cluster, table_oid)
+            identity = LogIdentity(found.log_id, found.restore_epoch + is_copy)
+            if is_copy or found.timeline != timeline:
+                shift = max(highest >> ORDINAL_BITS, xid + found.shift) + MARGIN - xid
+                if xid + shift + MARGIN > TRANSACTIONS_MAX:
+                    raise IncompatibleStorageError("This log has exhausted its feed positions.")
+                connection.execute(
+                    "UPDATE landed.landed_log SET restore_epoch = %s, cluster = %s, table_oid = %s, "
+                    "timeline = %s, shift = %s",
+                    (identity.restore_epoch, cluster, table_oid, timeline, shift),
+                )
+            return identity
+    except psycopg.Error as e:
+        raise storage_error(e, TransactionPhase.WORKING, doing="opening the log") from e
+
+
+def _make(
+    connection: psycopg.Connection[Any], limits: Limits, cluster: str, table_oid: int, timeline: str
+) -> LogIdentity:
+    identity = LogIdentity(uuid4(), 0)
+    connection.execute(
+        "INSERT INTO landed.landed_log (log_id, restore_epoch, num_shards, routing_rule, cluster, table_oid,"
+        " timeline, shift) VALUES (%s, 0, %s, %s, %s, %s, %s, 0)",
+        (identity.log_id, limits.num_shards, limits.routing_rule, cluster, table_oid, timeline),
+    )
+    return identity
+
+
+def _cluster(connection: psycopg.Connection[Any]) -> str:
+    """Return the cluster id, or "" without the privilege. The table OID then detects restores."""
+    try:
+        with connection.transaction():
+            row = connection.execute(
+                "SELECT system_identifier::text FROM pg_control_system()"
+            ).fetchone()
+    except psycopg.errors.InsufficientPrivilege:
+        return ""
+    if row is None:
+        raise StorageError("pg_control_system() returned no row.")
+    return str(row[0])
+
+
+def _check_finished(found: _Found) -> None:
+    if found.cluster == UNFINISHED:
+        raise IncompatibleStorageError(
+            f"The database contains an incomplete copy of log {found.log_id}. Run `landed "
+            "log copy` again to finish it, or drop its tables."
+        )
+
+
+def _check_sharding(found: _Found, limits: Limits) -> None:
+    for name in ("num_shards", "routing_rule"):
+        had, wanted = getattr(found, name), getattr(limits, name)
+        if had != wanted:
+            raise IncompatibleStorageError(
+                f"This log was created with {name}={had}, not {wanted}, and this setting "
+                f"cannot change. Start with --set {name}={had}"
+            )
+
+
+# --- Opening of connections to the log, with checks of the server's settings.
 
 OPTIONS: Final = ("accept_data_loss", "migrate", "prepare")
 """URL options in addition to libpq's.

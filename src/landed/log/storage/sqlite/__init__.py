@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import os
 
+from landed._internal.clock import Clock
+from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.limits import Limits
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.sqlite.store import SqliteStore
-from landed.shared.clock import Clock
-from landed.shared.instrumentation import EventCallback, ignore_event
 
 __all__ = ["SqliteStore", "open_sqlite"]
 

@@ -2,30 +2,107 @@
 
 from __future__ import annotations
 
+import errno
+import fcntl
 import os
 import sqlite3
 import stat
+import sys
+from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
-from typing import Final, Literal
+from typing import BinaryIO, Final, Literal
 from urllib.parse import quote
 from uuid import UUID, uuid4
 
+from landed._internal.errors import (
+    ConfigurationError,
+    IncompatibleStorageError,
+    StorageDamagedError,
+    StorageError,
+    StorageInUseError,
+)
+from landed._internal.process import OwnedByProcess
+from landed._internal.sqlite_files import create_private
 from landed.log.limits import Limits
-from landed.log.storage.sqlite.format.rows import decode_meta, meta_row
-from landed.log.storage.sqlite.format.schema import (
+from landed.log.storage.sqlite.format import (
     APPLICATION_ID,
     HEADS_UNTIL,
     PAGE_BYTES,
     SCHEMA_VERSION,
     TABLES,
+    decode_meta,
+    meta_row,
 )
-from landed.shared.errors import (
-    ConfigurationError,
-    IncompatibleStorageError,
-    StorageDamagedError,
-    StorageError,
-)
-from landed.shared.sqlite_files import create_private
+
+# --- The lock file that gives one process exclusive use of a log.
+
+
+class FileLock(OwnedByProcess):
+    """An exclusive lock on a log, held from ``acquire`` to ``release``.
+
+    The kernel releases it when the process exits, so a leftover lock file is harmless. The lock
+    belongs to the open file, so a second open in the same process also fails.
+    """
+
+    __slots__ = ("_advice", "_descriptor", "_path")
+
+    def __init__(self, log: Path, *, advice: str = "use landed log serve to share it") -> None:
+        self._path = log.with_name(log.name + ".lock")
+        self._advice = advice
+        self._descriptor: int | None = None
+
+    def acquire(self) -> None:
+        """Acquire the lock without waiting.
+
+        Raises:
+            StorageInUseError: Another process holds the lock.
+            ConfigurationError: The lock file cannot be created or locked.
+        """
+        try:
+            descriptor = os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        except OSError as error:
+            raise ConfigurationError(
+                f"Cannot create the lock file {self._path}: {error.strerror}. Put the log in "
+                "a directory that this user can write to."
+            ) from None
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except OSError as error:
+            owner = os.pread(descriptor, 32, 0).decode("ascii", "replace").strip()
+            os.close(descriptor)
+            if error.errno not in {errno.EAGAIN, errno.EACCES}:
+                raise ConfigurationError(
+                    f"Cannot lock {self._path}: {error.strerror}. Put the log on a local "
+                    "file system that supports file locks."
+                ) from None
+            whose = f"in use by pid {owner}" if owner else "in use by another process"
+            raise StorageInUseError(
+                f"{self._path.with_suffix('')} is {whose}: {self._advice}"
+            ) from None
+        os.ftruncate(descriptor, 0)
+        os.pwrite(descriptor, f"{os.getpid()}\n".encode(), 0)
+        self._descriptor = descriptor
+        self.own()
+
+    def release(self) -> None:
+        """Release the lock.
+
+        Idempotent. The file remains, as another process may already lock it.
+        """
+        descriptor, self._descriptor = self._descriptor, None
+        if descriptor is not None:
+            os.ftruncate(descriptor, 0)
+            os.close(descriptor)
+
+    def leave_to_parent(self) -> None:
+        """Close the descriptor in a forked child, without unlocking the parent's lock."""
+        descriptor, self._descriptor = self._descriptor, None
+        if descriptor is not None:
+            os.close(descriptor)
+
+
+# --- Creating, validating and connecting to a SQLite log file.
 
 BUSY_TIMEOUT_S: Final = 5.0
 """Time to wait for another application's lock on the file before failing."""
@@ -336,3 +413,77 @@ def translate_error(
         case _:
             text = str(error)
     return StorageError(f"{action}: {text}", is_outcome_known=is_outcome_known)
+
+
+# --- Detection of a corrupt write-ahead log.
+#
+# SQLite silently discards everything after the first frame with a bad checksum, assuming an
+# interrupted commit. One flipped bit can therefore discard acknowledged commits, whose versions would
+# then be reused.
+
+_CACHE_KIB: Final = 64
+_WAL_HEADER_BYTES: Final = 32
+_FRAME_HEADER_BYTES: Final = 24
+_SALT: Final = slice(16, 24)
+_FRAME_SALT: Final = slice(8, 16)
+_FRAME_COMMIT: Final = slice(4, 8)
+"""Nonzero in the last frame of a commit."""
+_INDEX_LAST: Final = slice(16, 20)
+"""The number of the last valid frame, in native byte order (see SQLite's walformat.html)."""
+
+
+def check_wal_recovery(path: Path) -> None:
+    """Check that SQLite's recovery did not discard durable commits.
+
+    Each commit is flushed before the next one starts. A current frame that follows a discarded
+    commit therefore proves that the commit was durable and is now corrupt.
+
+    Call this before opening a write connection, because closing one deletes the write-ahead log.
+
+    Raises:
+        StorageDamagedError: Durable commits were discarded.
+        StorageError: The file cannot be read.
+    """
+    if not path.with_name(path.name + "-wal").exists():
+        return
+    try:
+        with closing(connect(path, cache_kib=_CACHE_KIB, mode="ro")) as connection:
+            connection.execute("SELECT count(*) FROM sqlite_master").fetchone()
+            _check_frames(path)
+    except sqlite3.Error as error:
+        raise translate_error(error, f"cannot open {path}") from error
+
+
+def _check_frames(path: Path) -> None:
+    try:
+        with (
+            path.with_name(path.name + "-wal").open("rb") as wal,
+            path.with_name(path.name + "-shm").open("rb") as index,
+        ):
+            last = int.from_bytes(index.read(_INDEX_LAST.stop)[_INDEX_LAST], sys.byteorder)
+            is_committed = False
+            for is_end in _frames_behind(wal, last):
+                if is_committed:
+                    raise StorageDamagedError(
+                        (
+                            f"{path.name}-wal is damaged after frame {last}, so acknowledged "
+                            "changes cannot be read. Restore the log and this file from a "
+                            "backup."
+                        ),
+                        is_outcome_known=True,
+                    )
+                is_committed = is_end
+    except FileNotFoundError:
+        return
+
+
+def _frames_behind(wal: BinaryIO, last: int) -> Iterator[bool]:
+    """Yield whether each frame after ``last`` ends a commit, skipping frames with an old salt."""
+    header = wal.read(_WAL_HEADER_BYTES)
+    if len(header) < _WAL_HEADER_BYTES:
+        return
+    size = _FRAME_HEADER_BYTES + int.from_bytes(header[8:12])
+    wal.seek(_WAL_HEADER_BYTES + last * size)
+    while len(frame := wal.read(size)) == size:
+        if frame[_FRAME_SALT] == header[_SALT]:
+            yield any(frame[_FRAME_COMMIT])

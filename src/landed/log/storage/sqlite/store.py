@@ -10,8 +10,12 @@ from contextlib import suppress
 from typing import Final, TypeVar
 from uuid import UUID
 
+from landed._internal.errors import StorageError
+from landed._internal.process import OwnedByProcess
+from landed._internal.sqlite_files import OpenFiles
+from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import Limits
-from landed.log.rules import (
+from landed.log.model import (
     AggregateMissing,
     BelowFirstVersion,
     FeedPage,
@@ -21,11 +25,11 @@ from landed.log.rules import (
     Read,
 )
 from landed.log.storage.interface import LogIdentity, Staged, Stored
-from landed.log.storage.sqlite.append import Appender
-from landed.log.storage.sqlite.dirty_heads import DirtyHeads
 from landed.log.storage.sqlite.file import (
+    FileLock,
     check_header,
     check_sharding,
+    check_wal_recovery,
     connect,
     create,
     flush_recovered_wal,
@@ -33,18 +37,16 @@ from landed.log.storage.sqlite.file import (
     resolve,
     translate_error,
 )
-from landed.log.storage.sqlite.format.heads import HeadRow
-from landed.log.storage.sqlite.format.schema import HEADS_UNTIL
-from landed.log.storage.sqlite.lock import FileLock
-from landed.log.storage.sqlite.lookup import find_heads_by_key, find_highest_seq
-from landed.log.storage.sqlite.pages import read_feed, read_page
-from landed.log.storage.sqlite.reclaim import reclaim
-from landed.log.storage.sqlite.replay import check_newest, replay
-from landed.log.storage.sqlite.wal_check import check_wal_recovery
-from landed.shared.errors import StorageError
-from landed.shared.forks import OwnedByProcess
-from landed.shared.ids import AggregateKey, ClientId
-from landed.shared.sqlite_files import OpenFiles
+from landed.log.storage.sqlite.format import HEADS_UNTIL, HeadRow
+from landed.log.storage.sqlite.reads import (
+    check_newest,
+    find_heads_by_key,
+    find_highest_seq,
+    read_feed,
+    read_page,
+    replay,
+)
+from landed.log.storage.sqlite.writes import Appender, DirtyHeads, reclaim
 
 _T = TypeVar("_T")
 

@@ -6,11 +6,11 @@ from itertools import product
 
 import pytest
 
-from landed.log.rules import Appended, Busy, FeedPage, Unknown, VersionConflict
+from landed._internal.errors import ConfigurationError
+from landed.log.model import Appended, Busy, FeedPage, Unknown, VersionConflict
 from landed.log.storage.jetstream import rules
 from landed.log.storage.jetstream.address import parse_address
 from landed.log.storage.jetstream.rules import Outcome, PublishResult, SequenceOwner
-from landed.shared.errors import ConfigurationError
 
 MIB = 1 << 20
 

@@ -8,13 +8,13 @@ from uuid import UUID
 
 import pytest
 
+from landed._internal.clock import SystemClock
 from landed.log.limits import MIB, Limits
-from landed.log.rules import NEVER, Appended, TooLarge, Write
-from landed.log.storage.aggregate_state import AggregateState
+from landed.log.model import NEVER, Appended, TooLarge, Write
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.log.storage.interface import Staged
+from landed.log.storage.interface import AggregateState, Staged
 from landed.log.storage.jetstream import fit_limits
-from landed.log.storage.jetstream.messages import (
+from landed.log.storage.jetstream.store import (
     GroupMessage,
     decode,
     decode_group,
@@ -22,7 +22,6 @@ from landed.log.storage.jetstream.messages import (
     encode_rows,
 )
 from landed.log.storage.memory import MemoryStore
-from landed.shared.clock import SystemClock
 from tests.conformance.suite import EngineUnderTest
 from tests.conformance.suite.trial import A, delete, key, part, write
 

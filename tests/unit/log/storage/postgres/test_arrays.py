@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from psycopg.adapt import Transformer
 from psycopg.pq import Format
 
-from landed.log.storage.postgres.arrays import blobs, ints, uuids
+from landed.log.storage.postgres.schema import blobs, ints, uuids
 
 INTS, BLOBS, UUIDS = 1016, 1001, 2951
 """What PostgreSQL calls the array types."""

@@ -7,20 +7,23 @@ from zlib import crc32
 
 import pytest
 
+from landed._internal.errors import StorageDamagedError
+from landed.log.model import Event, Read, ReadFilters
 from landed.log.protocol.codec import encode_events
-from landed.log.rules import Event, Read, ReadFilters
-from landed.log.storage.postgres import rows
-from landed.log.storage.postgres.pages import page_call
-from landed.log.storage.postgres.pipeline import Statement
-from landed.log.storage.postgres.rows import ENTRY_COLUMNS, HEAD_COLUMNS, decode_entry, decode_head
+from landed.log.storage.postgres import schema as rows
+from landed.log.storage.postgres.reads import page_call
 from landed.log.storage.postgres.schema import (
+    ENTRY_COLUMNS,
+    HEAD_COLUMNS,
     MARGIN,
     ORDINAL_BITS,
     PARTS_MAX,
     STEPS,
     TRANSACTIONS_MAX,
+    decode_entry,
+    decode_head,
 )
-from landed.shared.errors import StorageDamagedError
+from landed.log.storage.postgres.sessions import Statement
 from tests.conformance.suite.trial import A, key
 
 CLIENT, USER = UUID(int=7), UUID(int=8)

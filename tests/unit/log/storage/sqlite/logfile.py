@@ -9,8 +9,9 @@ from dataclasses import replace
 from pathlib import Path
 from uuid import UUID
 
+from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import Limits
-from landed.log.rules import (
+from landed.log.model import (
     ANY,
     NEVER,
     Batch,
@@ -28,11 +29,10 @@ from landed.log.rules import (
     Trim,
     Write,
 )
-from landed.log.rules.judge import validate_delete, validate_trim, validate_write
-from landed.log.storage.aggregate_state import AggregateState
-from landed.log.storage.group_commit.group import Group
+from landed.log.model.validation import validate_delete, validate_trim, validate_write
+from landed.log.storage.group_commit.uncommitted import Group
+from landed.log.storage.interface import AggregateState
 from landed.log.storage.sqlite import SqliteStore
-from landed.shared.ids import AggregateKey, ClientId
 
 A = ClientId(UUID(int=0xA))
 B = ClientId(UUID(int=0xB))

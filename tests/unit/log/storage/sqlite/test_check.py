@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from landed.log.storage.sqlite.format.packs import drop
-from landed.log.storage.sqlite.lookup import find_head_by_number
-from landed.log.storage.sqlite.tools.verify import verify
-from landed.shared.errors import ConfigurationError, IncompatibleStorageError, StorageInUseError
+from landed._internal.errors import ConfigurationError, IncompatibleStorageError, StorageInUseError
+from landed.log.storage.sqlite.format import drop
+from landed.log.storage.sqlite.maintenance import verify
+from landed.log.storage.sqlite.reads import find_head_by_number
 from tests.unit.log.storage.sqlite.logfile import A, B, key, opened, raw
 
 

@@ -10,14 +10,14 @@ from typing import Any
 
 import pytest
 
-from landed.effects.database.session import open_engine
-from landed.log.rules import ANY, Mutation, Part, Write
-from landed.log.storage.group_commit.group import Group
+from landed._internal.clock import ServerTime, WallMs
+from landed._internal.errors import StorageError
+from landed.db.connection import open_engine
+from landed.log.model import ANY, Mutation, Part, Write
+from landed.log.storage.group_commit.uncommitted import Group
 from landed.log.storage.sqlite import file as sqlite_file
-from landed.log.storage.sqlite.format.packs import EntryFields, Pack, pack
-from landed.shared.clock import ServerTime, WallMs
-from landed.shared.errors import StorageError
-from landed.testing.clock import ManualClock
+from landed.log.storage.sqlite.format import EntryFields, Pack, pack
+from landed.testing.app_harness import ManualClock
 from tests.unit.log.storage.sqlite.logfile import A, LogFile, event, key, opened, raw
 
 FULL = 2
@@ -139,7 +139,7 @@ def test_no_way_out_of_a_call_leaves_a_transaction_behind(
             log.store._reading(fail)
         for broken in ("INSERT INTO nowhere VALUES (1)", "INSERT INTO meta VALUES (1)"):
             with monkeypatch.context() as patch:
-                patch.setattr("landed.log.storage.sqlite.append.INSERT_PACK", broken)
+                patch.setattr("landed.log.storage.sqlite.writes.INSERT_PACK", broken)
                 with pytest.raises(StorageError) as caught:
                     log.commit(Write(A, (Part(key(1), (event(2),), ANY, True, False),)))
                 assert caught.value.is_outcome_known
@@ -162,7 +162,7 @@ def test_a_group_that_fails_half_way_leaves_nothing_and_the_next_uses_its_number
             def fail_late(drafted: list[EntryFields]) -> list[Pack]:
                 return [*pack(drafted[:3]), (5, None, b"")]  # type: ignore[list-item]
 
-            patch.setattr("landed.log.storage.sqlite.append.pack", fail_late)
+            patch.setattr("landed.log.storage.sqlite.writes.pack", fail_late)
             with pytest.raises(StorageError):
                 log.store.commit(group.staged)
     with opened(path) as log:
@@ -199,7 +199,7 @@ def test_a_lookup_never_goes_back_while_heads_move_from_memory_into_the_file(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Whatever was durable when a lookup began is found by it, dirty or written back (rule I17)."""
-    monkeypatch.setattr("landed.log.storage.sqlite.dirty_heads.WRITE_BACK_SLICE", 1)
+    monkeypatch.setattr("landed.log.storage.sqlite.writes.WRITE_BACK_SLICE", 1)
     rounds = 120
     durable = 1
     with opened(path, replayed_max=4) as log:

@@ -8,13 +8,19 @@ from typing import Any
 
 import pytest
 
-from landed.log.rules import FeedPage, FeedRead, Lifecycle, Read, ReadFilters
-from landed.log.storage.sqlite.format.heads import HEAD_COLUMNS, HEADS, decode_head
-from landed.log.storage.sqlite.format.packs import DecodedPack, drop, whole_packs
-from landed.log.storage.sqlite.lookup import find_head, find_heads_by_key
-from landed.log.storage.sqlite.tools.verify import verify
-from landed.shared.errors import StorageDamagedError, StorageError
-from landed.shared.ids import AggregateKey, ClientId
+from landed._internal.errors import StorageDamagedError, StorageError
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.model import FeedPage, FeedRead, Lifecycle, Read, ReadFilters
+from landed.log.storage.sqlite.format import (
+    HEAD_COLUMNS,
+    HEADS,
+    DecodedPack,
+    decode_head,
+    drop,
+    whole_packs,
+)
+from landed.log.storage.sqlite.maintenance import verify
+from landed.log.storage.sqlite.reads import find_head, find_heads_by_key
 from tests.unit.log.storage.sqlite.logfile import BUDGET, A, B, LogFile, key, opened, raw
 
 NOBODY = ClientId(key(9).id)

@@ -8,14 +8,13 @@ from uuid import UUID
 
 import pytest
 
-from landed.log.rules import Head, Lifecycle
+from landed._internal.clock import WallMs
+from landed._internal.errors import StorageDamagedError, StorageError
+from landed.log.ids import ClientId
+from landed.log.model import Head, Lifecycle
 from landed.log.storage.sqlite import store
-from landed.log.storage.sqlite.format.schema import HEADS_UNTIL
-from landed.log.storage.sqlite.tools.repair import lower_sequence
-from landed.log.storage.sqlite.tools.verify import verify
-from landed.shared.clock import WallMs
-from landed.shared.errors import StorageDamagedError, StorageError
-from landed.shared.ids import ClientId
+from landed.log.storage.sqlite.format import HEADS_UNTIL
+from landed.log.storage.sqlite.maintenance import lower_sequence, verify
 from tests.unit.log.storage.sqlite.logfile import A, B, LogFile, key, opened, raw
 
 C = ClientId(UUID(int=0xC))
@@ -72,7 +71,7 @@ def change(log: LogFile, rng: random.Random) -> None:
 
 def crash_everywhere(path: Path, monkeypatch: pytest.MonkeyPatch, *, seed: int, count: int) -> int:
     """Copy the files before every statement that the writer runs; each copy is opened later."""
-    monkeypatch.setattr("landed.log.storage.sqlite.dirty_heads.WRITE_BACK_SLICE", 1)
+    monkeypatch.setattr("landed.log.storage.sqlite.writes.WRITE_BACK_SLICE", 1)
     rng = random.Random(seed)
     crashes: list[Known] = []
     with opened(path, replayed_max=16) as log:
@@ -152,14 +151,14 @@ def setting(path: Path) -> str:
 def test_a_failed_head_write_back_fails_the_commit_and_is_retried(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("landed.log.storage.sqlite.dirty_heads.WRITE_BACK_SLICE", 1)
+    monkeypatch.setattr("landed.log.storage.sqlite.writes.WRITE_BACK_SLICE", 1)
     with opened(path, replayed_max=4) as log:
         log.fill(*KEYS, seqs=[1])
         log.fill(*KEYS, seqs=[2])
         before = known(log)
         with monkeypatch.context() as patch:
             patch.setattr(
-                "landed.log.storage.sqlite.format.heads._REPLACE",
+                "landed.log.storage.sqlite.format._REPLACE",
                 "REPLACE INTO nowhere VALUES (?, ?)",
             )
             with pytest.raises(StorageError) as caught:
@@ -188,7 +187,7 @@ def test_a_log_closes_though_what_it_owes_cannot_be_written(
         expected = known(log)
         with monkeypatch.context() as patch:
             patch.setattr(
-                "landed.log.storage.sqlite.format.heads._REPLACE",
+                "landed.log.storage.sqlite.format._REPLACE",
                 "REPLACE INTO nowhere VALUES (?, ?)",
             )
             log.close()

@@ -10,14 +10,14 @@ from pathlib import Path
 
 import pytest
 
+from landed._internal.clock import SystemClock
+from landed._internal.errors import StorageError
 from landed.log.limits import Limits
-from landed.log.rules import ANY, Appended, NotLoaded, Page, Part, Read, Unknown, Write
-from landed.log.storage.ask import submit_all, submit_request
-from landed.log.storage.group_commit.timing import CommitTiming
+from landed.log.model import ANY, Appended, NotLoaded, Page, Part, Read, Unknown, Write
+from landed.log.storage.group_commit.scheduling import CommitTiming
+from landed.log.storage.interface import submit_all, submit_request
 from landed.log.storage.sqlite import open_sqlite
-from landed.log.storage.sqlite.tools.verify import verify
-from landed.shared.clock import SystemClock
-from landed.shared.errors import StorageError
+from landed.log.storage.sqlite.maintenance import verify
 from tests.support import forked
 from tests.unit.log.storage.sqlite.logfile import A, LogFile, event, key, opened, raw
 
@@ -257,7 +257,7 @@ async def test_a_damaged_aggregate_is_not_served_and_its_neighbours_are(path: Pa
         await writer.close()
 
 
-@pytest.mark.parametrize("where", ["append.encode_events", "format.heads._states_of"])
+@pytest.mark.parametrize("where", ["writes.encode_events", "format._states_of"])
 def test_an_unstorable_value_fails_with_a_known_outcome(
     path: Path, monkeypatch: pytest.MonkeyPatch, where: str
 ) -> None:

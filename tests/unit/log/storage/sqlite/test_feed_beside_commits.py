@@ -8,14 +8,14 @@ from uuid import UUID
 
 import pytest
 
+from landed._internal.clock import SystemClock
+from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import Limits
-from landed.log.rules import ANY, Appended, Delete, DeletePart, Event, FeedPage, FeedRead, Write
-from landed.log.storage.ask import submit_request
+from landed.log.model import ANY, Appended, Delete, DeletePart, Event, FeedPage, FeedRead, Write
+from landed.log.storage.interface import submit_request
 from landed.log.storage.sqlite import open_sqlite
-from landed.log.storage.sqlite.dirty_heads import DirtyHeads
 from landed.log.storage.sqlite.store import SqliteStore
-from landed.shared.clock import SystemClock
-from landed.shared.ids import AggregateKey, ClientId
+from landed.log.storage.sqlite.writes import DirtyHeads
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 CLIENT = ClientId(UUID(int=9))

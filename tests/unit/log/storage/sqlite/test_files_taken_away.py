@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
+from landed._internal.clock import SystemClock
 from landed.log.limits import Limits
-from landed.log.rules import ANY, Appended, Part, Unknown, Write
-from landed.log.storage.ask import submit_request
+from landed.log.model import ANY, Appended, Part, Unknown, Write
 from landed.log.storage.group_commit.writer import GroupCommitWriter
+from landed.log.storage.interface import submit_request
 from landed.log.storage.sqlite import SqliteStore, open_sqlite
-from landed.shared.clock import SystemClock
 from tests.unit.log.storage.sqlite.logfile import A, event, key, opened
 
 _LOOK = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).execute('SELECT * FROM meta').fetchall()"

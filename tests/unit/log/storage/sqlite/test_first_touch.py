@@ -5,13 +5,13 @@ from __future__ import annotations
 import sqlite3
 from uuid import UUID
 
+from landed._internal.clock import SystemClock
+from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
-from landed.log.rules import ANY, Appended, Event, Write
-from landed.log.storage.ask import submit_request
+from landed.log.model import ANY, Appended, Event, Write
+from landed.log.storage.interface import submit_request
 from landed.log.storage.sqlite import open_sqlite
-from landed.log.storage.sqlite.lookup import find_head, find_highest_seq
-from landed.shared.clock import SystemClock
-from landed.shared.ids import AggregateKey
+from landed.log.storage.sqlite.reads import find_head, find_highest_seq
 
 OLD, YOUNG = (AggregateKey(UUID(int=1), UUID(int=2), UUID(int=n)) for n in (1, 2))
 NOBODY_YET = UUID(int=999)
@@ -56,7 +56,7 @@ async def test_an_aggregate_that_is_not_cached_is_looked_up_once_for_its_write(
     tmp_path, monkeypatch
 ):
     """Guards against a commit that looks for the row again which the rules have just been given."""
-    monkeypatch.delattr("landed.log.storage.sqlite.append.find_head")
+    monkeypatch.delattr("landed.log.storage.sqlite.writes.find_head")
     for version in (1, 2):
         log = await open_sqlite(tmp_path / "log.db", limits=Limits(), clock=SystemClock())
         answer = await submit_request(log, write(OLD, version))

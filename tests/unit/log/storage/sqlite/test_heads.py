@@ -8,12 +8,11 @@ from uuid import UUID
 import pytest
 from msgspec.structs import replace
 
-from landed.log.rules import NEVER, Head, Lifecycle
-from landed.log.storage.sqlite.format.heads import HeadRow, create_heads, write_heads
-from landed.log.storage.sqlite.format.schema import TABLES
-from landed.log.storage.sqlite.lookup import find_head_by_number
-from landed.shared.errors import StorageDamagedError
-from landed.shared.ids import UserId
+from landed._internal.errors import StorageDamagedError
+from landed.log.ids import UserId
+from landed.log.model import NEVER, Head, Lifecycle
+from landed.log.storage.sqlite.format import TABLES, HeadRow, create_heads, write_heads
+from landed.log.storage.sqlite.reads import find_head_by_number
 from tests.unit.log.storage.sqlite.logfile import A, B, key
 
 MOST = 2**64 - 1

@@ -10,16 +10,16 @@ from uuid import UUID
 
 import pytest
 
-from landed.log.limits import Limits
-from landed.log.storage.sqlite import SqliteStore
-from landed.log.storage.sqlite.format.schema import SCHEMA_VERSION
-from landed.shared.errors import (
+from landed._internal.errors import (
     ConfigurationError,
     IncompatibleStorageError,
     LandedError,
     StorageDamagedError,
     StorageInUseError,
 )
+from landed.log.limits import Limits
+from landed.log.storage.sqlite import SqliteStore
+from landed.log.storage.sqlite.format import SCHEMA_VERSION
 from tests.support import forked
 from tests.support.lines import next_line
 from tests.unit.log.storage.sqlite.logfile import key, opened, raw

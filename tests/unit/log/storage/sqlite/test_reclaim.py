@@ -5,10 +5,10 @@ from typing import Any
 
 import pytest
 
-from landed.log.rules import FeedKind, Lifecycle, Page, Read, ReadFilters
-from landed.log.storage.sqlite.format.packs import DecodedPack, whole_packs
-from landed.log.storage.sqlite.reclaim import SLICE
-from landed.log.storage.sqlite.tools.verify import verify
+from landed.log.model import FeedKind, Lifecycle, Page, Read, ReadFilters
+from landed.log.storage.sqlite.format import DecodedPack, whole_packs
+from landed.log.storage.sqlite.maintenance import verify
+from landed.log.storage.sqlite.writes import SLICE
 from tests.unit.log.storage.sqlite.logfile import BUDGET, A, B, LogFile, key, opened, raw
 
 KEYS = [key(number) for number in range(1, 8)]
@@ -78,12 +78,12 @@ def test_reclaiming_changes_no_response_and_shrinks_the_file(path: Path) -> None
 def test_a_slice_is_bounded_in_batches_and_in_bytes(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("landed.log.storage.sqlite.reclaim.SLICE", 10)
+    monkeypatch.setattr("landed.log.storage.sqlite.writes.SLICE", 10)
     with opened(path) as log:
         log.fill(key(1), seqs=range(1, 36))
         log.delete(key(1))
         assert [10, 10, 10, 5, 0] == [log.store.reclaim() for _ in range(5)]
-        monkeypatch.setattr("landed.log.storage.sqlite.reclaim.SLICE_BYTES", 3_000)
+        monkeypatch.setattr("landed.log.storage.sqlite.writes.SLICE_BYTES", 3_000)
         log.fill(key(2), seqs=range(1, 11), value=bytes(1_000))
         log.delete(key(2))
         assert [3, 3, 3, 1, 0] == [log.store.reclaim() for _ in range(5)]
@@ -92,7 +92,7 @@ def test_a_slice_is_bounded_in_batches_and_in_bytes(
 def test_a_trim_far_into_a_long_history_is_found_from_its_anchor(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("landed.log.storage.sqlite.reclaim.SLICE", 100)
+    monkeypatch.setattr("landed.log.storage.sqlite.writes.SLICE", 100)
     with opened(path) as log:
         log.fill(key(1), seqs=range(1, 1_001))
         log.trim(key(1), 51)
@@ -101,7 +101,7 @@ def test_a_trim_far_into_a_long_history_is_found_from_its_anchor(
 
 
 def test_reclaiming_resumes_after_reopening(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("landed.log.storage.sqlite.reclaim.SLICE", 7)
+    monkeypatch.setattr("landed.log.storage.sqlite.writes.SLICE", 7)
     with opened(path) as log:
         log.fill(key(1), seqs=range(1, 31))
         log.trim(key(1), 21)

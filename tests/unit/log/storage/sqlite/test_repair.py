@@ -4,17 +4,17 @@ from pathlib import Path
 
 import pytest
 
-from landed.log.storage.sqlite.tools.repair import (
+from landed._internal.clock import WallMs
+from landed._internal.errors import ConfigurationError, StorageInUseError
+from landed.log.ids import ClientId
+from landed.log.storage.sqlite.maintenance import (
     Change,
     RecordedRepair,
     lower_sequence,
     raise_restore_epoch,
     repairs,
+    verify,
 )
-from landed.log.storage.sqlite.tools.verify import verify
-from landed.shared.clock import WallMs
-from landed.shared.errors import ConfigurationError, StorageInUseError
-from landed.shared.ids import ClientId
 from tests.unit.log.storage.sqlite.logfile import A, B, key, opened
 
 AT = WallMs(1_700_000_000_123)

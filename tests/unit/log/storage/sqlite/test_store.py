@@ -5,7 +5,8 @@ from uuid import UUID
 
 import pytest
 
-from landed.log.rules import (
+from landed.log.ids import ClientId, EventId, UserId
+from landed.log.model import (
     ANY,
     AggregateMissing,
     BelowFirstVersion,
@@ -19,11 +20,9 @@ from landed.log.rules import (
     ReadFilters,
     Write,
 )
-from landed.log.storage.group_commit.group import Group
-from landed.log.storage.sqlite.format.packs import DecodedPack, whole_packs
-from landed.log.storage.sqlite.format.schema import ANCHOR_EVERY
-from landed.log.storage.sqlite.pages import EXAMINED_MAX
-from landed.shared.ids import ClientId, EventId, UserId
+from landed.log.storage.group_commit.uncommitted import Group
+from landed.log.storage.sqlite.format import ANCHOR_EVERY, DecodedPack, whole_packs
+from landed.log.storage.sqlite.reads import EXAMINED_MAX
 from tests.unit.log.storage.sqlite.logfile import (
     BUDGET,
     NOW_MS,
@@ -228,7 +227,7 @@ def test_pages_are_bounded_by_bytes_and_follow_on_without_loss(path: Path) -> No
 def test_a_filter_that_matches_nothing_ends_its_page_with_a_cursor(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("landed.log.storage.sqlite.pages.EXAMINED_MAX", 100)
+    monkeypatch.setattr("landed.log.storage.sqlite.reads.EXAMINED_MAX", 100)
     assert EXAMINED_MAX > 1_000
     with opened(path) as log:
         log.fill(key(1), seqs=range(1, 251))
@@ -404,7 +403,7 @@ def test_feed_pages_are_bounded_by_entries_bytes_and_work(
         page = log.store.feed(FeedRead(23, limit=100), 2_500)
         assert [24, 25] == [entry.position for entry in page.entries]
         assert (page.next_after, page.is_at_end) == (25, False)
-        monkeypatch.setattr("landed.log.storage.sqlite.pages.EXAMINED_MAX", 10)
+        monkeypatch.setattr("landed.log.storage.sqlite.reads.EXAMINED_MAX", 10)
         page = log.store.feed(FeedRead(0), BUDGET)
         assert (page.entries, page.next_after, page.is_at_end) == ((), 10, False)
         page = log.store.feed(FeedRead(30), BUDGET)

@@ -16,8 +16,10 @@ from uuid import UUID
 
 import pytest
 
+from landed._internal.clock import SystemClock
+from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import Limits
-from landed.log.rules import (
+from landed.log.model import (
     ANY,
     Appended,
     Delete,
@@ -31,12 +33,10 @@ from landed.log.rules import (
     Trim,
     Write,
 )
-from landed.log.storage.ask import submit_request
 from landed.log.storage.group_commit.writer import GroupCommitWriter
+from landed.log.storage.interface import submit_request
 from landed.log.storage.sqlite import open_sqlite
-from landed.log.storage.sqlite.tools.verify import verify
-from landed.shared.clock import SystemClock
-from landed.shared.ids import AggregateKey, ClientId
+from landed.log.storage.sqlite.maintenance import verify
 
 KEYS = [AggregateKey(UUID(int=1), UUID(int=2), UUID(int=n)) for n in range(8_000)]
 AT_ONCE = 16

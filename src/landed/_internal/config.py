@@ -1,0 +1,70 @@
+"""Removal of credentials from URLs and connection strings."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterable
+from typing import Final
+from urllib.parse import unquote
+
+from landed._internal.errors import ConfigurationError
+
+# --- Settings that are read from environment variables.
+
+_TRUE: Final = ("1", "true", "yes", "on")
+_FALSE: Final = ("", "0", "false", "no", "off")
+
+
+def environment_flag(name: str) -> bool:
+    """Return the value of a boolean environment variable. An unset or empty one is false.
+
+    Raises:
+        ConfigurationError: The value is not a boolean.
+    """
+    value = os.environ.get(name, "")
+    word = value.strip().lower()
+    if word not in (*_TRUE, *_FALSE):
+        raise ConfigurationError(f"{name} must be true or false, not {value!r}.")
+    return word in _TRUE
+
+
+# --- Removal of credentials from URLs and connection strings.
+
+HIDDEN: Final = "***"
+_SECRET: Final = re.compile(r"pass(?!file)|pwd|secret|token|key|sig", re.IGNORECASE)
+_FIELD: Final = re.compile(r"(?P<name>\w+)\s*=\s*(?:'(?:\\.|[^'\\])*'?|(?:\\.|\S)*)")
+
+
+def redacted(address: str) -> str:
+    """Return a URL or connection string with the user, password and other secrets masked.
+
+    Works for any scheme and for malformed input, because error messages show invalid URLs too.
+    """
+    if "//" not in address:
+        text = _FIELD.sub(_field, address)
+        user, at, host = text.rpartition("@")
+        return f"{HIDDEN}{at}{host}" if ":" in user else text
+    first, *pairs = re.split(r"(?=[?&])", address)
+    scheme, slashes, rest = "".join([first, *map(_pair, pairs)]).partition("//")
+    # Split at the last @, because an unencoded password can contain any character.
+    _, at, host = rest.rpartition("@")
+    return f"{scheme}{slashes}{HIDDEN if at else ''}{at}{host}"
+
+
+def redacted_in(message: str, words: Iterable[str]) -> str:
+    """Return the message with credentials masked in every occurrence of one of ``words``."""
+    for word in words:
+        for address in (word, word.partition("=")[2]):
+            if address and (shown := redacted(address)) != address:
+                message = message.replace(address, shown)
+    return message
+
+
+def _pair(pair: str) -> str:
+    name, equals, _ = pair.partition("=")
+    return f"{name}={HIDDEN}" if equals and _SECRET.search(unquote(name)) else pair
+
+
+def _field(found: re.Match[str]) -> str:
+    return f"{found['name']}={HIDDEN}" if _SECRET.search(found["name"]) else found[0]

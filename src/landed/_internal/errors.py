@@ -1,0 +1,250 @@
+"""Base exception classes.
+
+Every error has an ``outcome``, which states whether the request may have been applied, and a
+``move``, which states how the caller may retry. Package-specific errors are in that package's
+``errors`` module.
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+from importlib import import_module
+from typing import Any, ClassVar, Final
+
+import msgspec
+
+# --- Base exception classes.
+
+
+class Outcome(Enum):
+    """The outcome of a failed request. ``UNKNOWN`` must never be treated as a rejection."""
+
+    NOT_SENT = "not_sent"
+    """The request was not sent, and any earlier attempt of the same call was rejected."""
+    REJECTED = "rejected"
+    """A complete response states that the request was not applied."""
+    UNKNOWN = "unknown"
+    """The request was sent, but no reliable response arrived."""
+
+
+class RetryAction(Enum):
+    """The action that a caller should take after an error."""
+
+    SEND_AGAIN = "retry the request unchanged"
+    HOLD = "catch up, then retry with the same client sequence"
+    REDERIVE = "catch up, run the command again and use a new client sequence"
+    ASK_OWNER = "read the event with that client sequence to see which request wrote it"
+    REREAD = "read again from the first readable version"
+    GIVE_UP = "do not retry; change the request or the configuration"
+
+
+class LandedError(Exception):
+    """Base class for all errors raised by Landed."""
+
+    outcome: ClassVar[Outcome] = Outcome.NOT_SENT
+    move: ClassVar[RetryAction] = RetryAction.GIVE_UP
+    served_by: str | None = None
+    """Address of the node that responded, if any."""
+    attempts: int = 0
+    """Number of requests that the failed call sent. 0 for an in-process log."""
+
+    def __init__(self, message: str = "") -> None:
+        super().__init__(message or (self.__doc__ or "").partition("\n")[0])
+
+    def __reduce__(self) -> tuple[object, ...]:
+        """Pickle the attributes directly, because most subclasses take keyword-only arguments."""
+        return _unpickled, (type(self), self.args, self.__dict__)
+
+
+def _unpickled(
+    kind: type[LandedError], args: tuple[object, ...], fields: dict[str, object]
+) -> LandedError:
+    error = kind.__new__(kind, *args)
+    error.args = args
+    error.__dict__.update(fields)
+    return error
+
+
+class ConfigurationError(LandedError, ValueError):
+    """A setting is invalid or a required extra is missing. Nothing was changed."""
+
+
+class ListenFailedError(LandedError):
+    """The server cannot listen on an address because it is in use, not local or not permitted."""
+
+    def __init__(self, host: str, port: int, reason: str) -> None:
+        address = host if host.startswith("/") else f"{host}:{port}"
+        super().__init__(f"cannot listen on {address}: {reason}")
+        self.host = host
+        self.port = port
+
+    @classmethod
+    def of(cls, host: str, port: int, error: OSError) -> ListenFailedError:
+        """Build the error from an ``OSError``, without the prefix that asyncio adds."""
+        reason = (error.strerror or str(error)).rpartition(": ")[2]
+        return cls(host, port, reason)
+
+
+class NotSentError(LandedError):
+    """The request was not sent. It is safe to retry."""
+
+    outcome = Outcome.NOT_SENT
+    move = RetryAction.SEND_AGAIN
+
+
+class OutcomeUnknownError(LandedError):
+    """The request was sent, but no reliable response arrived. It may or may not have been applied.
+
+    Catch up and retry with the same client sequence. ``reason`` is one of ``timeout``, ``eof``,
+    ``reset``, ``protocol``, ``closing``, ``cancelled`` or ``server``.
+    """
+
+    outcome = Outcome.UNKNOWN
+    move = RetryAction.HOLD
+
+    def __init__(self, reason: str, *, detail: str = "", code: int | None = None) -> None:
+        super().__init__(f"outcome unknown ({reason})" + (f": {detail}" if detail else ""))
+        self.reason = reason
+        self.code = code
+
+
+class StorageError(LandedError):
+    """A database operation failed. ``is_outcome_known`` is false if a commit may have succeeded."""
+
+    def __init__(self, message: str, *, is_outcome_known: bool = True) -> None:
+        super().__init__(message)
+        self.is_outcome_known = is_outcome_known
+
+
+class StorageRejectedError(StorageError):
+    """The database rejects writes until it is fixed, for example a missing privilege or full disk."""
+
+
+class StorageInUseError(StorageError):
+    """Another process has the file open. Use ``landed log serve`` to share it."""
+
+
+class StorageDamagedError(StorageError):
+    """Stored data failed its checksum."""
+
+
+class IncompatibleStorageError(StorageError):
+    """The storage was not created by Landed, or by a newer or differently configured version."""
+
+
+# --- ``Rejected``, a business error that is returned as a problem document (RFC 9457).
+
+RETRY_AFTER_S: Final = 1
+"""The ``Retry-After`` value of a retryable rejection, in seconds."""
+PROBLEM_TYPE: Final = "application/problem+json"
+_NOT_FINAL: Final = frozenset({401, 403, 408, 425, 429})
+"""Statuses after which the same request may succeed, for example after logging in or waiting."""
+
+
+class Rejected(LandedError):  # noqa: N818  # a business decision, not a failure
+    """A business error that rejects the request.
+
+    The function's changes are rolled back. The error response is stored and returned for any retry
+    with the same idempotency key.
+
+    Args:
+        code: A machine-readable error code, such as ``sold_out``.
+        detail: A human-readable message.
+        status: The HTTP status code.
+        retryable: If true, the response is not stored, so a retry runs the function again.
+        extensions: Extra members of the response body, such as ``left=3``.
+    """
+
+    outcome = Outcome.REJECTED
+
+    def __init__(
+        self,
+        code: str,
+        detail: str = "",
+        *,
+        status: int = 409,
+        retryable: bool = False,
+        **extensions: Any,
+    ) -> None:
+        super().__init__(f"{code}: {detail}" if detail else code)
+        self.code = code
+        self.detail = detail
+        self.status = status
+        self.retryable = retryable
+        self.extensions = extensions
+
+    @property
+    def headers(self) -> dict[str, str]:
+        """The response headers, excluding the content type."""
+        return {"Retry-After": str(RETRY_AFTER_S)} if self.retryable else {}
+
+    def document(self) -> bytes:
+        """Return the response body as a problem document (RFC 9457)."""
+        document = {
+            "title": self.code.replace("_", " "),
+            "status": self.status,
+            "detail": self.detail,
+            "code": self.code,
+        }
+        return msgspec.json.encode({**self.extensions, **document})
+
+    @classmethod
+    def from_document(cls, body: bytes, *, retryable: bool = False) -> Rejected:
+        """Rebuild the rejection from a stored response body."""
+        document = msgspec.json.decode(body)
+        document.pop("title")
+        return cls(
+            document.pop("code"),
+            document.pop("detail"),
+            status=document.pop("status"),
+            retryable=retryable,
+            **document,
+        )
+
+
+def is_final(status: int) -> bool:
+    """Return whether an error with this status is stored and replayed for retries (rule K7)."""
+    return 400 <= status < 500 and status not in _NOT_FINAL
+
+
+# --- Optional dependencies and the extras that install them.
+
+_FASTAPI: Final = "fastapi"
+EXTRA_OF: Final = {
+    "cronsim": _FASTAPI,
+    "cryptography": _FASTAPI,
+    "fastapi": _FASTAPI,
+    "httpx": _FASTAPI,
+    "sqlalchemy": _FASTAPI,
+    "starlette": _FASTAPI,
+    "uvicorn": _FASTAPI,
+    "nats": "nats",
+    "prometheus_client": "metrics",
+    "psycopg": "postgres",
+    "uvloop": "speed",
+    "zstandard": "celeriant",
+}
+"""The extra for each optional package, by import name."""
+
+
+def install_hint(module: str) -> str:
+    """Return installation instructions for a module, or "" if no extra provides it."""
+    package = module.partition(".")[0]
+    if package not in EXTRA_OF:
+        return ""
+    return (
+        f'{package} is required but not installed. Run: pip install "landed[{EXTRA_OF[package]}]"'
+    )
+
+
+def import_optional(module: str) -> Any:
+    """Import and return a module, or return ``None`` if it is not installed."""
+    try:
+        return import_module(module)
+    except ModuleNotFoundError:
+        return None
+
+
+def missing_extra_error(error: ModuleNotFoundError) -> ImportError:
+    """Return an ``ImportError`` that names the extra to install."""
+    return ImportError(install_hint(error.name or "") or str(error), name=error.name)

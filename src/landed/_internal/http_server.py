@@ -1,0 +1,136 @@
+"""Serving an ASGI application with Uvicorn."""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+import socket
+from collections.abc import Callable, Iterator
+from contextlib import AbstractAsyncContextManager, contextmanager
+from functools import partial
+from typing import Any, Final
+
+import uvicorn
+from uvicorn.protocols.http.h11_impl import H11Protocol, RequestResponseCycle
+
+from landed._internal.sockets import ACCEPTED_AT_ONCE, MISDIRECTED, is_direct_host, raise_backlog
+
+REQUEST_S: Final = 10.0
+"""Seconds a connection has to start a request, and again to finish sending it."""
+HEAD_BYTES_MAX: Final = 32 * 1024
+"""Maximum size of the request line and headers. Larger requests get status 400."""
+
+
+async def serve(
+    app: Any,
+    listening: socket.socket,
+    *,
+    on_ready: Callable[[], None],
+    on_stop: Callable[[], None] = lambda: None,
+    running: AbstractAsyncContextManager[None] | None = None,
+    grace_s: int,
+    connections_max: int | None = None,
+    is_open: bool = False,
+) -> None:
+    """Serve until SIGTERM or SIGINT, then finish the requests in progress and return.
+
+    Args:
+        app: The ASGI application.
+        listening: A bound socket.
+        on_ready: Called once the server accepts connections.
+        on_stop: Called at shutdown to close long-lived connections.
+        running: Entered instead of the application's lifespan, so that its errors are raised here.
+        grace_s: Seconds to wait for requests in progress at shutdown.
+        connections_max: Maximum concurrent connections. Further ones get status 503.
+        is_open: Whether the application has no authentication. See ``is_direct_host``.
+    """
+    config = uvicorn.Config(
+        _Open(app) if is_open else app,
+        lifespan="on" if running is None else "off",
+        log_config=None,
+        access_log=False,
+        backlog=ACCEPTED_AT_ONCE,
+        server_header=False,
+        http=_Timely,  # httptools does not limit the header size
+        h11_max_incomplete_event_size=HEAD_BYTES_MAX,
+        limit_concurrency=connections_max,
+        timeout_graceful_shutdown=grace_s,
+    )
+    server = _Server(config, on_ready, on_stop)
+    loop = asyncio.get_running_loop()
+    for number in (signal.SIGTERM, signal.SIGINT):
+        loop.add_signal_handler(number, partial(server.handle_exit, number, None))
+    if running is None:
+        await server.serve(sockets=[listening])
+        return
+    async with running:
+        await server.serve(sockets=[listening])
+
+
+class _Open:
+    """ASGI middleware that rejects requests that fail ``is_direct_host``."""
+
+    def __init__(self, app: Any) -> None:
+        self._app = app
+
+    async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
+        if scope["type"] != "lifespan":
+            host = b",".join(value for name, value in scope["headers"] if name == b"host")
+            if not is_direct_host(host.decode("latin-1")):
+                start = {"status": 421, "headers": [(b"content-type", b"text/plain")]}
+                await send({"type": "http.response.start", **start})
+                await send({"type": "http.response.body", "body": MISDIRECTED.encode()})
+                return
+        await self._app(scope, receive, send)
+
+
+class _Timely(H11Protocol):
+    """An HTTP protocol that closes connections that do not start or finish a request in time.
+
+    Otherwise, a few hundred idle connections could use up the connection limit.
+    """
+
+    _looking: asyncio.TimerHandle | None = None
+    _known: object = None
+    """The current request at the previous check."""
+
+    def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
+        super().connection_made(transport)
+        self._looking = self.loop.call_later(REQUEST_S, self._look)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        if self._looking is not None:
+            self._looking.cancel()
+        super().connection_lost(exc)
+
+    def _look(self) -> None:
+        request: RequestResponseCycle | None = self.cycle
+        is_served = request is not None and not (request.more_body or request.response_complete)
+        if request is self._known and not is_served:
+            self.transport.abort()
+            return
+        self._known = request
+        self._looking = self.loop.call_later(REQUEST_S, self._look)
+
+
+class _Server(uvicorn.Server):
+    def __init__(
+        self, config: uvicorn.Config, on_ready: Callable[[], None], on_stop: Callable[[], None]
+    ) -> None:
+        super().__init__(config)
+        self._on_ready = on_ready
+        self._on_stop = on_stop
+
+    async def startup(self, sockets: list[socket.socket] | None = None) -> None:
+        await super().startup(sockets)
+        raise_backlog(sockets or ())
+        self._on_ready()
+
+    async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
+        self._on_stop()
+        await super().shutdown(sockets)
+
+    @contextmanager
+    def capture_signals(self) -> Iterator[None]:
+        # uvicorn would end the process with the signal, and not with exit code 0.
+        yield

@@ -1,0 +1,91 @@
+"""The callback for instrumentation events.
+
+Logs, metrics, the simulator's history and tests all consume the same events.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from typing import Any, Final, Protocol
+
+from landed._internal.errors import import_optional
+
+# --- The callback for instrumentation events.
+
+EventCallback = Callable[[str, Mapping[str, object]], None]
+"""Callback that receives an event's name and fields. It must not raise or block."""
+
+
+def ignore_event(_name: str, _fields: Mapping[str, object]) -> None:
+    """Discard the event. This is the default callback."""
+
+
+# --- OpenTelemetry spans, recorded only if the application has configured a tracer provider.
+#
+# Trace context is not stored in the database, so spans are correlated by attribute.
+# ``landed.receipt`` links an event to its handlers, and ``landed.effect`` links an enqueued effect to
+# its attempts.
+
+_TRACE: Final = import_optional("opentelemetry.trace")
+_IS_NAMED: Final = "OTEL_PYTHON_TRACER_PROVIDER" in os.environ
+
+
+class SpanUpdater(Protocol):
+    """Callback that adds attributes to a span. ``error`` marks the span as failed."""
+
+    def __call__(self, *, error: str | None = None, **attributes: object) -> None:
+        """Update the span."""
+
+
+def span(name: str, **attributes: object) -> AbstractContextManager[SpanUpdater]:
+    """Return a context manager that records a span, including any exception raised in it."""
+    return _recorded(_TRACE, name, attributes) if _is_traced() else _UNTRACED
+
+
+def record_effect_enqueued(effect_id: object, key: str) -> None:
+    """Add an event for an enqueued effect to the current span."""
+    if _is_traced():
+        attributes = _named({"effect": effect_id, "key": key})
+        _TRACE.get_current_span().add_event("landed.effect.requested", attributes)
+
+
+def _is_traced() -> bool:
+    """Return whether a tracer provider is configured, not merely installed."""
+    # get_tracer_provider() reads the environment on every call while no provider is set.
+    if _TRACE is None or not (_IS_NAMED or getattr(_TRACE, "_TRACER_PROVIDER", True)):
+        return False
+    return not isinstance(_TRACE.get_tracer_provider(), _TRACE.ProxyTracerProvider)
+
+
+def _ignore(*, error: str | None = None, **attributes: object) -> None: ...
+
+
+_UNTRACED: Final = nullcontext(_ignore)
+
+
+@contextmanager
+def _recorded(trace: Any, name: str, attributes: dict[str, object]) -> Iterator[SpanUpdater]:
+    with trace.get_tracer("landed").start_as_current_span(
+        name, attributes=_named(attributes)
+    ) as current:
+
+        def update(*, error: str | None = None, **attributes: object) -> None:
+            current.set_attributes(_named(attributes))
+            if error is not None:
+                current.set_status(trace.StatusCode.ERROR, error)
+
+        yield update
+
+
+def _named(attributes: dict[str, object]) -> dict[str, str | int | list[str]]:
+    """Convert attributes to OpenTelemetry types. A one-item sequence becomes a scalar."""
+    named: dict[str, str | int | list[str]] = {}
+    for name, value in attributes.items():
+        if isinstance(value, Sequence) and not isinstance(value, str):
+            texts = [str(one) for one in value]
+            named[f"landed.{name}"] = texts[0] if len(texts) == 1 else texts
+        elif value is not None:
+            named[f"landed.{name}"] = value if isinstance(value, int) else str(value)
+    return named

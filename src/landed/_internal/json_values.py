@@ -1,0 +1,53 @@
+"""Conversion of Pydantic models to JSON values and back. Pydantic is imported only if a model is used."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+from typing import Any
+
+from landed._internal.errors import ConfigurationError
+
+
+def is_model(value: Any) -> bool:
+    """Return whether a value is an instance of a Pydantic model."""
+    return hasattr(type(value), "model_fields_set")
+
+
+@functools.cache
+def accepts_field_names() -> bool:
+    """Return whether Pydantic can read models by field name, as it can since 2.11.
+
+    Field names work with every kind of alias. Older versions need the aliases.
+    """
+    from pydantic import BaseModel  # noqa: PLC0415  # optional dependency
+
+    return "by_name" in inspect.signature(BaseModel.model_validate).parameters
+
+
+def to_plain(value: Any) -> Any:
+    """Return a model as a JSON value that ``from_plain`` can read. This is msgspec's ``enc_hook``.
+
+    Raises:
+        ConfigurationError: The value is not a Pydantic model.
+    """
+    if is_model(value):
+        return value.model_dump(mode="json", by_alias=not accepts_field_names())
+    raise ConfigurationError(
+        f"{type(value).__name__} cannot be stored as JSON. Use strings, numbers, lists, dicts, "
+        "dataclasses or Pydantic models"
+    )
+
+
+def from_plain(kind: type, value: Any) -> Any:
+    """Return the model for a JSON value. This is msgspec's ``dec_hook``.
+
+    Raises:
+        ConfigurationError: ``kind`` is not a Pydantic model.
+    """
+    if hasattr(kind, "model_validate"):
+        # Without by_name, an aliased field would silently fall back to its default.
+        return kind.model_validate(value, **({"by_name": True} if accepts_field_names() else {}))
+    raise ConfigurationError(
+        f"{kind.__name__} cannot be read from JSON. Use a dataclass or a Pydantic model"
+    )

@@ -1,0 +1,371 @@
+"""Encryption of payloads at rest, with keys that are not stored in the database.
+
+Each stored payload names its key. This allows key rotation, and lets errors name a missing key. A
+process has one set of keys.
+"""
+
+from __future__ import annotations
+
+import base64
+import binascii
+import hashlib
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from landed._internal.errors import ConfigurationError, missing_extra_error
+
+if TYPE_CHECKING:
+    from cryptography.fernet import Fernet
+
+
+# --- Encryption of payloads at rest, with keys that are not stored in the database.
+
+ENVIRONMENT: Final = "LANDED_ENCRYPTION_KEYS"
+KEY_BYTES: Final = 32
+MARK: Final = b"\x80LP1"
+"""Prefix of an encrypted payload. No JSON document starts with it, in any encoding."""
+TEXT_MARK: Final = "LP1~"
+"""Prefix of an encrypted string."""
+NAME_BYTES: Final = 4
+"""Length of the key name that follows the prefix."""
+PLAIN: Final = bytes(NAME_BYTES)
+"""Key name that marks an unencrypted payload that happens to start with ``MARK``."""
+
+
+class PayloadUnreadableError(ConfigurationError):
+    """A payload cannot be decrypted, because its key is missing or the data was modified."""
+
+    def __init__(self, why: str) -> None:
+        super().__init__(f"Cannot decrypt a payload: {why}")
+        self.why = why
+
+
+class UnreadablePayload:
+    """A placeholder for a payload that cannot be decrypted. ``bytes()`` raises the reason.
+
+    Storing it writes back the original ciphertext, which is readable once the key is restored.
+    """
+
+    def __init__(self, stored: bytes, why: str) -> None:
+        self.stored = stored
+        self.why = why
+
+    def __bytes__(self) -> bytes:
+        raise PayloadUnreadableError(self.why)
+
+    def __repr__(self) -> str:
+        return f"<{self.why}>"
+
+
+class UnreadableText(str):
+    """A placeholder for a string that cannot be decrypted. See ``UnreadablePayload``."""
+
+    __slots__ = ("stored",)
+    stored: str
+
+
+StoredPayload = bytes | UnreadablePayload
+"""A payload loaded from the database. ``bytes()`` returns it or raises an error."""
+
+
+def readable(payload: StoredPayload | None) -> bytes | None:
+    """Return the payload's bytes.
+
+    Raises:
+        PayloadUnreadableError: The payload cannot be decrypted.
+    """
+    return None if payload is None else bytes(payload)
+
+
+def if_readable(payload: StoredPayload | None) -> bytes | None:
+    """Return the payload's bytes, or ``None`` if it cannot be decrypted."""
+    return payload if isinstance(payload, bytes) else None
+
+
+class PayloadKeys:
+    """A set of encryption keys. The first one encrypts, and all of them decrypt.
+
+    Args:
+        keys: Base64-encoded 32-byte keys, as printed by ``openssl rand -base64 32``. Without
+            keys, payloads are stored unencrypted.
+
+    Raises:
+        ConfigurationError: A key is malformed.
+        ImportError: ``cryptography`` is not installed.
+    """
+
+    def __init__(self, keys: Sequence[str] = ()) -> None:
+        self._ciphers: dict[bytes, Fernet] = dict(map(_cipher, keys))
+        self.newest = next(iter(self._ciphers), None)
+        """The name of the key used for encryption, if any."""
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, PayloadKeys) and list(self._ciphers) == list(other._ciphers)
+
+    __hash__ = None  # type: ignore[assignment]  # never used as a key
+
+    def has(self, name: str) -> bool:
+        """Return whether the set contains the key with this hexadecimal name."""
+        return bytes.fromhex(name) in self._ciphers
+
+    def protect(self, payload: StoredPayload) -> bytes:
+        """Return the stored form of a payload, encrypted if there is a key."""
+        if isinstance(payload, UnreadablePayload):
+            return payload.stored
+        if self.newest is None:
+            return MARK + PLAIN + payload if payload.startswith(MARK) else payload
+        token = self._ciphers[self.newest].encrypt(payload)
+        # Without its base64 a token is a quarter smaller.
+        return MARK + self.newest + base64.urlsafe_b64decode(token)
+
+    def read(self, stored: bytes) -> StoredPayload:
+        """Decrypt a stored payload. Return an ``UnreadablePayload`` on failure."""
+        if not stored.startswith(MARK):
+            return stored
+        begin = len(MARK) + NAME_BYTES
+        name, kept = stored[len(MARK) : begin], stored[begin:]
+        if name == PLAIN:
+            return kept
+        if name not in self._ciphers:
+            return UnreadablePayload(
+                stored,
+                (
+                    f"its key {name.hex()} is missing. Add it to {ENVIRONMENT} and restart the "
+                    "application."
+                ),
+            )
+        from cryptography.fernet import InvalidToken  # noqa: PLC0415  # an extra
+
+        try:
+            return self._ciphers[name].decrypt(base64.urlsafe_b64encode(kept))
+        except InvalidToken:
+            return UnreadablePayload(
+                stored, f"it was modified after encryption with key {name.hex()}"
+            )
+
+    def protect_text(self, text: str) -> str:
+        """Return the stored form of a string, encrypted if there is a key."""
+        if isinstance(text, UnreadableText):
+            return text.stored
+        if self.newest is None or not text:
+            return text
+        return TEXT_MARK + base64.b64encode(self.protect(text.encode())).decode()
+
+    def read_text(self, stored: str) -> str:
+        """Decrypt a stored string. Return an ``UnreadableText`` on failure."""
+        if not stored.startswith(TEXT_MARK):
+            return stored
+        try:
+            found = self.read(base64.b64decode(stored.removeprefix(TEXT_MARK), validate=True))
+            if isinstance(found, bytes):
+                return found.decode()
+        except ValueError:  # plain text that happens to start with the prefix
+            return stored
+        unreadable = UnreadableText(f"(cannot be decrypted: {found.why})")
+        unreadable.stored = stored
+        return unreadable
+
+
+def text_beginning(name: bytes) -> str:
+    """Return the prefix shared by all strings encrypted with the named key."""
+    # The last base64 character includes bits of the constant Fernet version byte that follows.
+    return TEXT_MARK + base64.b64encode(MARK + (name or PLAIN) + b"\x80").decode()[:-1]
+
+
+def key_named(beginning: bytes | str) -> str:
+    """Return the hexadecimal key name in the prefix of a stored payload or string."""
+    if isinstance(beginning, str):
+        beginning = base64.b64decode(beginning.removeprefix(TEXT_MARK) + "A")
+    return beginning[len(MARK) :][:NAME_BYTES].hex()
+
+
+def _cipher(key: str) -> tuple[bytes, Fernet]:
+    try:
+        from cryptography.fernet import Fernet  # noqa: PLC0415  # an extra
+    except ModuleNotFoundError as e:
+        raise missing_extra_error(e) from None
+    try:
+        secret = base64.b64decode(key.strip(), altchars=_ALTCHARS[bool({*"-_"} & {*key})])
+    except (binascii.Error, ValueError):
+        secret = b""
+    if len(secret) != KEY_BYTES:
+        raise ConfigurationError(
+            f"{ENVIRONMENT}: an encryption key must be {KEY_BYTES} random bytes in base64. "
+            "Generate "
+            "one with: openssl rand -base64 32"
+        )
+    name = hashlib.sha256(b"landed payload key" + secret).digest()[:NAME_BYTES]
+    return name, Fernet(base64.urlsafe_b64encode(secret))
+
+
+_ALTCHARS: Final = (b"+/", b"-_")
+_HELD: Final[list[PayloadKeys]] = []
+"""This process's keys, once configured."""
+
+
+def get_encryption_keys() -> PayloadKeys:
+    """Return this process's keys, which default to ``LANDED_ENCRYPTION_KEYS``."""
+    if not _HELD:
+        _HELD.append(PayloadKeys(read_secret(ENVIRONMENT).split()))
+    return _HELD[0]
+
+
+def set_encryption_keys(keys: Sequence[str] | None) -> None:
+    """Set this process's keys. ``None`` keeps them, or loads them from the environment.
+
+    Raises:
+        ConfigurationError: A key is malformed, or different keys are already set.
+    """
+    if keys is None:
+        get_encryption_keys()
+        return
+    given = PayloadKeys([keys] if isinstance(keys, str) else keys)
+    if _HELD and _HELD[0] != given and _HELD[0].newest is not None:
+        raise ConfigurationError(
+            "This process already uses different encryption keys. Pass the same "
+            f"encryption_keys= everywhere, or set only {ENVIRONMENT}."
+        )
+    _HELD[:] = [given]
+
+
+def read_secret(name: str) -> str:
+    """Return the environment variable ``name``, or the contents of the file in ``<name>_FILE``.
+
+    Returns an empty string if neither variable is set.
+
+    Raises:
+        ConfigurationError: The file is unreadable or empty.
+    """
+    if text := os.environ.get(name):
+        return text
+    if path := os.environ.get(f"{name}_FILE"):
+        try:
+            found = Path(path).read_text().strip()
+        except (OSError, UnicodeError) as e:
+            raise ConfigurationError(f"{name}_FILE cannot be read: {e}") from None
+        if not found:  # a failed secret mount must not look like an unset secret
+            raise ConfigurationError(f"{name}_FILE points to an empty file: {path}")
+        return found
+    return ""
+
+
+# --- Loading of the key used to hash identifiers.
+
+DIGEST_KEY_VARIABLE: Final = "LANDED_DIGEST_KEY"
+KEY_BYTES_MIN: Final = 16
+
+
+def load_digest_key(given: bytes | None) -> bytes | None:
+    """Return the configured digest key, or ``None`` to use the key stored in the database.
+
+    The sources are, in order: ``given``, ``LANDED_DIGEST_KEY`` and the file named by
+    ``LANDED_DIGEST_KEY_FILE``. The application cannot start if the key is lost.
+
+    Raises:
+        ConfigurationError: The key is shorter than 16 bytes, or its file cannot be read.
+    """
+    if given is not None:
+        return _checked(given, "digest_key=")
+    text = read_secret(DIGEST_KEY_VARIABLE)
+    return _checked(text.encode(), DIGEST_KEY_VARIABLE) if text else None
+
+
+def _checked(key: bytes, where: str) -> bytes:
+    if len(key) < KEY_BYTES_MIN:
+        raise ConfigurationError(
+            f"{where}: the digest key must have at least {KEY_BYTES_MIN} bytes."
+        )
+    return key
+
+
+# --- Keys for signing and verifying webhooks.
+
+SECRET_BYTES_MIN: Final = 16
+"""Shorter secrets can be guessed."""
+PUBLIC_BYTES: Final = 32
+_ISSUED: Final = {"secret": b"whsec_", "public": b"whpk_"}
+"""The Standard Webhooks prefix of a base64-encoded key, by field."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SigningKey:
+    """A webhook signing key with an optional validity period in Unix microseconds.
+
+    Raises:
+        ConfigurationError: The key has neither a secret of at least 16 bytes nor a public key.
+    """
+
+    id: str
+    secret: bytes = b""
+    """The HMAC secret as issued by the provider, including any ``whsec_`` prefix."""
+    public: bytes = b""
+    """The Ed25519 public key, as 32 raw bytes or in ``whpk_<base64>`` form."""
+    not_before_us: int | None = None
+    not_after_us: int | None = None
+
+    def __post_init__(self) -> None:
+        for name, value in (("secret", self.secret), ("public", self.public)):
+            if not isinstance(value, bytes):
+                raise ConfigurationError(
+                    f"signing key {self.id}: {name}= must be bytes. Call .encode() on the string."
+                )
+        if not self.public or self.secret:
+            check_secret(self.secret, f"signing key {self.id}: secret=")
+        if self.public and len(self.standard_public) != PUBLIC_BYTES:
+            raise ConfigurationError(
+                f"signing key {self.id}: public= has {len(self.standard_public)} bytes, but "
+                "an Ed25519 "
+                f"public key has {PUBLIC_BYTES}. Pass the raw bytes or the whpk_<base64> "
+                "form."
+            )
+
+    @property
+    def standard_secret(self) -> bytes:
+        """The secret, base64-decoded if it has the ``whsec_`` prefix."""
+        return _as_issued("secret", self.secret, self.id)
+
+    @property
+    def standard_public(self) -> bytes:
+        """The public key, base64-decoded if it has the ``whpk_`` prefix."""
+        return _as_issued("public", self.public, self.id)
+
+    def is_valid_at(self, now_us: int) -> bool:
+        """Return whether the key is valid at a time in Unix microseconds."""
+        return (self.not_before_us is None or self.not_before_us <= now_us) and (
+            self.not_after_us is None or now_us < self.not_after_us
+        )
+
+    def __repr__(self) -> str:
+        return f"SigningKey(id={self.id!r})"
+
+
+def check_secret(secret: bytes, where: str) -> None:
+    """Raise ``ConfigurationError`` if a secret has under 16 bytes. ``where`` names the setting."""
+    if not secret.strip():
+        raise ConfigurationError(
+            f"{where} is empty, so anyone could forge a signature. Pass the secret issued by "
+            "the provider, and check that its environment variable or file is set."
+        )
+    if len(secret) < SECRET_BYTES_MIN:
+        raise ConfigurationError(
+            f"{where} has {len(secret)} bytes, but at least {SECRET_BYTES_MIN} are required. "
+            "Generate "
+            "a new secret, for example with secrets.token_hex(32), and set it on both sides."
+        )
+
+
+def _as_issued(name: str, value: bytes, id: str) -> bytes:
+    prefix = _ISSUED[name]
+    if not value.startswith(prefix):
+        return value
+    text = value.removeprefix(prefix).strip()
+    try:
+        return base64.b64decode(text + b"=" * (-len(text) % 4), validate=True)
+    except binascii.Error:
+        raise ConfigurationError(
+            f"signing key {id}: {name}= is not valid base64 after {prefix.decode()}. "
+            "Copy the key exactly as it was issued."
+        ) from None

@@ -1,0 +1,105 @@
+"""Protection of open resources against use in a forked child process.
+
+A child inherits descriptors and objects, but not threads. Using an inherited connection corrupts
+the parent's session, an inherited lock outlives the parent, and closing a connection can modify
+files that the parent is writing.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import ctypes
+import os
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Final, TypeVar
+from weakref import WeakSet
+
+from landed._internal.errors import ConfigurationError
+
+# --- Protection of open resources against use in a forked child process.
+
+
+class OwnedByProcess:
+    """Base class for objects with open files, sockets or threads. Call ``own`` after opening."""
+
+    __slots__ = ("__weakref__", "_process")
+
+    _process: int
+
+    def own(self) -> None:
+        """Record the current process as the owner."""
+        self._process = os.getpid()
+        _OWNED.add(self)
+
+    @property
+    def is_inherited(self) -> bool:
+        """Whether this is a forked child, which must not use or close the resources."""
+        return self._process != os.getpid()
+
+    def raise_if_inherited(self, what: str) -> None:
+        """Raise ``ConfigurationError`` in a forked child. ``what`` names the resource."""
+        if self.is_inherited:
+            raise ConfigurationError(
+                f"Cannot use {what} in a forked child, because it belongs to the parent "
+                "process. "
+                "Open it after the fork."
+            )
+
+    def leave_to_parent(self) -> None:
+        """Close inherited descriptors that hold locks. Called in the child after a fork."""
+
+
+_OWNED: Final[WeakSet[OwnedByProcess]] = WeakSet()
+
+
+def _leave_all() -> None:
+    for owned in list(_OWNED):
+        owned.leave_to_parent()
+        keep_open(owned)
+
+
+def keep_open(owner: object) -> None:
+    """Leak a reference so that the object is never finalized, even at interpreter exit."""
+    ctypes.pythonapi.Py_IncRef(ctypes.py_object(owner))
+
+
+os.register_at_fork(after_in_child=_leave_all)
+
+
+# --- Running blocking code on daemon threads.
+
+R = TypeVar("R")
+
+
+async def on_thread(work: Callable[[], R], *, name: str) -> R:
+    """Run a function on a new daemon thread with the caller's context, and return its result.
+
+    No thread pool is used. A user function that hangs must not block other work or process exit.
+    """
+    loop = asyncio.get_running_loop()
+    future: asyncio.Future[R] = loop.create_future()
+    context = contextvars.copy_context()
+
+    def _settle(result: R | None, error: BaseException | None) -> None:
+        if future.done():
+            return
+        if error is not None:
+            future.set_exception(error)
+        else:
+            future.set_result(result)  # type: ignore[arg-type]  # R may well be None
+
+    def _run() -> None:
+        result: R | None = None
+        error: BaseException | None = None
+        try:
+            result = context.run(work)
+        except BaseException as e:  # noqa: BLE001  # re-raised in the awaiting task
+            error = e
+        with suppress(RuntimeError):  # the loop is closed, so no task is waiting
+            loop.call_soon_threadsafe(_settle, result, error)
+
+    threading.Thread(target=_run, name=name, daemon=True).start()
+    return await future

@@ -1,0 +1,180 @@
+"""Helpers for listening sockets."""
+
+from __future__ import annotations
+
+import errno
+import ipaddress
+import os
+import socket
+import ssl
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final, Protocol
+
+from landed._internal.errors import ConfigurationError
+
+# --- Helpers for listening sockets.
+
+ACCEPTED_AT_ONCE: Final = 16
+"""Value for ``create_server(backlog=)``. asyncio calls accept() this many times in a row and logs
+each failure.
+
+With a large value, running out of file descriptors blocks the loop for seconds.
+"""
+MISDIRECTED: Final = (
+    "This server has no authentication, so it only accepts requests to its IP address or localhost."
+)
+"""Response body for requests that fail ``is_direct_host``."""
+WAITING_MAX: Final = 4096
+"""The kernel's listen backlog.
+
+A short backlog drops connections during a burst, and each client then waits a second before
+retrying.
+"""
+
+
+def is_direct_host(host: str) -> bool:
+    """Return whether a ``Host`` header is an IP address, ``localhost`` or empty.
+
+    Servers without authentication reject other names to prevent DNS rebinding attacks. Browsers
+    never send an empty header.
+    """
+    name = host.rpartition(":")[0] if host.rpartition(":")[2].isdecimal() else host
+    if name.lower() in ("", "localhost"):
+        return True
+    try:
+        ipaddress.ip_address(name.removeprefix("[").removesuffix("]"))
+    except ValueError:
+        return False
+    return True
+
+
+class Listening(Protocol):
+    """A socket or asyncio's wrapper for one."""
+
+    def fileno(self) -> int:
+        """Return the file descriptor."""
+
+
+def bind(host: str, port: int) -> socket.socket:
+    """Return a listening TCP socket. Port 0 selects a free port.
+
+    Raises:
+        OSError: The address is in use or not local.
+    """
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    listening = socket.socket(family, socket.SOCK_STREAM)
+    try:
+        listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        listening.bind((host, port))
+        listening.listen(WAITING_MAX)
+    except OSError:
+        listening.close()
+        raise
+    return listening
+
+
+def bind_unix(path: str) -> socket.socket:
+    """Bind a Unix socket with mode 0660, replacing a stale socket file.
+
+    Raises:
+        OSError: Another process is listening there, or the directory is not writable.
+    """
+    listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    try:
+        if Path(path).is_socket():
+            with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as other:
+                other.setblocking(False)  # its queue may be full
+                is_left_over = other.connect_ex(path) == errno.ECONNREFUSED
+            if is_left_over:  # otherwise bind() reports that the address is in use
+                Path(path).unlink()
+        before = os.umask(0o117)
+        try:
+            listening.bind(path)
+        finally:
+            os.umask(before)
+    except OSError:
+        listening.close()
+        raise
+    return listening
+
+
+def raise_backlog(sockets: Iterable[Listening]) -> None:
+    """Raise the listen backlog to ``WAITING_MAX``. Call this after the server has started."""
+    for listening in sockets:
+        if listening.fileno() < 0:
+            continue  # simulated socket
+        with socket.socket(fileno=os.dup(listening.fileno())) as same:
+            same.listen(WAITING_MAX)
+
+
+# --- TLS 1.3 contexts for servers and clients.
+
+
+def server_context(
+    certificate: Path, key: Path, *, client_ca: Path | None = None
+) -> ssl.SSLContext:
+    """Return a server context. With ``client_ca``, clients need a certificate from that CA.
+
+    To renew the certificate, call ``load_certificate`` on the same context.
+
+    Raises:
+        ConfigurationError: A file cannot be read, or the key does not match the certificate.
+    """
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    load_certificate(context, certificate, key)
+    if client_ca is not None:
+        _trust(context, client_ca)
+        context.verify_mode = ssl.CERT_REQUIRED
+    return context
+
+
+def client_context(
+    *, ca: Path | None = None, certificate: Path | None = None, key: Path | None = None
+) -> ssl.SSLContext:
+    """Return a client context that verifies the server against ``ca`` or the system's CAs.
+
+    Raises:
+        ConfigurationError: A file cannot be read, or the key does not match the certificate.
+    """
+    context = (
+        ssl.create_default_context() if ca is None else ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    )
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    if ca is not None:
+        _trust(context, ca)
+    if certificate is not None:
+        load_certificate(context, certificate, key or certificate)
+    return context
+
+
+def load_certificate(context: ssl.SSLContext, certificate: Path, key: Path) -> None:
+    """Load a certificate and its key for new connections.
+
+    Raises:
+        ConfigurationError: A file cannot be read, or the key does not match the certificate. The
+            context is unchanged.
+    """
+    try:
+        # Try a temporary context first, because a failed load discards the old certificate.
+        for one in (ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), context):
+            one.load_cert_chain(certificate, key, password=_no_password)
+    except (OSError, ValueError) as error:
+        raise ConfigurationError(
+            f"Cannot load {certificate} and {key} as a PEM certificate and its key: {error}"
+        ) from None
+
+
+def _trust(context: ssl.SSLContext, ca: Path) -> None:
+    try:
+        context.load_verify_locations(ca)
+    except OSError as error:
+        raise ConfigurationError(f"Cannot load PEM certificates from {ca}: {error}") from None
+
+
+def _no_password() -> str:
+    """Fail instead of letting OpenSSL prompt for a password."""
+    raise ValueError(
+        "the key is encrypted. Store it without a password, readable only by its owner."
+    )

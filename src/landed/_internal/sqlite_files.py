@@ -1,0 +1,160 @@
+"""Permissions, locks, safety checks and backups for SQLite files.
+
+SQLite stores recent commits in a write-ahead log next to the database. If that file is removed,
+commits still succeed, but are lost when the process exits.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import sqlite3
+import struct
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import Final
+
+from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.process import keep_open
+
+_SUFFIXES: Final = ("", "-wal", "-shm")
+_HELD: Final = (("", 0x4000_0002, 510), ("-shm", 128, 1))
+"""The bytes that SQLite itself locks for as long as a database is open (its os_unix.c)."""
+_SET_LOCK: Final[int | None] = getattr(fcntl, "F_OFD_SETLK", None)
+"""Open file description locks, available only on Linux."""
+
+
+def create_private(path: str | os.PathLike[str]) -> None:
+    """Create an empty file with mode 0600 if the path does not exist.
+
+    SQLite's default is world-readable. Its auxiliary files inherit the database's mode.
+    """
+    with suppress(OSError):  # opening the database reports the error
+        os.close(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600))
+
+
+class OpenFiles:
+    """A guard that detects the removal or replacement of an open database's files.
+
+    Args:
+        path: The database file.
+        is_sole: Whether this process owns the file and closes all other connections before
+            ``close``. SQLite's POSIX locks stop other processes from removing the write-ahead log,
+            but the kernel releases them when this process closes any descriptor of the file. A
+            sole owner therefore also holds open file description locks.
+    """
+
+    __slots__ = ("__weakref__", "_found", "_held", "_path")
+
+    def __init__(self, path: str | os.PathLike[str], *, is_sole: bool) -> None:
+        """Record the files.
+
+        The connection must have been used, because SQLite opens them lazily.
+        """
+        self._path = os.fspath(path)
+        self._found = {name: _identity(name) for name in [self._path + end for end in _SUFFIXES]}
+        self._held: list[int] = []
+        if is_sole and _SET_LOCK is not None:
+            for end, start, length in _HELD:
+                with suppress(OSError):  # a file system without such locks
+                    descriptor = os.open(self._path + end, os.O_RDONLY | os.O_CLOEXEC)
+                    self._held.append(descriptor)
+                    fcntl.fcntl(descriptor, _SET_LOCK, _lock(fcntl.F_RDLCK, start, length))
+
+    def check(self, connection: sqlite3.Connection) -> None:
+        """Verify that the files are still in place. Call this before acknowledging a commit.
+
+        On failure, earlier commits are checkpointed into the database file if that is safe.
+
+        Raises:
+            StorageError: A file was removed, renamed or replaced. The commit's outcome is unknown.
+        """
+        for name, found in self._found.items():
+            if found is not None and _identity(name) != found:
+                if not self.is_replaced():
+                    with suppress(sqlite3.Error):
+                        connection.execute("PRAGMA busy_timeout = 5000").fetchall()  # for readers
+                        connection.execute("PRAGMA wal_checkpoint(FULL)").fetchall()
+                raise StorageError(
+                    (
+                        f"{name} was removed, renamed or replaced while it was open. Restart the "
+                        "process. To copy a database that is in use, run `landed log backup`."
+                    ),
+                    is_outcome_known=False,
+                )
+
+    def close(self, connection: sqlite3.Connection) -> None:
+        """Close the last connection, which removes the write-ahead log, and release the locks."""
+        for descriptor in self._held:
+            with suppress(OSError):
+                fcntl.fcntl(descriptor, _SET_LOCK or 0, _lock(fcntl.F_UNLCK, 0, 0))
+        if self.is_replaced():
+            keep_open(connection)  # SQLite would remove the other process's write-ahead log
+        else:
+            connection.close()
+        self.leave()
+
+    def leave(self) -> None:
+        """Close the lock descriptors without unlocking. A forked child calls this directly."""
+        while self._held:
+            os.close(self._held.pop())
+
+    def is_replaced(self) -> bool:
+        """Return whether another process has created a new write-ahead log at this path."""
+        name = self._path + "-wal"
+        return _identity(name) not in {None, self._found[name]}
+
+
+def _identity(name: str) -> tuple[int, int] | None:
+    try:
+        found = os.stat(name)  # noqa: PTH116  # runs for every commit, and Path doubles the cost
+    except OSError:
+        return None
+    return found.st_dev, found.st_ino
+
+
+def _lock(kind: int, start: int, length: int) -> bytes:
+    """Pack a ``struct flock``: type, whence, start, length and pid."""
+    return struct.pack("hhqqi4x", kind, os.SEEK_SET, start, length, 0)
+
+
+def back_up(source: Path, target: Path) -> int:
+    """Copy a consistent snapshot of a live database. Return the size of the copy in bytes.
+
+    Raises:
+        ConfigurationError: The source does not exist, or the target already exists.
+        StorageError: The copy failed. The target was not created.
+    """
+    if not source.is_file():
+        raise ConfigurationError(f"There is no database at {source}.")
+    if target.exists():
+        raise ConfigurationError(f"{target} already exists. Choose another file.")
+    draft = target.with_name(target.name + ".new")
+    # Opening a closed WAL database needs write access. But after a crash, a writable connection
+    # would checkpoint the write-ahead log before the next owner can inspect it.
+    mode = "ro" if Path(f"{source}-wal").exists() else "rw"
+    try:
+        draft.unlink(missing_ok=True)
+        create_private(draft)
+        with (
+            closing(sqlite3.connect(f"{source.absolute().as_uri()}?mode={mode}", uri=True)) as old,
+            closing(sqlite3.connect(draft)) as new,
+        ):
+            old.backup(new)
+        _flush(draft)
+        draft.rename(target)
+        _flush(target.parent)
+    except (sqlite3.Error, OSError) as error:
+        raise StorageError(f"cannot copy {source} to {target}: {error}") from error
+    finally:
+        with suppress(OSError):
+            draft.unlink(missing_ok=True)
+    return target.stat().st_size
+
+
+def _flush(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)

@@ -1,0 +1,43 @@
+"""Static files and security headers for Landed's web pages."""
+
+from __future__ import annotations
+
+from importlib import resources
+from importlib.resources.abc import Traversable
+from typing import Final, NamedTuple
+
+PAGE_HEADERS: Final = {
+    "Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
+    "connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
+    "X-Content-Type-Options": "nosniff",
+    "Referrer-Policy": "no-referrer",
+    "Cache-Control": "no-store",
+}
+"""Headers for every browser response. They block external resources and framing."""
+_KINDS: Final = {
+    "css": "text/css",
+    "html": "text/html",
+    "js": "text/javascript",
+    "svg": "image/svg+xml",
+}
+
+
+class StaticFile(NamedTuple):
+    """A file's content type and bytes."""
+
+    kind: str
+    data: bytes
+
+
+def shared_files() -> Traversable:
+    """Return the directory of the styles and components shared by all pages."""
+    return resources.files("landed") / "dashboard" / "static"
+
+
+def static_file(name: str, *folders: Traversable) -> StaticFile | None:
+    """Read a file from the first folder that has it. Return ``None`` if missing or not servable."""
+    kind = _KINDS.get(name.rpartition(".")[2])
+    if kind is None or "/" in name or "\\" in name:
+        return None
+    found = next((file for folder in folders if (file := folder / name).is_file()), None)
+    return None if found is None else StaticFile(f"{kind}; charset=utf-8", found.read_bytes())

@@ -1,9 +1,0 @@
-"""A projection in PostgreSQL that several processes share. Requires the ``postgres`` extra."""
-
-from landed.shared.postgres.dsn import require_driver
-
-require_driver()
-
-from landed.aggregates.projections.postgres.store import PostgresProjection, rebuild  # noqa: E402  # after the sentence
-
-__all__ = ["PostgresProjection", "rebuild"]

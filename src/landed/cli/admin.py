@@ -1,0 +1,430 @@
+"""``landed admin``: maintenance of the queue, of registered names, and of encrypted payloads."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, Annotated, Any
+
+import typer
+
+from landed.cli.erase import STILL_IN_FILE
+from landed.cli.operator import (
+    Answer,
+    AppOption,
+    DatabaseOption,
+    OpenedDatabase,
+    command,
+    connected,
+    done,
+    refuse_missing,
+    target_of,
+    when,
+)
+from landed.cli.options import AppArgument, load_app
+
+if TYPE_CHECKING:
+    from sqlalchemy import Engine
+
+    from landed._internal.retention_periods import InstallationDelays, RetentionPeriod
+    from landed.app import Landed
+    from landed.db.migrations import TableSet
+    from landed.ops.audit import Action
+
+
+# --- ``landed admin``: maintenance of the queue, of registered names, and of encrypted payloads.
+
+admin = typer.Typer()
+
+
+@command(admin, why="rebuilt by an operator")
+def rebuild_queue(db: OpenedDatabase, action: Action) -> Answer:
+    """Rebuild the queue from the outbox and the effects.
+
+    Only delays and leases are lost, so work that is in progress may be claimed again.
+
+    Example: landed admin rebuild-queue --app shop:landed
+    """
+    from landed.ops import audit as actions
+
+    result = db.act(actions.rebuild_schedule, action)
+    counts = {"put": "?", "removed": "?", "total": "?", **result.after}
+    return done(
+        result, "Rebuilt: {put} added, {removed} removed, {total} queued".format_map(counts)
+    )
+
+
+@command(admin)
+def remove_handler(
+    db: OpenedDatabase,
+    name: Annotated[str, typer.Argument(help="The name in the startup error.")],
+) -> Answer:
+    """Confirm that a function was removed, not renamed.
+
+    The application can then start without this handler, job or effect. Its pending work stays queued, and runs
+    if a function with that name returns.
+
+    Example: landed admin remove-handler "effect refund" --app shop:landed
+    """
+    from landed._internal.errors import ConfigurationError
+    from landed.inbox import releases
+
+    found = db.transact(lambda conn: releases.retire(conn, name))
+    if not found:
+        raise ConfigurationError(f"No function named {name!r} is registered in this database.")
+    return Answer({"removed": found}, [f"Removed: {', '.join(found)}"])
+
+
+@command(admin)
+def encrypt(app: AppOption = None, database: DatabaseOption = None) -> Answer:
+    """Encrypt stored payloads with the newest key.
+
+    The newest key is the application's first one, or the first of LANDED_ENCRYPTION_KEYS. The application may keep
+    running. You can interrupt this command and run it again. Remove an old key once nothing needs it.
+
+    Example: landed admin encrypt --app shop:landed
+    """
+    with connected(database, app) as (engine, _):
+        refuse_missing(engine)
+        return _encrypt(engine)
+
+
+def _encrypt(engine: Engine) -> Answer:
+    from landed._internal.errors import ConfigurationError
+    from landed._internal.keys import ENVIRONMENT, get_encryption_keys
+    from landed.db.connection import overwrite_erased, ping
+    from landed.db.encryption import protect_stored
+
+    newest = get_encryption_keys().newest
+    if newest is None:
+        raise ConfigurationError(f"there is no key: set {ENVIRONMENT} as the program has it")
+    written = 0
+
+    def tell(rows: int) -> None:
+        nonlocal written
+        written += rows
+        if rows:
+            typer.echo(f"{written:,} rows", err=True)
+
+    ping(engine)
+    for tables in _there(engine):
+        protect_stored(engine, tables.metadata, tell)
+    is_out = overwrite_erased(engine)
+    left = keys_needed(engine)
+    others = {name: count for name, count in left.items() if name != newest.hex()}
+    lines = [f"everything is under key {newest.hex()}"] if not others else sentences(left)
+    if not is_out:
+        lines.append(STILL_IN_FILE)
+    return Answer({"written": written, "keys": dict(left)}, lines, is_good=is_out and not others)
+
+
+@command(admin)
+def digest_key(
+    db: OpenedDatabase,
+    is_meant: Annotated[
+        bool, typer.Option("--export", help="Print the key and delete it from the database.")
+    ] = False,
+) -> Answer:
+    """Move the digest key out of the database.
+
+    Anyone with a copy of the database and this key can guess payloads from their fingerprints. After the export, set
+    LANDED_DIGEST_KEY to the printed value before the next start. Do not lose it.
+
+    Example: landed admin digest-key --app shop:landed --export
+    """
+    from landed.db import migrations as metadata
+    from landed.db.tables import DIGEST_KEY
+
+    if not is_meant:
+        is_there = db.read(lambda conn: metadata.read(conn, DIGEST_KEY)) is not None
+        line = "it is kept in this database: --export" if is_there else "it is not in this database"
+        return Answer({"is_kept_here": is_there}, [line])
+    found = db.transact(metadata.take_out_digest_key)
+    line = "it is not in this database" if found is None else f"LANDED_DIGEST_KEY={found}"
+    return Answer({"digest_key": found}, [line])
+
+
+@command(admin)
+def audit(
+    db: OpenedDatabase,
+    what: Annotated[
+        str | None, typer.Argument(metavar="WHAT", help="Only at order/77, or any id.")
+    ] = None,
+    limit: Annotated[int, typer.Option(min=1, help="How many, the newest first.")] = 100,
+) -> Answer:
+    """List who viewed payloads, when and why.
+
+    Example: landed admin audit order/77 --database sqlite:///app.db
+    """
+    from landed.ops import audit as looking
+    from landed.ops.timeline import subjects_named
+
+    rows = db.read(
+        lambda conn: looking.looks(
+            conn, None if what is None else subjects_named(conn, what), limit=limit
+        )
+    )
+    lines = [
+        f"{when(row['at'])}  {row['actor']}  {row['subject']}  "
+        f"{'its content' if row['verb'] == looking.REVEAL else 'its story'}: {row['reason']}"
+        for row in rows
+    ]
+    return Answer([dict(row) for row in rows], lines or ["nobody did"])
+
+
+def keys_needed(engine: Engine) -> Counter[str]:
+    """How many contents need which key."""
+    from landed.db.connection import read
+    from landed.db.encryption import count_by_key
+
+    found: Counter[str] = Counter()
+    for tables in _there(engine):
+        found += read(engine, partial(count_by_key, metadata=tables.metadata))
+    return found
+
+
+def sentences(counts: Counter[str]) -> list[str]:
+    """Say so for people."""
+    from landed._internal.keys import get_encryption_keys
+    from landed.db.encryption import PLAIN
+
+    told = []
+    for name, count in sorted(counts.items()):
+        if name == PLAIN:
+            told.append(f"{count:,} contents are readable: landed admin encrypt")
+        else:
+            missing = (
+                ""
+                if get_encryption_keys().has(name)
+                else ", which is missing here: they stay as they are"
+            )
+            told.append(f"{count:,} contents need key {name}{missing}")
+    return told
+
+
+def _there(engine: Engine) -> list[TableSet]:
+    from landed.db import migrations
+    from landed.db.connection import read
+    from landed.idempotency.models import TABLES
+
+    return [
+        tables
+        for tables in (migrations.CORE, TABLES)
+        if read(engine, partial(migrations.version, tables=tables))
+    ]
+
+
+# --- ``landed migrate``: create the tables, or bring them up to this version.
+
+
+def migrate(
+    app: AppOption = None,
+    database: DatabaseOption = None,
+    is_check: Annotated[
+        bool, typer.Option("--check", help="Only say what would be applied; 1 if anything.")
+    ] = False,
+    as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,
+) -> None:
+    """Create or update the tables of keys, receipts and effects, and on PostgreSQL those of the log.
+
+    Safe to run from every replica at once, and again at any time.
+
+    Example: landed migrate --app shop:landed
+    """
+    from landed.db import migrations
+    from landed.db.connection import ping
+    from landed.idempotency.models import TABLES, create_tables
+
+    with connected(database, app) as (engine, loaded):
+        ping(engine)
+        if is_check:
+            with engine.connect() as conn:
+                before = migrations.version(conn) if migrations.version(conn, TABLES) else 0
+        else:
+            before = migrations.migrate(engine)
+            with engine.begin() as conn:
+                create_tables(conn)
+            log = target_of(database, app)[0] if loaded is None else _log_of(loaded)
+            if log is not None and log.startswith("postgres"):
+                _make_log(log)
+    newest = migrations.CORE.newest
+    steps = list(range(before + 1, newest + 1))
+    if as_json:
+        typer.echo(
+            json.dumps(
+                {
+                    "schema": before if is_check else newest,
+                    "applied": [] if is_check else steps,
+                    "missing": steps if is_check else [],
+                }
+            )
+        )
+    elif steps:
+        typer.echo(f"schema {before}, {'needs' if is_check else 'now'} {newest}")
+    else:
+        typer.echo(f"up to date: schema {before}")
+    if is_check and steps:
+        raise typer.Exit(1)
+
+
+def _log_of(app: Landed) -> str | None:
+    """Return the URL of the application's log, or ``None`` if it uses no aggregates."""
+    return None if app._log is None else app._log._resolve_url()
+
+
+def _make_log(database: str) -> None:
+    from landed.log.postgres.connections import open_connection
+    from landed.log.postgres.dsn import SCHEME, parse_dsn, without_password
+    from landed.log.postgres.migrations import migrate as apply
+    from landed.log.storage.postgres.schema import PART, STEPS
+    from landed.log.storage.postgres.sessions import OPTIONS
+
+    url, password = without_password(SCHEME + database.partition("://")[2])
+    with open_connection(parse_dsn(url, own=OPTIONS, password=password)) as connection:
+        apply(connection, PART, STEPS)
+
+
+# --- ``landed retention``: how long receipts and effects must be kept, and whether given limits are safe.
+
+DAY_S = 24 * 3600.0
+
+retention = typer.Typer()
+BacklogOption = Annotated[
+    float | None, typer.Option("--backlog-days", min=0, help="How far handlers may lag behind.")
+]
+OperatorOption = Annotated[
+    float | None, typer.Option("--operator-days", min=0, help="How long a person may still decide.")
+]
+LookBackOption = Annotated[
+    float | None, typer.Option("--look-back-days", min=0, help="How far back a backfill may reach.")
+]
+AuditOption = Annotated[
+    float | None, typer.Option("--audit-days", min=0, help="Required by an audit.")
+]
+LegalOption = Annotated[float | None, typer.Option("--legal-days", min=0, help="Required by law.")]
+
+
+@command(retention)
+def explain(
+    target: AppArgument,
+    backlog: BacklogOption = None,
+    operator: OperatorOption = None,
+    look_back: LookBackOption = None,
+    audit: AuditOption = None,
+    legal: LegalOption = None,
+) -> Answer:
+    """Show how long each thing is kept, and what decides it.
+
+    Example: landed retention explain shop:landed --operator-days 30
+    """
+    from landed.inbox.retention import periods_of
+
+    registry = load_app(target).runtime.registry
+    delays = _delays(registry.installation, backlog, operator, look_back, audit, legal)
+    periods = periods_of(registry, delays)
+    lines: list[str] = []
+    for kind, found in (("receipts of", periods.receipts), ("effects at", periods.effects)):
+        for name, period in sorted(found.items()):
+            lines += _lines(f"{kind} {name}", period, delays)
+    return Answer(
+        {
+            "margin_s": delays.margin_s,
+            "receipts": {name: _told(period) for name, period in periods.receipts.items()},
+            "effects": {name: _told(period) for name, period in periods.effects.items()},
+        },
+        lines or ["nothing is declared"],
+    )
+
+
+@command(retention)
+def check(
+    target: AppArgument,
+    receipts: Annotated[
+        float | None, typer.Option("--receipts-days", min=0, help="Forget receipts after this.")
+    ] = None,
+    effects: Annotated[
+        float | None, typer.Option("--effects-days", min=0, help="Forget effects after this.")
+    ] = None,
+    payloads: Annotated[
+        float | None, typer.Option("--payloads-days", min=0, help="Forget payloads after this.")
+    ] = None,
+    backlog: BacklogOption = None,
+    operator: OperatorOption = None,
+    look_back: LookBackOption = None,
+    audit: AuditOption = None,
+    legal: LegalOption = None,
+) -> Answer:
+    """Check limits of your own; exits with 1 if one is too short.
+
+    Example: landed retention check shop:landed --receipts-days 60 --effects-days 90
+    """
+    from landed.inbox.retention import unsafe
+
+    registry = load_app(target).runtime.registry
+    limits = replace(
+        registry.limits,
+        **_given(receipts_s=receipts, effects_s=effects, payloads_s=payloads),
+    )
+    delays = _delays(registry.installation, backlog, operator, look_back, audit, legal)
+    refused = list(unsafe(registry, delays, limits))
+    return Answer(
+        {"is_safe": not refused, "errors": refused},
+        [f"refused: {reason}" for reason in refused] or ["safe"],
+        is_good=not refused,
+    )
+
+
+def _delays(
+    declared: InstallationDelays,
+    backlog: float | None,
+    operator: float | None,
+    look_back: float | None,
+    audit: float | None,
+    legal: float | None,
+) -> InstallationDelays:
+    """The application's delays, replaced by those that were given here."""
+    return replace(
+        declared,
+        **_given(
+            backlog_s=backlog,
+            operator_s=operator,
+            look_back_s=look_back,
+            audit_s=audit,
+            legal_s=legal,
+        ),
+    )
+
+
+def _given(**days: float | None) -> dict[str, float]:
+    return {name: span * DAY_S for name, span in days.items() if span is not None}
+
+
+def _lines(what: str, period: RetentionPeriod, delays: InstallationDelays) -> list[str]:
+    from landed.inbox.retention import days
+
+    length = "for ever" if period.length_s is None else f"for {days(period.length_s)}"
+    lines = [f"{what}: remembered {length}"]
+    for path in period.paths:
+        if path.total_s == 0:
+            continue
+        parts = " + ".join(f"{name} {days(span)}" for name, span in path.parts)
+        star = "*" if path == period.binding else " "
+        total = "endless" if path.total_s is None else days(path.total_s)
+        lines.append(f"  {star} {path.name}: {total} = {parts}")
+    lines.append(f"    margin: {days(delays.margin_s)}")
+    lines += [f"  find out: {name}" for name in period.unknown_inputs]
+    return lines
+
+
+def _told(period: RetentionPeriod) -> dict[str, Any]:
+    return {
+        "length_s": period.length_s,
+        "binding": period.binding.name,
+        "paths": [
+            {"name": path.name, "total_s": path.total_s, "parts": dict(path.parts)}
+            for path in period.paths
+        ],
+        "find_out": list(period.unknown_inputs),
+    }

@@ -1,0 +1,244 @@
+"""``landed doctor``: check what a database holds, and its settings. Reads only."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import asdict
+from typing import TYPE_CHECKING, Annotated, Final
+
+import typer
+
+from landed.cli.operator import Answer, OpenedDatabase, opened, when, with_options
+
+if TYPE_CHECKING:
+    from sqlalchemy import Connection
+
+    from landed.ops.audit import Action
+    from landed.ops.timeline import Story
+    from landed.worker.registry import Registry
+
+
+# --- ``landed doctor``: check what a database holds, and its settings. Reads only.
+
+OPEN_S: Final = 60.0
+"""Our own transactions take milliseconds, those of handlers seconds. An older one keeps dead rows in place."""
+
+
+def _doctor(
+    db: OpenedDatabase | None,
+    log: Annotated[
+        str | None,
+        typer.Option("--log", metavar="URL", help="A log on JetStream: nats://a,b,c/name"),
+    ] = None,
+    open_s: Annotated[
+        float,
+        typer.Option("--open-seconds", min=0, help="Name PostgreSQL transactions open for longer."),
+    ] = OPEN_S,
+) -> Answer:
+    """Check the invariants and the settings of an application's database, or of a log on JetStream.
+
+    Changes nothing.
+
+    With --app also whether work waits for a handler that is no longer declared. On PostgreSQL it
+    names sessions whose transaction has been open for long: they keep dead rows from being cleared.
+    Exits with 1 if a check fails or an incident is open (landed incidents list).
+
+    Of a log it says who writes, how far each node is, and whether each server flushes.
+
+    Example: landed doctor --database sqlite:///app.db
+
+    Example: landed doctor --log nats://a,b,c/orders
+    """
+    if log is not None:
+        found = _log(log)
+        if db is None:
+            return found
+        other = _database(db, open_s)
+        is_good = found.is_good and other.is_good
+        return Answer({**other.document, "log": found.document}, other.lines + found.lines, is_good)
+    if db is None:
+        with opened(None) as never:  # says what to name
+            return _database(never, open_s)
+    return _database(db, open_s)
+
+
+doctor = with_options(_doctor)
+
+
+def _log(url: str) -> Answer:
+    """How a log on JetStream is doing."""
+    from landed.log.storage.jetstream.address import parse_url
+
+    address = parse_url(f"{url}{'&' if '?' in url else '?'}file=-")
+    from landed.log.storage.jetstream.engine import check_health
+
+    found = check_health(address)
+    flushing = {True: "flushes", False: "DOES NOT FLUSH", None: "does not answer"}
+    lines = [f"server {server}: {flushing[does]}" for server, does in found.flushes.items()]
+    lines.append(
+        f"stream {address.name}: {found.last or 0} messages, snapshot at position {found.snapshot or 0}"
+    )
+    for node in found.nodes:
+        role = "writes" if node["writes"] else "follows"
+        lines.append(f"node {node['address']}: {role}, at position {node['position']}")
+    lines += [f"fault: {fault}" for fault in found.faults]
+    return Answer(found._asdict(), lines, is_good=not found.faults)
+
+
+def _database(db: OpenedDatabase, open_s: float) -> Answer:
+    from landed._internal.errors import ConfigurationError
+    from landed._internal.keys import get_encryption_keys
+    from landed.cli.admin import keys_needed, sentences
+    from landed.db import migrations
+    from landed.db.connection import check_durability
+    from landed.ops import invariants
+    from landed.ops.incidents import Todo
+
+    broken = db.read(lambda conn: invariants.check(db.app_context.on(conn)))
+    schema = db.read(migrations.version)
+    settings: list[str] = []
+    try:
+        db.read(check_durability)
+    except ConfigurationError as e:
+        settings.append(str(e))
+    settings += db.read(lambda conn: _long_open(conn, open_s))
+    remarks: list[str] = []
+    stranded: list[str] = []
+    contracts: dict[str, dict[str, str]] = {}
+    if db.app is not None:
+        registry = db.registry
+        contracts = {
+            f"{effect.recipient}.{effect.name}": effect.contract.describe()
+            for effect in registry.effect_types.values()
+        }
+        remarks = list(registry.warnings)
+        stranded = db.read(lambda conn: _stranded(conn, registry))
+    needed = keys_needed(db.engine) if get_encryption_keys().newest is not None else Counter()
+    total = db.read(lambda conn: Todo(db.app_context.on(conn)).total())
+    found = {
+        "application": db.app_context.name,
+        "schema": schema,
+        "broken": [item._asdict() for item in broken],
+        "settings": settings,
+        "remarks": remarks,
+        "stranded": stranded,
+        "contracts": contracts,
+        "keys": dict(needed),
+        "todo": total,
+    }
+    lines = [f"application {db.app_context.name}, schema {schema}"]
+    lines += [f"broken {item.rule}: {item.detail}: {item.subject}" for item in broken]
+    lines += [f"setting: {text}" for text in settings]
+    lines += [f"work waits for handler {name}, which is not declared" for name in stranded]
+    if not (broken or stranded or settings):
+        lines.append("every invariant holds")
+    if total:
+        lines.append(f"{total} open incident{'s' * (total > 1)}: landed incidents list")
+    is_sound = not (broken or stranded or settings or total)
+    for name, contract in contracts.items():
+        lines.append(f"contract of {name}: " + "; ".join(f"{k}: {v}" for k, v in contract.items()))
+    lines += [f"remark: {text}" for text in [*remarks, *sentences(needed)]]
+    return Answer(found, lines, is_good=is_sound)
+
+
+def _long_open(conn: Connection, seconds: float) -> list[str]:
+    """Sessions that hold back the clearing of dead rows."""
+    from sqlalchemy import text
+
+    if conn.dialect.name != "postgresql":
+        return []
+    rows = conn.execute(
+        text(
+            "SELECT pid, usename, application_name, state,"
+            " extract(epoch FROM pg_catalog.clock_timestamp() - xact_start) AS open_s"
+            " FROM pg_catalog.pg_stat_activity WHERE datname = pg_catalog.current_database()"
+            " AND pid <> pg_catalog.pg_backend_pid() AND backend_type = 'client backend'"
+            " AND pg_catalog.clock_timestamp() - xact_start > pg_catalog.make_interval(secs => :seconds)"
+            " ORDER BY xact_start"
+        ),
+        {"seconds": seconds},
+    )
+    return [
+        f"session {row.pid} of {row.usename} ({row.application_name or 'no name'}) is {row.state} in "
+        f"a transaction that has been open for {row.open_s:.0f} s"
+        for row in rows
+    ]
+
+
+def _stranded(conn: Connection, registry: Registry) -> list[str]:
+    from sqlalchemy import select
+
+    from landed.db.tables import outbox
+
+    waiting = conn.execute(
+        select(outbox.c.destination)
+        .where(outbox.c.state == "queued", outbox.c.kind.in_(["handle", "settled"]))
+        .distinct()
+    ).scalars()
+    settled = registry.settled_handlers()
+    names = {name.removeprefix("handler:") for name in waiting}
+    return sorted(
+        name for name in names if name not in settled and registry.handler_named(name) is None
+    )
+
+
+# --- ``landed explain``: what happened to an event, an effect or a job, and what comes next.
+
+
+def _explain(
+    db: OpenedDatabase,
+    action: Action,
+    what: Annotated[
+        str,
+        typer.Argument(
+            metavar="WHAT", help="order/77, a vendor's event id, an idempotency key, or any id."
+        ),
+    ],
+    reveal: Annotated[
+        bool, typer.Option("--reveal", help="Print contents too; this is recorded.")
+    ] = False,
+) -> Answer:
+    """Tell what is known of an event or effect, how it is known, and what comes next.
+
+    Example: landed explain order/77 --database sqlite:///app.db
+    """
+    from landed._internal.task_errors import ActionRejectedError
+    from landed.ops import audit
+    from landed.ops.timeline import stories, subjects_named
+
+    def told(conn: Connection) -> list[Story]:
+        return list(stories(db.app_context.on(conn), subjects_named(conn, what)).values())
+
+    found = db.read(told)
+    if not found:
+        raise ActionRejectedError(
+            f"nothing here is known as {what}: give a key as order/77, a vendor's event id, or an id"
+        )
+    db.act(audit.note_stories, action, {story.id: story.kind for story in found})
+    document, lines = [], []
+    for story in found:
+        document.append({**asdict(story), "lines": [line._asdict() for line in story.lines]})
+        lines += _lines(story)
+        if reveal and story.kind in audit.KINDS:
+            contents = db.act(audit.reveal, action, story.kind, story.id)
+            document[-1]["contents"] = [one.decode(errors="replace") for one in contents]
+            lines += [f"  content: {one}" for one in document[-1]["contents"]]
+    return Answer(document, lines)
+
+
+explain = with_options(_explain, why="looked at it")
+
+
+def _lines(story: Story) -> list[str]:
+    told = [f"{story.about} is {story.state}: {story.why}", f"  {story.kind} {story.id}"]
+    told += [
+        f"  {when(line.at_us)}  {line.what}" + (f": {line.detail}" if line.detail else "")
+        for line in story.lines
+    ]
+    for title, items in (
+        ("next", [story.waits_for] if story.waits_for else []),
+        ("would settle it", story.would_settle),
+        ("related", [f"{kind} {id}" for kind, id in story.related]),
+    ):
+        told += [f"  {title}: {'; '.join(items)}"] if items else []
+    return told

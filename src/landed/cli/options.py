@@ -1,0 +1,271 @@
+"""Options that several commands share: addresses, the application path and logging."""
+
+from __future__ import annotations
+
+import atexit
+import importlib
+import ipaddress
+import json
+import logging
+import sys
+import threading
+from collections import Counter
+from collections.abc import Mapping
+from contextlib import suppress
+from datetime import UTC, datetime
+from enum import StrEnum
+from functools import cache, partial
+from logging.handlers import QueueHandler, QueueListener
+from pathlib import Path
+from queue import Full, Queue
+from typing import TYPE_CHECKING, Annotated, Final, NamedTuple, TextIO
+
+import typer
+
+from landed._internal.clock import Clock
+from landed._internal.errors import ConfigurationError
+from landed._internal.instrumentation import EventCallback, ignore_event
+
+if TYPE_CHECKING:
+    from landed.app import Landed
+
+
+# --- Where a command listens: HOST:PORT, and whether other machines can reach it.
+
+
+class ListenAddress(NamedTuple):
+    """Where to listen."""
+
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        if self.is_socket_file:
+            return f"unix:{self.host}"
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+    @property
+    def is_socket_file(self) -> bool:
+        """It is a Unix socket: the file's rights say who connects."""
+        return self.host.startswith("/")
+
+    @property
+    def is_local(self) -> bool:
+        """Only programs of this machine can connect."""
+        if self.host == "localhost" or self.is_socket_file:
+            return True
+        try:
+            return ipaddress.ip_address(self.host).is_loopback
+        except ValueError:
+            return False
+
+
+def parse_address(text: str, flag: str) -> ListenAddress:
+    """Read HOST:PORT; an IPv6 host stands in brackets.
+
+    Raises:
+        ConfigurationError: it is neither.
+    """
+    from landed._internal.errors import ConfigurationError
+
+    host, colon, port = text.rpartition(":")
+    bare = host.removeprefix("[").removesuffix("]")
+    is_bracketed = host.startswith("[") and host.endswith("]")
+    is_number = port.isascii() and port.isdecimal()
+    if not colon or not bare or (":" in bare) != is_bracketed or not is_number:
+        raise ConfigurationError(f"{flag} takes HOST:PORT, such as 127.0.0.1:10000: {text!r}")
+    if int(port) > 65_535:
+        raise ConfigurationError(f"{flag}: there is no port {port}")
+    return ListenAddress(bare, int(port))
+
+
+# --- Import of the user's application by its path, ``module:attribute``.
+
+_FRAMEWORKS: Final = ("fastapi", "starlette", "flask")
+
+AppArgument = Annotated[
+    str,
+    typer.Argument(
+        metavar="MODULE:APP", envvar="LANDED_APP", help="Your Landed object, such as shop:landed."
+    ),
+]
+
+
+def load_app(target: str) -> Landed:
+    """Import an application. Opens no connection and needs no secret.
+
+    Args:
+        target: ``package.module:attribute`` of a ``Landed``, of a function that returns one, or of a web
+            application in the same module as one. The current directory is searched first.
+
+    Raises:
+        ConfigurationError: The target does not exist or is something else.
+    """
+    from landed.app import Landed
+
+    module_name, colon, name = target.partition(":")
+    if not colon or not module_name or not name:
+        raise ConfigurationError(
+            f"Name the application as module:attribute, such as shop:landed, not {target!r}."
+        )
+    here = str(Path.cwd())
+    if here not in sys.path:
+        sys.path.insert(0, here)
+    try:
+        module = importlib.import_module(module_name)
+    except ModuleNotFoundError as e:
+        if e.name is None or not (module_name + ".").startswith(e.name + "."):
+            raise ConfigurationError(
+                f"{module_name} imports {e.name}, which is not installed."
+            ) from e
+        raise ConfigurationError(
+            f"There is no module {module_name} in {here} or in the installed packages."
+        ) from None
+    found = getattr(module, name, None)
+    if found is None:
+        raise ConfigurationError(f"{module_name} has no attribute {name}.")
+    if any(base.__module__.partition(".")[0] in _FRAMEWORKS for base in type(found).__mro__):
+        beside = {id(one): one for one in vars(module).values() if isinstance(one, Landed)}
+        if len(beside) != 1:
+            raise ConfigurationError(
+                f"{module_name} has {len(beside)} Landed objects. Name yours: {module_name}:landed."
+            )
+        (found,) = beside.values()
+    elif callable(found):
+        found = found()
+    if not isinstance(found, Landed):
+        raise ConfigurationError(f"{target} is a {type(found).__name__}, not a Landed application.")
+    return found
+
+
+# --- Log events, formatted as lines on standard error.
+
+FREQUENT: Final = frozenset(
+    {
+        "crash_point",
+        "writer.committed",
+        "landed.alert.age.max",
+        "landed.unknown.age.max",
+        "loop.ended",
+    }
+)
+"""Events emitted for every commit or request. They are logged only with ``--verbose``."""
+
+
+PROVOKED: Final = frozenset(
+    {
+        "audit.rejected",
+        "audit.trimmed",
+        "intake.rejected",
+        "server.accept_failed",
+        "server.client_dropped",
+        "server.connection_rejected",
+        "server.handshake_failed",
+        "server.protocol_violated",
+        "server.request_unfinished",
+    }
+)
+"""Events that clients can trigger at will. Each is limited to one line per second."""
+WAITING_MAX: Final = 10_000
+"""Lines buffered for a slow reader. Further lines are dropped and counted."""
+FLUSHED_WITHIN_S: Final = 1.0
+
+
+class LogFormat(StrEnum):
+    """The format of a log line."""
+
+    TEXT = "text"
+    JSON = "json"
+    NONE = "none"
+
+
+def log_to(
+    form: LogFormat, clock: Clock, *, is_verbose: bool = False, out: TextIO | None = None
+) -> EventCallback:
+    """Return an event callback that logs one line per event, to ``out`` or else to standard error."""
+    if form is LogFormat.NONE:
+        return ignore_event
+    line_of = _json_line if form is LogFormat.JSON else _text_line
+    write = _start_logger().info if out is None else partial(_print, out)
+    logged_ms: dict[str, float] = {}
+    suppressed: Counter[str] = Counter()
+
+    def note(name: str, fields: Mapping[str, object]) -> None:
+        if name in FREQUENT and not is_verbose:
+            return
+        if name in PROVOKED and not is_verbose:
+            now_ms = clock.monotonic_ms()
+            if now_ms < logged_ms.get(name, -1_000) + 1_000:
+                suppressed[name] += 1
+                return
+            logged_ms[name] = now_ms
+            if count := suppressed.pop(name, 0):
+                fields = {**fields, "and_more": count}
+        at = datetime.fromtimestamp(clock.wall_ms() / 1000, UTC).isoformat(timespec="milliseconds")
+        write(line_of(at, name, fields))
+
+    return note
+
+
+class _DroppingQueueHandler(QueueHandler):
+    """A handler that drops and counts records when its queue is full, so that logging never blocks."""
+
+    _dropped = 0
+
+    def enqueue(self, record: logging.LogRecord) -> None:
+        if self._dropped:
+            record.msg += (
+                f"\n{self._dropped} log lines were dropped because standard error was not read."
+            )
+        try:
+            self.queue.put_nowait(record)
+        except Full:
+            self._dropped += 1
+        else:
+            self._dropped = 0
+
+
+class _StderrListener(QueueListener):
+    """A listener that writes records to standard error.
+
+    It uses no ``StreamHandler``, whose lock ``logging.shutdown`` would wait for if the pipe is full.
+    """
+
+    def handle(self, record: logging.LogRecord) -> None:
+        _print(sys.stderr, record.getMessage())
+
+
+@cache
+def _start_logger() -> logging.Logger:
+    """Return a logger whose lines are written by a background thread."""
+    records: Queue[logging.LogRecord] = Queue(WAITING_MAX)
+    # Outside the logger hierarchy, so that an application's logging setup cannot disable it.
+    logger = logging.Logger("landed.events")  # noqa: LOG001
+    logger.addHandler(_DroppingQueueHandler(records))
+    _StderrListener(records).start()
+
+    @atexit.register
+    def flush() -> None:
+        waiting = threading.Thread(target=records.join, daemon=True)
+        waiting.start()
+        waiting.join(FLUSHED_WITHIN_S)
+
+    return logger
+
+
+def _print(out: TextIO, line: str) -> None:
+    with suppress(OSError):  # a closed pipe must not stop the process
+        print(line, file=out, flush=True)
+
+
+def _json_line(at: str, name: str, fields: Mapping[str, object]) -> str:
+    return json.dumps({"at": at, "event": name, **fields}, default=str, separators=(",", ":"))
+
+
+def _text_line(at: str, name: str, fields: Mapping[str, object]) -> str:
+    return " ".join([at, name, *(f"{key}={_word(value)}" for key, value in fields.items())])
+
+
+def _word(value: object) -> str:
+    text = str(value)
+    return json.dumps(text) if not text or any(c in text for c in ' "=\n\r\t') else text

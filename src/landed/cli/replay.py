@@ -1,0 +1,464 @@
+"""``landed replay``: missed or quarantined events, handled by a plan that was approved."""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import json
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from datetime import UTC, datetime
+from enum import StrEnum
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Any
+from uuid import UUID
+
+import typer
+
+from landed.cli.operator import (
+    Answer,
+    ByOption,
+    OpenedDatabase,
+    WhyOption,
+    actor_of,
+    command,
+    digest_in,
+    when,
+)
+
+if TYPE_CHECKING:
+    from sqlalchemy import RowMapping
+
+    from landed.inbox.runs import RunPlan
+    from landed.ops.audit import Action
+    from landed.ops.replay import DeliveryFile, RunContext, RunProgress, RunSource, Shown
+
+
+# --- Which events a producer sent and we do not have: measured before and after a replay.
+
+
+def gaps_of(opened_database: OpenedDatabase, id: UUID) -> list[dict[str, Any]]:
+    """What was measured for a run, oldest first."""
+    from sqlalchemy import select
+
+    from landed.db.tables import gap_reports
+
+    rows = opened_database.read(
+        lambda conn: conn.execute(
+            select(gap_reports.c.phase, gap_reports.c.report)
+            .where(gap_reports.c.replay_id == id)
+            .order_by(gap_reports.c.created_at)
+        ).all()
+    )
+    return [{"phase": row.phase, **json.loads(row.report)} for row in rows]
+
+
+def measure(opened_database: OpenedDatabase, row: RowMapping, phase: str) -> None:
+    """Measure the gap once per phase; without a manifest the report says that it was not measured."""
+    from landed.ops import gaps as ops_gaps
+
+    if any(gap["phase"] == phase for gap in gaps_of(opened_database, row["replay_id"])):
+        return
+    selection = json.loads(row["plan"])["selection"]
+    path = selection["manifest"]
+    manifest = None if path is None else _manifest(Path(path), selection["manifest_sha256"])
+    opened_database.transact(
+        lambda conn: ops_gaps.measure(
+            opened_database.app_context.on(conn),
+            namespace=row["namespace"],
+            manifest=manifest,
+            phase=phase,
+            replay_id=row["replay_id"],
+        )
+    )
+
+
+def _manifest(path: Path, sha256: str) -> list[tuple[str, str]]:
+    from landed._internal.errors import ConfigurationError
+
+    check_digest(path, sha256)
+    listed: list[tuple[str, str]] = []
+    for number, line in enumerate(path.read_text().splitlines(), 1):
+        if not line.strip():
+            continue
+        try:
+            source, id = json.loads(line)
+        except (ValueError, TypeError):
+            raise ConfigurationError(f"{path}, line {number}: not [source, id]") from None
+        listed.append((str(source), str(id)))
+    return listed
+
+
+def check_digest(path: Path, sha256: str) -> None:
+    """Refuse a file that is not the one that was planned.
+
+    Raises:
+        ApprovalMissingError: it has changed.
+    """
+    from landed._internal.task_errors import ApprovalMissingError
+
+    if digest_of(path) != sha256:
+        raise ApprovalMissingError(
+            f"{path} is not the file that was planned: plan the replay again"
+        )
+
+
+def digest_of(path: Path) -> str:
+    """SHA-256 of a file, in hex.
+
+    Raises:
+        ConfigurationError: it cannot be read.
+    """
+    from landed._internal.errors import ConfigurationError
+
+    try:
+        with path.open("rb") as file:
+            return hashlib.file_digest(file, "sha256").hexdigest()
+    except OSError as e:
+        raise ConfigurationError(f"{path} cannot be read: {e.strerror}") from None
+
+
+# --- ``landed replay``: missed or quarantined events, handled by a plan that was approved.
+
+replay = typer.Typer()
+RunArgument = Annotated[UUID, typer.Argument(metavar="REPLAY", help="The replay's id.")]
+_COUNTERS = ("accepted", "duplicates", "ignored", "quarantined", "conflicts", "rejected")
+
+
+class RunKind(StrEnum):
+    """What a run takes."""
+
+    BACKFILL = "backfill"
+    REPROCESS = "reprocess"
+    RERUN = "rerun"
+
+
+@command(replay)
+def create(
+    db: OpenedDatabase,
+    namespace: Annotated[str, typer.Argument(metavar="SOURCE", help="Whose events.")],
+    why: WhyOption,
+    by: ByOption = None,
+    label: Annotated[str, typer.Option(help="A name for people.")] = "replay",
+    kind: Annotated[
+        RunKind, typer.Option(help="reprocess: what was set aside; rerun: what was handled.")
+    ] = RunKind.BACKFILL,
+    source: Annotated[
+        Path | None,
+        typer.Option(help="JSON lines of stored deliveries: headers, and body or body_base64."),
+    ] = None,
+    manifest: Annotated[
+        Path | None,
+        typer.Option(help="JSON lines of [source, id]: what the producer says it sent."),
+    ] = None,
+    since: Annotated[
+        str | None,
+        typer.Option(metavar="TIME", help="rerun: events from then on, 2026-12-13T08:00."),
+    ] = None,
+    until: Annotated[str | None, typer.Option(metavar="TIME", help="rerun: up to then.")] = None,
+    event_type: Annotated[str | None, typer.Option("--type", help="rerun: only this type.")] = None,
+    handler: Annotated[str | None, typer.Option(help="rerun: only this function.")] = None,
+    rate: Annotated[float | None, typer.Option(min=0.001, help="Items a second.")] = None,
+    events: Annotated[
+        int | None, typer.Option("--max-events", min=0, help="It pauses after so many.")
+    ] = None,
+    receipts: Annotated[int | None, typer.Option("--max-receipts", min=0, help="Likewise.")] = None,
+    effects: Annotated[int | None, typer.Option("--max-effects", min=0, help="Likewise.")] = None,
+    quarantines: Annotated[
+        int | None, typer.Option("--max-quarantines", min=0, help="Likewise.")
+    ] = None,
+    stale: Annotated[
+        bool, typer.Option("--stale-signatures", help="Old but valid signatures pass, marked.")
+    ] = False,
+    sensitive: Annotated[
+        bool, typer.Option("--sensitive", help="Another person must approve it.")
+    ] = False,
+    dry: Annotated[
+        bool, typer.Option("--dry-run", help="Only say what it would do; nothing stays.")
+    ] = False,
+) -> Answer:
+    """Plan a replay, for approval.
+
+    Example: landed replay create shop --app shop:landed --source old.jsonl --reason "outage" --dry-run
+    """
+    from landed._internal.errors import ConfigurationError
+    from landed.inbox import runs
+    from landed.ops.replay import DeliveryFile
+
+    _check_options(
+        kind, source, since, is_narrowed=bool(until or event_type or handler), stale=stale
+    )
+    again = _selected(db, since, until) | {"type": event_type, "handler": handler} if since else {}
+    plan = runs.RunPlan(
+        kind=kind.value,
+        label=label,
+        namespace=namespace,
+        source=str(source or ("handled" if again else "quarantine")),
+        selection={
+            "source_sha256": None if source is None else digest_of(source),
+            "manifest": None if manifest is None else str(manifest),
+            "manifest_sha256": None if manifest is None else digest_of(manifest),
+            **again,
+        },
+        ceilings=runs.Ceilings(
+            events=events, receipts=receipts, effects=effects, quarantines=quarantines
+        ),
+        rate_per_s=rate,
+        is_stale_approved=stale,
+        is_sensitive=sensitive,
+    )
+    if namespace not in db.registry.producers:
+        raise ConfigurationError(f"no producer {namespace} is declared")
+    if dry:
+        if again:
+            return _dry_run(db, plan)
+        if source is None:
+            raise ConfigurationError("--dry-run is for events from a file, or --kind rerun")
+        _load_secrets(db)
+        return _dry_run(db, plan, DeliveryFile(source))
+    replay_id = db.act(runs.create, plan, by=actor_of(by), why=why)
+    digest = plan.digest().hex()
+    return Answer(
+        {"replay_id": replay_id, "state": "draft", "plan_digest": digest},
+        [
+            f"replay {replay_id} is a draft",
+            f"plan {digest}",
+            f"approve it with: landed replay approve {replay_id} --plan {digest}",
+        ],
+    )
+
+
+def _check_options(
+    kind: RunKind, source: Path | None, since: str | None, *, is_narrowed: bool, stale: bool
+) -> None:
+    """Reject options that do not apply to this kind of replay."""
+    from landed._internal.errors import ConfigurationError
+
+    if (kind is RunKind.BACKFILL) != (source is not None):
+        raise ConfigurationError("a backfill reads --source FILE; others read none")
+    if (kind is RunKind.RERUN) != (since is not None):
+        raise ConfigurationError('say since when: --kind rerun --since "2026-12-13T08:00"')
+    if kind is not RunKind.RERUN and is_narrowed:
+        raise ConfigurationError("--until, --type and --handler apply only to --kind rerun.")
+    if kind is not RunKind.BACKFILL and stale:
+        raise ConfigurationError("--stale-signatures applies only to a backfill from --source.")
+
+
+@command(replay)
+def approve(
+    db: OpenedDatabase,
+    id: RunArgument,
+    plan: Annotated[str, typer.Option(metavar="DIGEST", help="Of the plan that was looked at.")],
+    by: ByOption = None,
+) -> Answer:
+    """Approve a plan by its digest.
+
+    A changed plan has another digest, and needs a new approval.
+
+    Example: landed replay approve 0198… --plan 3f2a… --database sqlite:///app.db --actor ann
+    """
+    from landed.inbox import runs
+
+    db.act(runs.approve, id, by=actor_of(by), plan_digest=digest_in(plan, "--plan"))
+    is_file = db.read(lambda conn: runs.load(conn, id))["kind"] == RunKind.BACKFILL.value
+    where = f"start it where its file is: landed replay start {id} --app MODULE:APP"
+    line = f"replay {id} is approved; {where if is_file else 'a worker carries it out'}"
+    return Answer({"replay_id": id, "state": "approved"}, [line])
+
+
+@command(replay)
+def start(db: OpenedDatabase, id: RunArgument) -> Answer:
+    """Carry out an approved replay here, until it ends or pauses.
+
+    Only a backfill needs it, where its file is: workers carry out the others.
+
+    It may be killed and started again at any time, also in several processes at once. Exits with 1 if it
+    paused.
+
+    Example: landed replay start 0198… --app shop:landed
+    """
+    return _go(db, id)
+
+
+@command(replay)
+def resume(db: OpenedDatabase, action: Action, id: RunArgument) -> Answer:
+    """Continue a replay that was paused, or that paused itself.
+
+    Example: landed replay resume 0198… --app shop:landed --reason "acme answers again"
+    """
+    from landed.ops import audit
+
+    _ = db.registry  # fail before the replay is resumed
+    db.act(audit.resume_run, action, id)
+    return _go(db, id)
+
+
+@command(replay)
+def pause(
+    db: OpenedDatabase,
+    id: RunArgument,
+    why: WhyOption = "paused by an operator",
+    by: ByOption = None,
+) -> Answer:
+    """Pause a replay until it is resumed.
+
+    Example: landed replay pause 0198… --database sqlite:///app.db
+    """
+    from landed.inbox import runs
+
+    paused = db.act(runs.pause, id, because=f"{actor_of(by)}: {why}")
+    state = db.read(lambda conn: runs.load(conn, id))["state"]
+    line = f"replay {id} is paused" if paused else f"replay {id} was not running: it is {state}"
+    return Answer({"replay_id": id, "state": state}, [line])
+
+
+@command(replay)
+def report(
+    db: OpenedDatabase,
+    id: Annotated[
+        UUID | None,
+        typer.Argument(metavar="[REPLAY]", help="The replay's id; without it, all are listed."),
+    ] = None,
+) -> Answer:
+    """Show replays: their state, counts and remaining gaps.
+
+    Example: landed replay report 0198… --database sqlite:///app.db
+    """
+    from landed.inbox import runs
+
+    if id is not None:
+        return _report(db, id)
+    rows = db.read(runs.all_runs)
+    lines = [
+        f"{row['replay_id']}  {when(row['created_at'])}  {row['state']}  {row['kind']} "
+        f"{row['namespace']}  {row['label']}"
+        for row in rows
+    ]
+    return Answer([_told(row) for row in rows], lines or ["there are no replays"])
+
+
+def _go(db: OpenedDatabase, id: UUID) -> Answer:
+    """Do a run here until it ends or is paused."""
+    from landed._internal.task_errors import ActionRejectedError
+    from landed.inbox import runs
+    from landed.ops.replay import go
+
+    row = db.read(lambda conn: runs.load(conn, id))
+    if row["namespace"] not in db.registry.producers:
+        raise ActionRejectedError(f"producer {row['namespace']} is not declared any more")
+    assert db.app is not None, "it has a registry"
+    if row["state"] in ("approved", "paused", "running"):
+        measure(db, row, "before")
+    with _bar() as shown:
+        progress = asyncio.run(
+            go(_run_context(db, note=db.app.runtime.note), id, _source(db, row), shown=shown)
+        )
+    if progress.state == "completed":
+        measure(db, row, "after")
+    return _report(db, id)._replace(is_good=progress.state == "completed")
+
+
+def _run_context(db: OpenedDatabase, **options: Any) -> RunContext:
+    from landed.ops.replay import RunContext
+
+    return RunContext(
+        engine=db.engine,
+        app_context=db.app_context,
+        registry=db.registry,
+        **options,
+    )
+
+
+def _report(db: OpenedDatabase, id: UUID) -> Answer:
+    from landed.inbox import runs
+
+    row = db.read(lambda conn: runs.load(conn, id))
+    gaps = gaps_of(db, id)
+    because = f": {row['pause_reason']}" if row["pause_reason"] else ""
+    counts = "  ".join(f"{row[name]} {name}" for name in _COUNTERS)
+    lines = [
+        f"replay {id} is {row['state']}{because}",
+        f"{row['kind']} of {row['namespace']} from {row['source']}: {row['label']}",
+        f"asked for by {row['requested_by']}: {row['reason']}",
+        f"{_approval(row)}",
+        f"{counts}  {row['new_effects']} new effects",
+        *[f"gap {gap['phase']}: {gap['verdict']}" for gap in gaps],
+    ]
+    return Answer({**_told(row), "gaps": gaps}, lines)
+
+
+def _approval(row: RowMapping) -> str:
+    return f"approved by {row['approved_by']}" if row["approved_by"] else "not approved yet"
+
+
+def _told(row: RowMapping) -> dict[str, Any]:
+    told = {name: value for name, value in row.items() if name not in ("plan", "plan_digest")}
+    return {**told, "plan": json.loads(row["plan"]), "plan_digest": bytes(row["plan_digest"]).hex()}
+
+
+def _source(db: OpenedDatabase, row: RowMapping) -> RunSource:
+    from landed.ops.replay import DeliveryFile, stored_events
+
+    if row["kind"] != RunKind.BACKFILL.value:
+        return stored_events(db.engine, row)
+    _load_secrets(db)
+    path = Path(row["source"])
+    check_digest(path, json.loads(row["plan"])["selection"]["source_sha256"])
+    return DeliveryFile(path)
+
+
+def _load_secrets(db: OpenedDatabase) -> None:
+    """Load the secrets that verify the deliveries in a file."""
+    assert db.app is not None, "the source was found in its registry"
+    db.app.runtime.load_secrets(os.environ, is_sending=False)
+
+
+def _selected(db: OpenedDatabase, since: str, until: str | None) -> dict[str, Any]:
+    """The time range of a replay, microseconds since 1970."""
+    from landed._internal.errors import ConfigurationError
+
+    def read(text: str) -> int:
+        try:
+            moment = datetime.fromisoformat(text)
+        except ValueError:
+            raise ConfigurationError(f"this is no time, as 2026-12-13T08:00 is: {text!r}") from None
+        zoned = moment if moment.tzinfo else moment.replace(tzinfo=UTC)
+        return int(zoned.timestamp()) * 1_000_000
+
+    now_us = db.app_context.now_us()
+    return {"since_us": read(since), "until_us": now_us if until is None else read(until)}
+
+
+def _dry_run(db: OpenedDatabase, plan: RunPlan, file: DeliveryFile | None = None) -> Answer:
+    from landed.ops.dry_run import preview
+    from landed.ops.replay import HandledEvents
+
+    source = file or HandledEvents(
+        db.engine, plan.namespace, plan.selection, not_after=db.app_context.new_id()
+    )
+    result = asyncio.run(preview(_run_context(db), plan, source))
+    lines = ["Would handle: " + ", ".join(f"{n} {name}" for name, n in result.counts.items())]
+    lines += [f"new effect {key}" for key in result.effects]
+    lines += [f"handler failed: {failure}" for failure in result.failures]
+    return Answer(result.to_json(), lines)
+
+
+@contextmanager
+def _bar() -> Iterator[Shown]:
+    """A bar on standard error, if that is a terminal."""
+    if not sys.stderr.isatty():
+        yield lambda _progress: None
+        return
+    from rich.console import Console
+    from rich.progress import Progress as Bar
+
+    with Bar(console=Console(stderr=True), transient=True) as bar:
+        task = bar.add_task("taking", total=None)
+
+        def shown(progress: RunProgress) -> None:
+            what = "taking" if progress.why is None else f"waiting for {progress.why}"
+            bar.update(task, completed=progress.done, total=progress.total, description=what)
+
+        yield shown

@@ -1,0 +1,434 @@
+"""The commands that run until SIGTERM: ``worker``, ``receive`` and ``dev``."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import signal
+import sys
+import threading
+from collections.abc import AsyncIterator, Mapping
+from contextlib import asynccontextmanager, suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple
+
+import typer
+
+from landed._internal.errors import ConfigurationError, LandedError
+from landed.cli.options import AppArgument, ListenAddress, LogFormat, load_app, parse_address
+
+if TYPE_CHECKING:
+    from landed._internal.instrumentation import EventCallback
+    from landed.app import Landed
+    from landed.inbox.asgi import WebhookApp
+    from landed.ops.worker import Worker
+
+
+# --- ``landed worker``: a worker, until SIGTERM.
+
+COUNTED_EVERY_S: Final = 15.0
+STUCK_S: Final = 5.0
+"""How long after the grace the process still waits before it exits anyway."""
+
+
+class WorkOptions(NamedTuple):
+    """What one worker was asked to do."""
+
+    queues: tuple[str, ...] | None
+    concurrency: int | None
+    is_once: bool
+    grace_s: float
+    as_json: bool
+    admin: str | None = None
+
+
+def worker(
+    target: AppArgument,
+    *,
+    queues: Annotated[
+        str | None,
+        typer.Option(
+            envvar="LANDED_QUEUES",
+            help="Only these, by comma: handle, publish, alert, effect, reconcile, rescue, replay, "
+            "housekeeping; effect:NAME is one recipient's.",
+        ),
+    ] = None,
+    concurrency: Annotated[
+        int | None,
+        typer.Option(
+            envvar="LANDED_CONCURRENCY",
+            min=1,
+            help="Slots for handlers and jobs without their own concurrency= (default 8; SQLite "
+            "runs one at a time). Also caps the attempts per API, which Api(concurrency=) sets.",
+        ),
+    ] = None,
+    once: Annotated[bool, typer.Option("--once", help="Do what is due now, and leave.")] = False,
+    grace: Annotated[
+        float, typer.Option(min=0, help="Seconds that open sends may take after SIGTERM.")
+    ] = 10.0,
+    no_migrate: Annotated[
+        bool, typer.Option("--no-migrate", help="Do not apply missing migrations at startup.")
+    ] = False,
+    admin: Annotated[
+        str | None,
+        typer.Option(
+            envvar="LANDED_ADMIN",
+            metavar="HOST:PORT",
+            help="Answer /metrics and /healthz here; port 0 picks one.",
+        ),
+    ] = None,
+    log_format: Annotated[
+        LogFormat,
+        typer.Option(
+            "--log-format", envvar="LANDED_LOG_FORMAT", help="Form of the log on standard error."
+        ),
+    ] = LogFormat.TEXT,
+    verbose: Annotated[bool, typer.Option("--verbose", help="Log gauges as well.")] = False,
+    as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,
+) -> None:
+    """Run handlers, jobs and effects until SIGTERM or Ctrl-C.
+
+    After the signal it starts nothing new, and waits for running work up to --grace. An effect that is interrupted has an
+    unknown outcome, and is reconciled later. Any number of workers may run.
+
+    Example: landed worker shop:landed --queues effect,reconcile
+    """
+    from landed._internal.clock import SystemClock
+    from landed.cli.options import log_to
+
+    if once and admin is not None:
+        raise ConfigurationError(
+            "--admin serves metrics while a worker runs. Omit --once to use it."
+        )
+    app = load_app(target)
+    app.runtime.load_secrets(os.environ)
+    log = log_to(log_format, SystemClock(), is_verbose=verbose)
+    app.runtime.note = _both(app.runtime.note, log)
+    app.runtime.auto_migrate &= not no_migrate
+    options = WorkOptions(
+        queues=None if queues is None else tuple(filter(None, map(str.strip, queues.split(",")))),
+        concurrency=concurrency,
+        is_once=once,
+        grace_s=grace,
+        as_json=as_json,
+        admin=admin,
+    )
+    with suppress(asyncio.CancelledError):  # by a second signal
+        asyncio.run(_work(app, options))
+
+
+async def _work(app: Landed, options: WorkOptions) -> None:
+    from landed.ops.worker import queue_of
+
+    # First of all, so that a signal during the start is handled too.
+    ending = _Ending(options.grace_s)
+    try:
+        await app.start()
+        worker = app.worker(
+            queues=options.queues, concurrency=options.concurrency, grace_s=options.grace_s
+        )
+        ending.stops(worker)
+        if options.is_once:
+            done = await worker.run_until_idle()
+            typer.echo(
+                json.dumps({"done": done}) if options.as_json else f"landed worker: {done} done"
+            )
+            return
+        names = [queue_of(agent) for agent in worker.agents]
+        typer.echo(
+            json.dumps({"working": app.name, "queues": names})
+            if options.as_json
+            else f"landed worker: working for {app.name}"
+        )
+        async with answering(app, worker, options.admin):
+            await worker.run()
+    finally:
+        await app.close()
+
+
+@asynccontextmanager
+async def answering(app: Landed, worker: Worker, address: str | None) -> AsyncIterator[None]:
+    """Answer an operator's questions while the worker runs."""
+    if address is None:
+        yield
+        return
+    from http import HTTPStatus
+
+    from landed.cli.options import parse_address
+    from landed.log.server.metrics import PROMETHEUS, Reply, serve_admin
+    from landed.ops.incidents import metrics
+
+    total = await asyncio.to_thread(count_todo, app)
+
+    async def count() -> None:
+        nonlocal total
+        while True:
+            await asyncio.sleep(COUNTED_EVERY_S)
+            with suppress(LandedError):  # the last number stands until the database answers
+                total = await asyncio.to_thread(count_todo, app)
+
+    def healthz() -> Reply:
+        is_healthy = bool(worker.health()["is_healthy"])
+        status = HTTPStatus.OK if is_healthy else HTTPStatus.SERVICE_UNAVAILABLE
+        return Reply(status, json.dumps(worker.health()) + "\n", "application/json")
+
+    pages = {
+        "/metrics": lambda: Reply(HTTPStatus.OK, metrics(total), PROMETHEUS),
+        "/healthz": healthz,
+    }
+    at = parse_address(address, "--admin")
+    server = await serve_admin(pages, host=at.host, port=at.port)
+    typer.echo(f"landed worker: metrics at http://{server.host}:{server.port}/metrics", err=True)
+    counting = asyncio.create_task(count())
+    try:
+        yield
+    finally:
+        counting.cancel()
+        await server.close()
+
+
+def count_todo(app: Landed) -> int:
+    """How many things need a person."""
+    from landed.ops.incidents import Todo
+
+    return app.runtime.query_sync(lambda db: Todo(db).total())
+
+
+class _Ending:
+    """The first signal stops the worker as described above; a second one does not wait for the grace."""
+
+    def __init__(self, grace_s: float) -> None:
+        self._signals = 0
+        self._leave_s = grace_s + STUCK_S
+        self._worker: Worker | None = None
+        self._running = asyncio.current_task()
+        loop = asyncio.get_running_loop()
+        for number in (signal.SIGTERM, signal.SIGINT):
+            loop.add_signal_handler(number, self._on_signal)
+
+    def stops(self, worker: Worker) -> None:
+        self._worker = worker
+        if self._signals:
+            worker.stop()
+
+    def _on_signal(self) -> None:
+        self._signals += 1
+        if self._signals == 1:
+            leave_after(self._leave_s)
+        if self._worker is not None:
+            self._worker.stop()
+        if self._signals > 1 and self._running is not None:
+            self._running.cancel()
+
+
+def leave_after(seconds: float) -> None:
+    """End the process so many seconds from now if it has not ended by itself.
+
+    A database that neither answers nor closes the connection blocks a thread, and Python waits for its
+    threads. Nothing is lost: every step is recorded before it is taken, as for a kill.
+    """
+
+    def leave() -> None:
+        typer.echo(
+            f"landed worker: the database did not answer for {seconds:g} s after the stop; exited "
+            "anyway: open requests are asked about later",
+            err=True,
+        )
+        os._exit(1)
+
+    timer = threading.Timer(seconds, leave)
+    timer.daemon = True
+    timer.start()
+
+
+def _both(first: EventCallback, second: EventCallback) -> EventCallback:
+    def note(name: str, fields: Mapping[str, object]) -> None:
+        first(name, fields)
+        second(name, fields)
+
+    return note
+
+
+# --- ``landed receive``: receive webhooks on a port.
+
+DEFAULT_LISTEN: Final = "127.0.0.1:8080"
+_GRACE_S: Final = 10
+_CONNECTIONS_MAX: Final = 1000
+
+
+def receive(
+    target: AppArgument,
+    *,
+    listen: Annotated[
+        str,
+        typer.Option(
+            "--listen", envvar="LANDED_LISTEN", metavar="HOST:PORT", help="Port 0 picks one."
+        ),
+    ] = DEFAULT_LISTEN,
+    insecure: Annotated[
+        bool,
+        typer.Option(
+            "--insecure",
+            "--trust-network",
+            help="Listen beyond loopback without TLS: a proxy in front ends it, or the network is "
+            "trusted.",
+        ),
+    ] = False,
+    group: Annotated[
+        bool, typer.Option("--group/--no-group", help="Share a commit between waiting requests.")
+    ] = True,
+    no_migrate: Annotated[
+        bool, typer.Option("--no-migrate", help="Do not apply missing migrations at startup.")
+    ] = False,
+    log_format: Annotated[
+        LogFormat,
+        typer.Option(
+            "--log-format", envvar="LANDED_LOG_FORMAT", help="Form of the log on standard error."
+        ),
+    ] = LogFormat.TEXT,
+    verbose: Annotated[bool, typer.Option("--verbose", help="Log every delivery as well.")] = False,
+) -> None:
+    """Receive webhooks, and keep each event once, until SIGTERM or Ctrl-C.
+
+    Each source is served at /NAME. A 2xx means that the event is stored; `landed worker` handles it. Any number of
+    processes may receive for one application.
+
+    Example: landed receive shop:landed --listen 127.0.0.1:8080
+    """
+    from landed._internal.clock import SystemClock
+    from landed.cli.options import log_to
+
+    address = parse_address(listen, "--listen")
+    _refuse_open_address(address, is_trusted=insecure)
+    app = load_app(target)
+    note = _quiet(log_to(log_format, SystemClock(), is_verbose=verbose), is_verbose=verbose)
+    asyncio.run(_receive(app, address, note, is_grouping=group, auto_migrate=not no_migrate))
+
+
+async def _receive(
+    app: Landed,
+    address: ListenAddress,
+    note: EventCallback,
+    *,
+    is_grouping: bool,
+    auto_migrate: bool,
+) -> None:
+    runtime = app.runtime
+    runtime.note = note
+    runtime.auto_migrate &= auto_migrate
+    runtime.load_secrets(os.environ, is_sending=False)
+    try:
+        await runtime.off_loop(runtime.prepare)
+        await _serve(app.intake.open(is_grouping=is_grouping), address)
+    finally:
+        await app.close()
+
+
+async def _serve(app: WebhookApp, address: ListenAddress) -> None:
+    from landed._internal.errors import ConfigurationError
+    from landed._internal.http_server import serve
+    from landed._internal.sockets import bind
+
+    try:
+        listening = bind(address.host, address.port)
+    except OSError as e:
+        raise ConfigurationError(f"cannot listen on {address}: {e}") from None
+    with listening:
+        bound = ListenAddress(address.host, listening.getsockname()[1])
+        await serve(
+            app,
+            listening,
+            on_ready=lambda: typer.echo(f"landed receive: listening on http://{bound}"),
+            grace_s=_GRACE_S,
+            connections_max=_CONNECTIONS_MAX,
+        )
+
+
+def _refuse_open_address(address: ListenAddress, *, is_trusted: bool) -> None:
+    """Listen on this machine only, unless the user accepts the risk."""
+    from landed._internal.errors import ConfigurationError
+
+    if not is_trusted and not address.is_local:
+        raise ConfigurationError(
+            f"{address} can be reached from other machines, and this port has no encryption: "
+            "signatures are checked, but payloads can be read on their way. Listen on 127.0.0.1 "
+            "behind a proxy, or say --trust-network (or --insecure)"
+        )
+
+
+def _quiet(note: EventCallback, *, is_verbose: bool) -> EventCallback:
+    def noting(name: str, fields: Any) -> None:
+        if is_verbose or name not in ("intake.received", "crash_point"):
+            note(name, fields)
+
+    return noting
+
+
+# --- ``landed dev``: a program with its worker and its page, on the machine in front of you.
+
+
+def dev(
+    app: Annotated[str, typer.Argument(metavar="MODULE:APP", help="As for uvicorn.")],
+    *,
+    port: Annotated[int, typer.Option(min=1, max=65535, help="On 127.0.0.1.")] = 8000,
+    reload: Annotated[bool, typer.Option(help="Start again when a file is saved.")] = True,
+    send: Annotated[
+        str | None,
+        typer.Option(
+            metavar="VENDOR:TYPE", help="Do not start: send the running program an event."
+        ),
+    ] = None,
+    data: Annotated[str, typer.Option(metavar="JSON", help="What the event is about.")] = "{}",
+) -> None:
+    """Run your program on this machine. It needs no account and no secret.
+
+    Webhooks without a secret are taken from the page and from --send only. Calls to an API without a key are
+    printed, and succeed. /landed/dev shows the events that arrive and what your program makes of them.
+
+    Example: landed dev shop:app
+
+    In another terminal: landed dev shop:app --send stripe:charge.refunded --data '{"id": "ch_1"}'
+    """
+    if send is not None:
+        _send(port, send, data)
+        return
+    if data != "{}":
+        raise typer.BadParameter("it applies only with --send", param_hint="--data")
+    import uvicorn
+
+    os.environ["LANDED_DEV"] = "1"
+    sys.path.insert(0, str(Path.cwd()))
+    typer.echo(
+        f"your program: http://127.0.0.1:{port}   its events: http://127.0.0.1:{port}/landed/dev"
+    )
+    uvicorn.run(app, host="127.0.0.1", port=port, reload=reload, log_level="warning")
+
+
+def _send(port: int, what: str, data: str) -> None:
+    import httpx
+
+    from landed._internal.errors import ConfigurationError
+
+    vendor, _, type = what.partition(":")
+    try:
+        body: Any = {"provider": vendor, "type": type, "data": json.loads(data)}
+    except ValueError as e:
+        raise ConfigurationError(f"--data is no JSON: {e}") from None
+    url = f"http://127.0.0.1:{port}/landed/api/events"
+    try:
+        answer = httpx.post(url, json=body, trust_env=False, timeout=30)
+    except httpx.TransportError:
+        raise ConfigurationError(
+            f"nothing answers on port {port}: start it first, with `landed dev MODULE:APP`"
+        ) from None
+    if answer.status_code != 200:
+        raise ConfigurationError(
+            f"{what} was not taken ({answer.status_code}): {answer.text[:500]}"
+        )
+    event = answer.json()
+    typer.echo(f"sent {what}")
+    for line in event["timeline"]:
+        typer.echo(f"  {line['text']}" + (f": {line['detail']}" if line["detail"] else ""))
+    if event["state"] in ("waiting", "ignored"):
+        typer.echo(f"  {event['description']}")

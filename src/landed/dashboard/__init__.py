@@ -1,0 +1,5 @@
+"""``landed.asgi()``: where vendors deliver, and the page of what needs a person. Start with app.py."""
+
+from landed.dashboard.app import Console
+
+__all__ = ["Console"]

@@ -1,0 +1,312 @@
+"""``landed dev``: the events that arrived, what the program made of each, and ways to send more.
+
+In development only. Nothing here is kept: it is read from the records, and told in sentences.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final, TypeVar
+from uuid import UUID
+
+from sqlalchemy import Connection, Row, select, update
+
+from landed._internal.keys import StoredPayload, UnreadablePayload, if_readable
+from landed.db.connection import AppConnection, transact
+from landed.db.tables import attempts, effect_causes, outbox, payloads, receipts
+from landed.db.tables import schedule as due
+from landed.effects.models import TERMINAL
+from landed.effects.records import EffectView, views
+from landed.inbox.events import RejectedDelivery
+from landed.inbox.receiver import word_of
+from landed.inbox.releases import function_name
+from landed.inbox.source import Intake, Source
+from landed.ops.incident_text import moment
+from landed.ops.incidents import format_timeline
+from landed.ops.timeline import StoryLine, stories
+from landed.worker import queue as task_queue
+from landed.worker.tasks import OUTBOX, queue_of
+
+Json = dict[str, Any]
+R = TypeVar("R")
+
+SHOWN: Final = 50
+HANDLED_TRIES: Final = 40
+HANDLED_EACH_S: Final = 0.05
+"""So long the answer to a press waits for what the program makes of it."""
+_AGAIN: Final = {
+    "duplicate": ("Received again", "known: nothing ran a second time"),
+    "conflict": ("Received again, with other content", "it changed nothing: the first one counts"),
+}
+
+
+@dataclass
+class _Told:
+    """One event's story, while it is gathered."""
+
+    lines: list[StoryLine] = field(default_factory=list)
+    about: str | None = None
+    handled: list[str] = field(default_factory=list)
+    failure: Json | None = None
+    is_waiting: bool = False
+
+    def fail(self, error: str, where: str | None = None) -> None:
+        self.failure = self.failure or {"text": error, "where": where}
+
+
+class Events:
+    """What ``api/events`` answers.
+
+    An event has ``id`` (of its receipt), ``event_id`` (its vendor's), ``provider``, ``type``, ``subject``, ``at``,
+    ``state`` (``done``, ``failed``, ``waiting``, ``ignored``), ``description``, ``payload``, ``timeline`` and ``error``.
+    """
+
+    def __init__(self, intake: Intake) -> None:
+        self._intake = intake
+        self._runtime = intake.runtime
+
+    async def all(self) -> Json:
+        """The newest events, the newest first; the types that are handled, and an example of each."""
+        sources = self._intake.sources
+        return {
+            "events": await self.read(),
+            "providers": list(sources),
+            "types": [type for source in sources.values() for type in source.types],
+            "examples": [
+                {"provider": name, "type": type, "payload": _example(source, type)}
+                for name, source in sources.items()
+                for type in source.types
+            ],
+        }
+
+    async def read(self, ids: Collection[UUID] | None = None) -> list[Json]:
+        """The newest events, or some of them."""
+
+        def work(conn: Connection) -> list[Json]:
+            newest = select(receipts, payloads.c.body).outerjoin(
+                payloads, payloads.c.receipt_id == receipts.c.receipt_id
+            )
+            if ids is not None:
+                newest = newest.where(receipts.c.receipt_id.in_(ids))
+            rows = conn.execute(newest.order_by(receipts.c.received_at.desc()).limit(SHOWN)).all()
+            told = _stories(self._runtime.app_context.on(conn), rows)
+            return [self._event(row, told[row.receipt_id]) for row in rows]
+
+        return await self._transact(work)
+
+    async def send(self, wish: Json, key: str) -> tuple[int, Json]:
+        """Make a delivery as a vendor would; returns a status, and the event or why it was refused.
+
+        Args:
+            wish: ``payload``, and whether it is ``fresh``: a new event. ``id`` says which event it was made
+                of; else ``provider`` and ``type`` say what it is, as far as the payload does not. ``data``
+                in place of ``payload`` is what the event is about.
+            key: of the press: a repeat of it is no other event.
+        """
+        first = await self._first(wish.get("id"))
+        payload = wish.get("payload") or {}
+        type = first.type if first else wish.get("type") or str(payload.get("type", ""))
+        vendor = first.namespace if first else wish.get("provider") or self._vendor_of(type)
+        source = self._intake.sources.get(vendor)
+        if source is None:
+            there_are = ", ".join(self._intake.sources) or "none"
+            return 404, {"title": f"no webhooks of {vendor!r} are taken; there are: {there_are}"}
+        id = f"evt_dev_{hashlib.sha256(key.encode()).hexdigest()[:12]}"
+        if "data" in wish:
+            headers, body = source.vendor.sign(type, wish["data"], id)
+        else:
+            is_same = first is not None and not wish.get("fresh", True)
+            sent = (
+                if_readable(first.body)
+                if is_same and _document(source, first.body) == payload
+                else None
+            )
+            headers, body = source.vendor.sign_document(
+                type, payload, first.event_id if is_same else id, body=sent
+            )
+        receiving = await self._intake.app()
+        lines = {name.lower(): [value] for name, value in headers.items()}
+        answer = await receiving.intake.receive(vendor, lines, body)
+        if isinstance(answer, RejectedDelivery):
+            return answer.status, {"title": answer.detail}
+        (item,) = answer.items
+        assert not isinstance(item, RejectedDelivery), "a whole delivery is refused as one"
+        event = await self._handled(item.receipt_id)
+        if (word := word_of(item)) in _AGAIN:
+            text, detail = _AGAIN[word]
+            event["timeline"].append({**event["timeline"][-1], "text": text, "detail": detail})
+            event["description"] = f"{text}: {detail}"
+        return 200, event
+
+    async def again(self, id: str) -> tuple[int, Json]:
+        """Have done now what failed of an event; with the program as it is now."""
+        first = await self._first(id)
+        if first is None:
+            return 404, {"title": "there is no such event"}
+
+        context = self._runtime.app_context
+
+        def work(conn: Connection) -> None:
+            mine = [first.receipt_id, *_caused(conn, [first.receipt_id])]
+            is_open = outbox.c.cause_id.in_(mine) & outbox.c.state.in_(["queued", "parked"])
+            for row in conn.execute(select(outbox).where(is_open)).all():
+                queue = queue_of(row.kind, row.destination)
+                task_queue.move(
+                    context.on(conn), kind=OUTBOX, subject_id=row.outbox_id, queue=queue, delay_us=0
+                )
+            conn.execute(update(outbox).where(is_open).values(state="queued", attempts=0))
+            effects = due.c.subject_id.in_(mine) & due.c.lease_owner.is_(None)
+            conn.execute(update(due).where(effects).values(ready_at=context.on(conn).now))
+
+        await self._transact(work)
+        self._runtime.notify()
+        return 200, await self._handled(first.receipt_id)
+
+    async def _handled(self, id: UUID) -> Json:
+        """An event once the program has done what there is to do, or in time."""
+        (event,) = await self.read([id])
+        for _ in range(HANDLED_TRIES):
+            if event["state"] != "waiting":
+                break
+            await asyncio.sleep(HANDLED_EACH_S)
+            (event,) = await self.read([id])
+        return event
+
+    async def _first(self, id: object) -> Any:
+        """A stored event with its body."""
+        if not isinstance(id, str) or (known := _uuid(id)) is None:
+            return None
+        found = select(receipts, payloads.c.body).outerjoin(
+            payloads, payloads.c.receipt_id == receipts.c.receipt_id
+        )
+        return await self._transact(
+            lambda conn: conn.execute(found.where(receipts.c.receipt_id == known)).first()
+        )
+
+    def _vendor_of(self, type: str) -> str:
+        sources = self._intake.sources
+        return next(
+            (name for name, one in sources.items() if type in one.types), next(iter(sources), "")
+        )
+
+    def _event(self, row: Row[Any], told: _Told) -> Json:
+        source = self._intake.sources.get(row.namespace)
+        if row.disposition == "ignored":
+            state = "ignored"
+            says = f'Nothing handles it: write @{row.namespace}.on("{row.type}")'
+        elif told.failure is not None:
+            state, says = "failed", told.failure["text"]
+        elif told.is_waiting:
+            state, says = "waiting", "Not done yet"
+        else:
+            state, says = "done", f"Handled by {', '.join(told.handled)}"
+        return {
+            "id": str(row.receipt_id),
+            "event_id": row.event_id,
+            "provider": row.namespace,
+            "type": row.type,
+            "subject": told.about or row.event_id,
+            "at": moment(row.received_at),
+            "state": state,
+            "description": says,
+            "payload": None if source is None else _document(source, row.body),
+            "timeline": format_timeline(told.lines, self._runtime.app_context.now_us()),
+            "error": told.failure,
+        }
+
+    async def _transact(self, work: Callable[[Connection], R]) -> R:
+        await asyncio.to_thread(self._runtime.prepare)
+        engine = self._runtime.engine
+        return await asyncio.to_thread(transact, engine, work, is_durable=False)
+
+
+def _stories(db: AppConnection, rows: Sequence[Row[Any]]) -> Mapping[UUID, _Told]:
+    """Return each event's state, and its timeline merged with those of the effects that it caused."""
+    conn = db.conn
+    told = {row.receipt_id: _Told() for row in rows}
+    of = told | {effect: told[receipt] for effect, receipt in _caused(conn, list(told)).items()}
+    for row in conn.execute(select(outbox).where(outbox.c.cause_id.in_(of))):
+        _handling(of[row.cause_id], row)
+    # Read after the states, so that a handler that counts as done is also in the timeline.
+    timelines = stories(db, of)
+    for id, timeline in timelines.items():
+        of[id].lines += timeline.lines
+    errors = {
+        row.effect_id: row.error
+        for row in conn.execute(
+            select(attempts).where(attempts.c.effect_id.in_(of)).order_by(attempts.c.attempt_no)
+        )
+    }
+    for effect in sorted(views(conn, list(of)), key=lambda effect: effect.created_at):
+        id = effect.effect_id
+        _effect(of[id], effect, timelines[id].about, errors.get(id))
+    return told
+
+
+def _handling(told: _Told, row: Row[Any]) -> None:
+    if row.state == "done":
+        told.handled.append(function_name(row.destination))
+    elif row.attempts or row.state == "parked":
+        told.fail(row.last_error, row.error_location)
+    else:
+        told.is_waiting = True
+
+
+def _effect(told: _Told, effect: EffectView, about: str, error: str | None) -> None:
+    told.about = told.about or about
+    if effect.state in TERMINAL:
+        # Timelines hold no payloads. In development the result is useful, so it is added here.
+        if result := (if_readable(effect.result) or b"").decode(errors="replace")[:200]:
+            told.lines.append(
+                StoryLine(effect.settled_at, f"{effect.effect_type} returned", result)
+            )
+    elif error:
+        text, _, where = error.partition(", at ")
+        told.fail(text, where or None)
+    elif effect.not_before is None:
+        told.is_waiting = True
+
+
+def _caused(conn: Connection, receipt_ids: Sequence[UUID]) -> dict[UUID, UUID]:
+    """The effects that came of events, also by way of other effects; each with its event."""
+    found: dict[UUID, UUID] = {}
+    causes, kind = {str(id): id for id in receipt_ids}, "receipt"
+    while causes:
+        rows = conn.execute(
+            select(effect_causes.c.effect_id, effect_causes.c.cause_id).where(
+                effect_causes.c.cause_kind == kind, effect_causes.c.cause_id.in_(causes)
+            )
+        )
+        new = {row.effect_id: causes[row.cause_id] for row in rows if row.effect_id not in found}
+        found |= new
+        causes, kind = {str(effect): receipt for effect, receipt in new.items()}, "settlement"
+    return found
+
+
+def _document(source: Source, body: StoredPayload | None) -> Any:
+    """A payload for people; None where none was kept, as of an event that nothing handles."""
+    if body is None:
+        return None
+    if isinstance(body, UnreadablePayload):
+        return f"It cannot be read: {body.why}"
+    try:
+        document = source.vendor.document(body)
+    except (ValueError, RecursionError):
+        document = body
+    return body.decode(errors="replace") if document is body else document
+
+
+def _example(source: Source, type: str) -> Any:
+    """An event to begin with, to be changed and sent."""
+    about = {"id": "1", "client_reference_id": "1", "payment_intent": "pi_1"}
+    return _document(source, source.vendor.sign(type, about, "evt_example")[1])
+
+
+def _uuid(text: str) -> UUID | None:
+    try:
+        return UUID(text)
+    except ValueError:
+        return None

@@ -1,0 +1,108 @@
+"""Runs one process's transactions off the event loop."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractAsyncContextManager, nullcontext
+from functools import partial
+from typing import Final, TypeVar
+
+from sqlalchemy import ColumnElement, Connection, Engine, and_, case, func, select
+
+from landed.db.connection import AppConnection, AppContext, insert_into, read, transact
+from landed.db.tables import ingest_clock
+
+# --- A worker's transactions, which run off the event loop and are serialized on SQLite.
+
+T = TypeVar("T")
+
+
+class WorkerDatabase:
+    """What the agents of one event loop share: the database, and who of them writes next.
+
+    SQLite has one writer. Those that meet at its lock sleep for longer than the one before them takes,
+    so ours wait for each other here. On PostgreSQL none waits.
+    """
+
+    runs_inline = False
+    """Whether synchronous handlers run on the event loop's thread, as in the test harness."""
+
+    def __init__(self, engine: Engine, context: AppContext) -> None:
+        self.engine = engine
+        self.context = context
+        self._lock = asyncio.Lock() if engine.dialect.name == "sqlite" else None
+        # Not the loop's default pool: the application's blocking calls and DNS lookups can fill that.
+        self._threads = ThreadPoolExecutor(thread_name_prefix="landed database")
+
+    @property
+    def turn(self) -> AbstractAsyncContextManager[object]:
+        """The right to write, for a transaction that is run elsewhere."""
+        return nullcontext() if self._lock is None else self._lock
+
+    def monotonic_ms(self) -> float:
+        """For durations."""
+        return float(self.context.clock.monotonic_ms())
+
+    async def transact(self, work: Callable[[AppConnection], T], *, is_durable: bool = True) -> T:
+        """Run one transaction on a thread, and commit it.
+
+        Raises:
+            StorageError: the database failed.
+        """
+
+        def on_connection(conn: Connection) -> T:
+            return work(self.context.on(conn))
+
+        run = partial(self.transact_blocking, on_connection, is_durable=is_durable)
+        async with self.turn:
+            return await asyncio.get_running_loop().run_in_executor(
+                self._threads, contextvars.copy_context().run, run
+            )
+
+    async def read(self, work: Callable[[Connection], T]) -> T:
+        """Run a read-only transaction on a thread. It neither waits for a writer nor delays one."""
+        return await asyncio.to_thread(read, self.engine, work)
+
+    def transact_blocking(self, work: Callable[[Connection], T], *, is_durable: bool = True) -> T:
+        """Run one transaction on this thread, and commit it. The caller holds ``turn``."""
+        return transact(self.engine, work, is_durable=is_durable)
+
+
+# --- The ingest clock: how long events could be received, all told (rule H38).
+#
+# It stands still while nothing can be received, so that a week of downtime does not use up the week in
+# which late deliveries may still come.
+
+BEAT_US: Final = 60_000_000
+"""Between two beats that are further apart than this, nothing could be received."""
+
+
+def ingest_us() -> ColumnElement[int]:
+    """The ingest clock, microseconds, as an SQL expression."""
+    ticked = select(ingest_clock.c.elapsed_us).where(ingest_clock.c.id == 1).scalar_subquery()
+    return func.coalesce(ticked, 0)
+
+
+def beat(db: AppConnection, *, apart_max_us: int = BEAT_US) -> None:
+    """Let the ingest clock go on: called regularly by each process that can receive.
+
+    A longer silence than ``apart_max_us`` counts as downtime, and downtime ages nothing.
+    """
+    at = db.now
+    statement = insert_into(db.conn, ingest_clock).values(id=1, elapsed_us=0, heartbeat_at=at)
+    passed = statement.excluded.heartbeat_at - ingest_clock.c.heartbeat_at
+    db.conn.execute(
+        statement.on_conflict_do_update(
+            index_elements=["id"],
+            set_={
+                "elapsed_us": ingest_clock.c.elapsed_us
+                + case((and_(passed > 0, passed <= apart_max_us), passed), else_=0),
+                "heartbeat_at": case(
+                    (passed > 0, statement.excluded.heartbeat_at), else_=ingest_clock.c.heartbeat_at
+                ),
+            },
+        )
+    )

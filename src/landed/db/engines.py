@@ -1,0 +1,388 @@
+"""Landed's own connection pool, derived from the application's engine.
+
+The pool is separate, so the worker and the application's requests never wait for each other's connections.
+Its connections are opened by the application's engine, so they have the same TLS settings, credentials,
+``connect_args``, ``creator`` and listeners. A URL holds only a part of those.
+
+SQLAlchemy has no public way to open a connection outside an engine's pool. All uses of the pool's private
+attributes are in this module.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import os
+import socket
+import sqlite3
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, Final
+from weakref import WeakKeyDictionary
+
+from sqlalchemy import Connection, Engine, QueuePool, create_engine, event
+from sqlalchemy.engine import ExceptionContext
+from sqlalchemy.exc import DisconnectionError, MissingGreenlet
+from sqlalchemy.ext.asyncio import AsyncEngine
+from sqlalchemy.pool import ConnectionPoolEntry
+
+from landed._internal.errors import ConfigurationError
+from landed._internal.task_errors import NotInTransactionError
+from landed.db.connection import (
+    KEEPALIVES,
+    configure_sqlite,
+    discard_read_only_connections,
+    is_postgres,
+    reconnect_in_child,
+    refuse_in_child,
+)
+from landed.db.drivers import (
+    BridgedConnection,
+    CancellableConnection,
+    operational_error,
+    private_loop,
+    run_on,
+    running_loop,
+)
+
+# --- Landed's own connection pool, derived from the application's engine.
+
+POOL_SIZE_MIN: Final = 5
+"""The least size and overflow of the pool: a slow handler must not block webhooks or lease renewals."""
+
+_APPLICATION_LOOPS: Final[WeakKeyDictionary[Engine, asyncio.AbstractEventLoop]] = (
+    WeakKeyDictionary()
+)
+
+
+def sync_engine_of(engine: Engine | AsyncEngine) -> Engine:
+    """Return the engine itself, or the one inside an ``AsyncEngine``."""
+    return engine.sync_engine if isinstance(engine, AsyncEngine) else engine
+
+
+def connect_arguments(engine: Engine) -> tuple[list[Any], dict[str, Any]] | None:
+    """Return the arguments of the driver's ``connect``: those of the URL, and ``connect_args``.
+
+    Returns:
+        ``None`` if the application's code decides them (``creator``, ``async_creator`` or ``do_connect``).
+    """
+    creator: Any = engine.pool._creator
+    is_default = getattr(creator, "__module__", None) == create_engine.__module__
+    if not is_default or engine.dialect.dispatch.do_connect:
+        return None
+    variables = inspect.getclosurevars(creator).nonlocals
+    args, kwargs = variables.get("cargs_tup", variables.get("cargs")), variables.get("cparams")
+    return None if args is None or kwargs is None else (list(args), dict(kwargs))
+
+
+def use_running_loop(engine: Engine | AsyncEngine) -> None:
+    """Record the running event loop as the application's, unless the recorded one is still running."""
+    source, loop = sync_engine_of(engine), running_loop()
+    recorded = _APPLICATION_LOOPS.get(source)
+    if loop is not None and (recorded is None or not recorded.is_running()):
+        _APPLICATION_LOOPS[source] = loop
+
+
+def watch_engine(engine: Engine | AsyncEngine) -> None:
+    """Install Landed's listeners on the application's engine: for errors, and to find its event loop."""
+    source = sync_engine_of(engine)
+    watch_errors(source)
+    if source.dialect.is_async:
+        event.listen(source, "connect", lambda *_: use_running_loop(source))
+
+
+def watch_errors(engine: Engine) -> None:
+    """Install the listeners for failovers and cancelled statements. Repeating the call has no effect."""
+    discard_read_only_connections(engine)
+    dialect = engine.dialect
+    is_async_sqlite = dialect.name == "sqlite" and dialect.is_async
+    if is_async_sqlite and not event.contains(dialect, "handle_error", _roll_back_cancelled):
+        event.listen(dialect, "handle_error", _roll_back_cancelled)
+
+
+def _roll_back_cancelled(context: ExceptionContext) -> None:
+    """Release SQLite's write lock when a task is cancelled during a statement.
+
+    SQLAlchemy closes the connection but not the cursor. SQLite then keeps the transaction open until the
+    cursor is garbage collected, which blocks every other writer.
+    """
+    conn = context.connection
+    is_cancelled = isinstance(context.original_exception, asyncio.CancelledError)
+    if is_cancelled and conn is not None and not conn.invalidated and not conn.closed:
+        # After a second cancellation, the driver's thread still runs the rollback that it has queued.
+        with suppress(sqlite3.Error, asyncio.CancelledError):
+            conn.connection.rollback()
+
+
+def check_worker_engine(worker_engine: object, engine: Engine | AsyncEngine) -> None:
+    """Check that ``worker_engine`` can stand in for the application's engine.
+
+    Raises:
+        ConfigurationError: It is no engine, is for another kind of database, or cannot run the handlers.
+    """
+    if not isinstance(worker_engine, Engine | AsyncEngine):
+        raise ConfigurationError(
+            f"worker_engine must be an Engine or an AsyncEngine, not {type(worker_engine).__name__}. "
+            "Pass worker_engine=create_engine(url)."
+        )
+    if worker_engine.dialect.name != engine.dialect.name:
+        raise ConfigurationError(
+            f"worker_engine is for {worker_engine.dialect.name}, but the sessions use "
+            f"{engine.dialect.name}. Both must connect to the same database."
+        )
+    if worker_engine.dialect.is_async and not engine.dialect.is_async:
+        raise ConfigurationError(
+            "worker_engine is an AsyncEngine, but the sessions are synchronous and their handlers run "
+            "on it. Pass worker_engine=create_engine(url)."
+        )
+
+
+def derive_engine(engine: Engine | AsyncEngine, *, is_dedicated: bool = False) -> Engine:
+    """Create a synchronous engine with its own pool, whose connections are opened like the given one's.
+
+    Args:
+        engine: The application's engine.
+        is_dedicated: The engine was created for Landed, so its pool size applies without a minimum.
+
+    Raises:
+        ConfigurationError: The database is neither PostgreSQL nor SQLite.
+    """
+    source = sync_engine_of(engine)
+    if source.dialect.name not in ("postgresql", "sqlite"):
+        raise ConfigurationError(
+            f"Landed supports PostgreSQL and SQLite, not {source.dialect.name}."
+        )
+    options = _pool_options(source, is_dedicated=is_dedicated)
+    derived = (_from_async if source.dialect.is_async else _from_sync)(source, options)
+    if is_postgres(source.dialect):
+        discard_read_only_connections(derived)
+        reconnect_in_child(derived)
+    else:
+        configure_sqlite(derived)  # last, so that no listener makes a commit less durable
+        refuse_in_child(derived)
+    return derived
+
+
+def _pool_options(source: Engine, *, is_dedicated: bool) -> dict[str, Any]:
+    pool = source.pool
+    size, overflow = POOL_SIZE_MIN, POOL_SIZE_MIN
+    if isinstance(pool, QueuePool):
+        size, overflow = pool.size(), pool._max_overflow
+        if not is_dedicated:
+            size, overflow = max(size, POOL_SIZE_MIN), max(overflow, POOL_SIZE_MIN)
+    return {
+        "pool_size": size,
+        "max_overflow": overflow,
+        "recycle": pool._recycle,
+        # SQLite drops a connection's page cache whenever another connection commits.
+        "use_lifo": not is_postgres(source.dialect),
+    }
+
+
+def _from_sync(source: Engine, options: dict[str, Any]) -> Engine:
+    """Derive from a synchronous engine. Handlers run on these connections, so all listeners apply."""
+    arguments = None if is_postgres(source.dialect) else connect_arguments(source)
+
+    def connect(rec: ConnectionPoolEntry) -> Any:
+        if arguments is not None:
+            return source.dialect.connect(*arguments[0], **_for_sqlite3(arguments[1]))
+        return _connect(source, lambda: _open(source, rec))
+
+    pool = QueuePool(
+        connect,
+        dialect=source.dialect,
+        pre_ping=source.pool._pre_ping,
+        _dispatch=source.pool.dispatch,
+        **options,
+    )
+    derived = _engine_on(pool, source, dict(source.get_execution_options()))
+    if is_postgres(source.dialect):
+        derived.dispatch = derived.dispatch._join(source.dispatch)
+        event.listen(derived, "begin", _end_autocommit)
+    elif arguments is None:
+        event.listen(derived, "checkout", _replace_if_of_another_thread)
+    return derived
+
+
+def _from_async(source: Engine, options: dict[str, Any]) -> Engine:
+    """Derive from an ``AsyncEngine``. Handlers use the application's sessions, never these connections."""
+    connector = _AsyncConnector(source)
+    dialect = source.dialect if is_postgres(source.dialect) else create_engine("sqlite://").dialect
+    pool = QueuePool(connector.connect, dialect=dialect, **options)
+    event.listen(pool, "checkout", connector.check)
+    schemas = source.get_execution_options().get("schema_translate_map")
+    return _engine_on(pool, source, {"schema_translate_map": schemas} if schemas else {})
+
+
+def _engine_on(pool: QueuePool, source: Engine, execution_options: dict[str, Any]) -> Engine:
+    if execution_options.get("isolation_level") == "AUTOCOMMIT":
+        del execution_options["isolation_level"]
+    dialect: Any = pool._dialect
+    return Engine(
+        pool,
+        dialect,
+        source.url,
+        execution_options=execution_options,
+        hide_parameters=source.hide_parameters,
+    )
+
+
+class _AsyncConnector:
+    """The creator of blocking connections for an ``AsyncEngine``.
+
+    Code that the application runs on connect, such as a cloud connector or a token client, may be bound to
+    the application's event loop. With such code the connections live on that loop while it runs. Otherwise
+    they live on a private loop, where a busy or blocked application cannot delay them.
+    """
+
+    def __init__(self, source: Engine) -> None:
+        self._source = source
+        self._arguments = connect_arguments(source)
+        self._listeners = [
+            listener
+            for listener in source.pool.dispatch.connect
+            if not getattr(listener, "__module__", "").startswith(("sqlalchemy.", "landed."))
+        ]
+        self._runs_application_code = (
+            self._arguments is None
+            or bool(self._listeners)
+            or callable(self._arguments[1].get("password"))
+        )
+
+    def connect(self, rec: ConnectionPoolEntry) -> Any:
+        """Open a connection and run the application's connect listeners on it."""
+        source = self._source
+        if not is_postgres(source.dialect) and (direct := self._open_sqlite3(rec)):
+            return direct
+        loop = self._loop()
+        adapted = _connect(source, lambda: run_on(loop, lambda: self._open(rec)))
+        return BridgedConnection(adapted, source.dialect, loop)
+
+    def check(self, connection: object, *_: object) -> None:
+        """Have the pool replace a connection that is dead or that lives on the wrong loop."""
+        if not isinstance(connection, BridgedConnection):
+            return
+        if connection.is_closed or connection.loop is not self._loop():
+            raise DisconnectionError
+        if self._source.pool._pre_ping:
+            try:
+                connection.ping()
+            except self._source.dialect.loaded_dbapi.Error as e:
+                raise DisconnectionError from e
+
+    def _loop(self) -> asyncio.AbstractEventLoop:
+        loop = _APPLICATION_LOOPS.get(self._source) if self._runs_application_code else None
+        if loop is None or not loop.is_running() or loop is running_loop():
+            return private_loop()
+        return loop
+
+    def _open(self, record: Any) -> Any:
+        source = self._source
+        record.dbapi_connection = adapted = _open(source, record)  # listeners may read it there
+        try:
+            source.pool.dispatch.connect(adapted, record)
+            if is_postgres(source.dialect):
+                source.dialect.set_isolation_level(adapted, "READ COMMITTED")
+                adapted.commit()
+        except BaseException:
+            source.dialect.do_terminate(adapted)
+            raise
+        finally:
+            record.dbapi_connection = None
+        return adapted
+
+    def _open_sqlite3(self, record: ConnectionPoolEntry) -> sqlite3.Connection | None:
+        """Bypass aiosqlite, which only passes its arguments and calls to sqlite3 on another thread."""
+        if self._arguments is None:
+            return None
+        args, kwargs = self._arguments
+        kwargs = {name: value for name, value in kwargs.items() if name != "iter_chunk_size"}
+        connection: sqlite3.Connection = sqlite3.connect(*args, **_for_sqlite3(kwargs))
+        try:
+            for listener in self._listeners:
+                listener(connection, record)
+        except (AttributeError, MissingGreenlet):  # it needs the adapter, for run_async()
+            connection.close()
+            self._arguments = None
+            return None
+        except BaseException:
+            connection.close()
+            raise
+        return connection
+
+
+def _connect(source: Engine, open_connection: Callable[[], Any]) -> Any:
+    """Report any failure to connect, such as one of a token service, as a database failure."""
+    try:
+        return open_connection()
+    except source.dialect.loaded_dbapi.Error:
+        raise
+    except Exception as e:
+        raise operational_error(source.dialect, e) from e
+
+
+def _open(source: Engine, record: ConnectionPoolEntry) -> Any:
+    connection = source.pool._invoke_creator(record)
+    if is_postgres(source.dialect):
+        _enable_keepalives(source.dialect.get_driver_connection(connection))
+    return connection
+
+
+def _for_sqlite3(kwargs: dict[str, Any]) -> dict[str, Any]:
+    return {"factory": CancellableConnection, **kwargs, "check_same_thread": False}
+
+
+def _enable_keepalives(driver: Any) -> None:
+    """Detect a vanished server within a minute. Stricter settings of the application remain."""
+    # A Unix socket has no such options, and not every driver or platform exposes them.
+    with suppress(AttributeError, OSError):
+        holder = driver if hasattr(driver, "fileno") else driver._transport.get_extra_info("socket")
+        with socket.socket(fileno=os.dup(holder.fileno())) as duplicate:
+            for option, name in (
+                (socket.TCP_KEEPIDLE, "keepalives_idle"),
+                (socket.TCP_KEEPINTVL, "keepalives_interval"),
+                (socket.TCP_KEEPCNT, "keepalives_count"),
+            ):
+                current = duplicate.getsockopt(socket.IPPROTO_TCP, option)
+                duplicate.setsockopt(socket.IPPROTO_TCP, option, min(current, KEEPALIVES[name]))
+            duplicate.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+
+
+def _end_autocommit(conn: Connection) -> None:
+    """Keep Landed's transactions atomic on an engine with ``isolation_level="AUTOCOMMIT"``."""
+    connection: Any = conn.connection.dbapi_connection
+    if connection.autocommit:
+        connection.autocommit = False
+
+
+def _replace_if_of_another_thread(connection: Any, *_: object) -> None:
+    """Replace a connection that the application's ``creator`` opened with ``check_same_thread``."""
+    try:
+        connection.cursor().close()
+    except sqlite3.ProgrammingError as e:
+        raise DisconnectionError from e
+
+
+# --- Whether a user's connection keeps each statement on its own, whichever driver is under it.
+
+
+def refuse_autocommit(conn: Connection) -> None:
+    """Check that what is written through a connection will commit or vanish as one.
+
+    Raises:
+        NotInTransactionError: it is in autocommit.
+    """
+    if conn.dialect.name == "sqlite":
+        # The driver begins by itself before the first write, unless it was told not to.
+        driver: Any = conn.connection.driver_connection
+        begins_nothing = driver.isolation_level is None or getattr(driver, "autocommit", 0) is True
+        is_autocommit = begins_nothing and not driver.in_transaction
+    else:
+        # SQLAlchemy's adapter, not the driver: asyncpg has no such attribute.
+        adapter: Any = conn.connection.dbapi_connection
+        is_autocommit = adapter.autocommit is True
+    if is_autocommit:
+        raise NotInTransactionError(
+            "this connection is in autocommit, where each statement is kept on its own: take one "
+            "without isolation_level='AUTOCOMMIT', and begin a transaction"
+        )

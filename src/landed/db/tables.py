@@ -1,0 +1,674 @@
+"""The tables of the inbox, the outbox, effects and the queue."""
+
+from __future__ import annotations
+
+import secrets
+from typing import Any, Final
+
+from sqlalchemy import (
+    CheckConstraint,
+    Column,
+    Connection,
+    Index,
+    Integer,
+    LargeBinary,
+    PrimaryKeyConstraint,
+    Table,
+    Text,
+    UniqueConstraint,
+    event,
+    insert,
+    text,
+)
+
+from landed.db.types import (
+    PREFIX,
+    blob,
+    flag,
+    keep_columns,
+    keep_rows,
+    keep_whole_rows,
+    metadata,
+    number,
+    only,
+    payload,
+    quoting,
+    store,
+    string,
+    time,
+    uuid,
+)
+
+__all__ = [
+    "actions",
+    "alerts",
+    "attempts",
+    "contracts",
+    "cursors",
+    "effect_causes",
+    "effects",
+    "erasure_reports",
+    "forms",
+    "gap_reports",
+    "ingest_clock",
+    "meta",
+    "metadata",
+    "order_heads",
+    "order_versions",
+    "outbox",
+    "payloads",
+    "quarantine",
+    "receipt_conflicts",
+    "receipts",
+    "reconciliations",
+    "rejections",
+    "reviews",
+    "runs",
+    "schedule",
+    "stopped_queues",
+    "subscriptions",
+]
+
+
+# --- What was received: events, what was set aside of them, and runs that take or replay many.
+
+receipts: Final = Table(
+    PREFIX + "receipts",
+    metadata,
+    uuid("receipt_id", primary_key=True),
+    string("namespace"),
+    blob("identity_digest"),
+    string("source", nullable=True),
+    string("event_id", nullable=True),
+    string("identity_rule"),
+    string("type"),
+    string("schema_version", nullable=True),
+    string("subject", nullable=True),
+    time("occurred_at", nullable=True),
+    time("signed_at", nullable=True),
+    time("received_at"),
+    string("fingerprint_form"),
+    blob("fingerprint"),
+    number("size_bytes"),
+    string("content_type", nullable=True),
+    string("auth_method"),
+    string("auth_key_id"),
+    string("auth_result"),
+    string("transport"),
+    string("transport_ref", nullable=True),
+    string("disposition"),
+    string("disposition_reason", nullable=True),
+    string("origin", default="live"),
+    string("sequence", nullable=True),
+    time("settled_at", nullable=True),
+    number("settled_ingest_us", nullable=True),
+    number("erased_level", default=0),
+    UniqueConstraint("identity_digest", name=PREFIX + "receipts_identity"),
+    CheckConstraint(
+        "disposition IN ('accepted','ignored','quarantined','released','rejected')",
+        name=PREFIX + "receipts_disposition",
+    ),
+)
+Index(
+    PREFIX + "receipts_unsettled",
+    receipts.c.received_at,
+    **only("settled_at IS NULL"),
+)
+# Payloads have one age, and identities one for each namespace.
+Index(
+    PREFIX + "receipts_to_erase",
+    receipts.c.settled_at,
+    **only("settled_at IS NOT NULL AND erased_level = 0"),
+)
+Index(
+    PREFIX + "receipts_to_purge",
+    receipts.c.namespace,
+    receipts.c.settled_at,
+    **only("settled_at IS NOT NULL AND erased_level = 1"),
+)
+# For events that prove what became of an effect: newest first, of one producer and type.
+Index(PREFIX + "receipts_evidence", receipts.c.namespace, receipts.c.type, receipts.c.received_at)
+
+Index(PREFIX + "receipts_event", receipts.c.event_id)
+Index(PREFIX + "receipts_subject", receipts.c.subject, **only("subject IS NOT NULL"))
+
+payloads: Final = Table(
+    PREFIX + "payloads",
+    metadata,
+    uuid("receipt_id", primary_key=True),
+    payload("body"),
+    quoting("headers", nullable=True),
+    time("erased_at", nullable=True),
+)
+
+receipt_conflicts: Final = Table(
+    PREFIX + "receipt_conflicts",
+    metadata,
+    uuid("conflict_id", primary_key=True),
+    uuid("receipt_id"),
+    string("fingerprint_form"),
+    blob("fingerprint"),
+    payload("body"),
+    string("schema_version", nullable=True),
+    string("auth_key_id"),
+    time("received_at"),
+    UniqueConstraint("receipt_id", "fingerprint", name=PREFIX + "conflicts_once"),
+)
+
+forms: Final = Table(
+    PREFIX + "fingerprint_schemes",
+    metadata,
+    Column("name", Text, primary_key=True),
+    string("declaration"),
+)
+
+rejections: Final = Table(
+    PREFIX + "rejections",
+    metadata,
+    string("namespace"),
+    string("reason"),
+    time("hour"),
+    number("count"),
+    string("sample"),
+    time("first_at"),
+    time("last_at"),
+    PrimaryKeyConstraint("namespace", "reason", "hour"),
+)
+
+quarantine: Final = Table(
+    PREFIX + "quarantine",
+    metadata,
+    uuid("receipt_id", primary_key=True),
+    string("reason"),
+    quoting("detail"),
+    string("owner"),
+    time("opened_at"),
+    payload("payload"),
+    # The position that the event holds among the events of its order key, until it is resolved.
+    string("order_key", nullable=True),
+    number("order_seq", nullable=True),
+    string("decision", default="open"),
+    string("decided_by", nullable=True),
+    time("decided_at", nullable=True),
+    string("decision_reason", nullable=True),
+    uuid("replay_id", nullable=True),
+    CheckConstraint(
+        "decision IN ('open','released','rejected')", name=PREFIX + "quarantine_decision"
+    ),
+)
+Index(
+    PREFIX + "quarantine_open",
+    quarantine.c.opened_at,
+    **only("decision = 'open'"),
+)
+keep_rows(quarantine)
+keep_columns(
+    quarantine,
+    ["receipt_id", "reason", "owner", "opened_at"],
+    erasable=["payload"],
+    blankable=["detail"],
+)
+
+runs: Final = Table(
+    PREFIX + "replays",
+    metadata,
+    uuid("replay_id", primary_key=True),
+    string("kind"),
+    string("label"),
+    string("namespace"),
+    string("source"),
+    string("requested_by"),
+    string("reason"),
+    string("approved_by", nullable=True),
+    string("plan"),
+    blob("plan_digest"),
+    string("state"),
+    string("pause_reason", nullable=True),
+    number("events_max", nullable=True),
+    number("receipts_max", nullable=True),
+    number("effects_max", nullable=True),
+    number("quarantines_max", nullable=True),
+    number("rate_millitokens", nullable=True),
+    number("cursor", default=0),
+    number("accepted", default=0),
+    number("duplicates", default=0),
+    number("ignored", default=0),
+    number("quarantined", default=0),
+    number("conflicts", default=0),
+    number("rejected", default=0),
+    number("new_effects", default=0),
+    number("bucket_millitokens", default=0),
+    time("bucket_at", nullable=True),
+    time("created_at"),
+    time("changed_at"),
+    CheckConstraint(
+        "state IN ('draft','approved','running','paused','completed','aborted')",
+        name=PREFIX + "replays_state",
+    ),
+)
+
+gap_reports: Final = Table(
+    PREFIX + "gap_reports",
+    metadata,
+    uuid("report_id", primary_key=True),
+    uuid("replay_id", nullable=True),
+    string("namespace"),
+    time("created_at"),
+    string("phase"),
+    string("report"),
+)
+
+ingest_clock: Final = Table(
+    PREFIX + "ingest_clock",
+    metadata,
+    Column("id", Integer, primary_key=True, autoincrement=False),
+    number("elapsed_us", default=0),
+    time("heartbeat_at"),
+)
+"""One row: how long events could be received, all told."""
+
+cursors: Final = Table(
+    PREFIX + "feed_cursors",
+    metadata,
+    Column("name", Text, primary_key=True),
+    string("position"),
+    time("changed_at"),
+)
+"""How far a follower of some feed has come; moved in the transaction that keeps what it read."""
+
+
+# --- What is to be done and what became of it: effects, their attempts, messages, the queue, people's decisions.
+
+meta: Final = Table(
+    PREFIX + "meta",
+    metadata,
+    Column("name", Text, primary_key=True),
+    string("value"),
+)
+INSTALLATION: Final = "installation"
+"""What tells this database from all others, in the keys that recipients see."""
+DIGEST_KEY: Final = "digest_key"
+"""The secret that identities are digested with, unless the program brings one."""
+
+
+@event.listens_for(meta, "after_create")
+def _draw_once(_table: object, conn: Connection, **_: Any) -> None:
+    """Made with the table, so that each is there before anything can depend on it."""
+    for name in (INSTALLATION, DIGEST_KEY):
+        conn.execute(insert(meta).values(name=name, value=secrets.token_hex(32)))
+
+
+outbox: Final = Table(
+    PREFIX + "outbox",
+    metadata,
+    uuid("outbox_id", primary_key=True),
+    string("kind"),
+    string("destination"),
+    string("message_id"),
+    string("cause_kind"),
+    uuid("cause_id", nullable=True),
+    string("type"),
+    string("order_domain", nullable=True),
+    string("order_key", nullable=True),
+    number("order_seq", nullable=True),
+    string("headers", default="{}"),
+    payload("body"),
+    time("created_at"),
+    string("origin", default="live"),
+    time("not_before", nullable=True),
+    string("state", default="queued"),
+    number("attempts", default=0),
+    quoting("last_error", nullable=True),
+    string("error_location", nullable=True),
+    time("done_at", nullable=True),
+    string("proof", nullable=True),
+    UniqueConstraint("destination", "message_id", name=PREFIX + "outbox_message"),
+    CheckConstraint(
+        "kind IN ('handle','event','settled','alert','job')", name=PREFIX + "outbox_kind"
+    ),
+    CheckConstraint(
+        "state IN ('queued','done','parked','cancelled')", name=PREFIX + "outbox_state"
+    ),
+)
+Index(
+    PREFIX + "outbox_open",
+    outbox.c.destination,
+    outbox.c.order_key,
+    outbox.c.order_seq,
+    **only("state IN ('queued','parked')"),
+)
+# Without those that have none: where they are many, SQLite's statistics call the index useless.
+Index(PREFIX + "outbox_cause", outbox.c.cause_id, **only("cause_id IS NOT NULL"))
+# What failed and comes again by itself: few rows, found among millions that are done.
+Index(
+    PREFIX + "outbox_failing",
+    outbox.c.created_at,
+    **only("state = 'queued' AND last_error IS NOT NULL"),
+)
+ERASABLE_MESSAGES: Final = (
+    "kind IN ('job','event','alert') AND state IN ('done','cancelled') AND body IS NOT NULL"
+)
+"""Finished rows whose body is not erased together with a receipt or an effect."""
+Index(PREFIX + "outbox_erasable", outbox.c.done_at, **only(ERASABLE_MESSAGES))
+store(outbox, "fillfactor = 85")
+
+effects: Final = Table(
+    PREFIX + "effects",
+    metadata,
+    uuid("effect_id", primary_key=True),
+    string("recipient"),
+    string("effect_type"),
+    string("effect_key", nullable=True),
+    payload("payload"),
+    string("payload_form"),
+    blob("fingerprint"),
+    uuid("idempotency_key"),
+    blob("contract_digest"),
+    string("order_domain", nullable=True),
+    string("order_key", nullable=True),
+    number("version", nullable=True),
+    string("order_policy", nullable=True),
+    flag("is_behind_head"),
+    string("state"),
+    string("reason", nullable=True),
+    string("certainty", nullable=True),
+    number("attempt_no", default=0),
+    number("first_unknown_attempt", nullable=True),
+    time("first_started_at", nullable=True),
+    time("last_started_at", nullable=True),
+    time("key_known_since", nullable=True),
+    time("send_deadline", nullable=True),
+    time("not_before", nullable=True),
+    time("not_after", nullable=True),
+    flag("is_absence_final"),
+    flag("has_late_success"),
+    flag("is_contradicted"),
+    string("held_by", nullable=True),
+    string("held_reason", nullable=True),
+    flag("is_cancel_requested"),
+    payload("result"),
+    blob("result_digest", nullable=True),
+    string("recipient_ref", nullable=True),
+    string("correlation", default="{}"),
+    number("lookup_count", default=0),
+    number("retry_budget_start", default=0),
+    uuid("supersedes", nullable=True),
+    uuid("superseded_by", nullable=True),
+    string("origin", default="live"),
+    time("created_at"),
+    time("settled_at", nullable=True),
+    number("settled_ingest_us", nullable=True),
+    number("erased_level", default=0),
+    UniqueConstraint("idempotency_key", name=PREFIX + "effects_key"),
+    CheckConstraint(
+        "state IN ('pending','sending','retry','accepted','unknown','parked',"
+        "'confirmed','rejected','fenced','cancelled')",
+        name=PREFIX + "effects_state",
+    ),
+)
+_OPEN_EFFECTS: Final = text("state NOT IN ('confirmed','rejected','fenced','cancelled')")
+Index(
+    PREFIX + "effects_open_order",
+    effects.c.order_domain,
+    effects.c.order_key,
+    effects.c.version,
+    sqlite_where=_OPEN_EFFECTS,
+    postgresql_where=_OPEN_EFFECTS,
+)
+Index(
+    PREFIX + "effects_confirmed_order",
+    effects.c.order_domain,
+    effects.c.order_key,
+    effects.c.version,
+    **only("order_domain IS NOT NULL AND state IN ('confirmed')"),
+)
+Index(
+    PREFIX + "effects_sending",
+    effects.c.send_deadline,
+    **only("state = 'sending'"),
+)
+Index(
+    PREFIX + "effects_unknown",
+    effects.c.recipient,
+    effects.c.key_known_since,
+    **only("state IN ('unknown','accepted')"),
+)
+Index(
+    PREFIX + "effects_unknown_ids", effects.c.effect_id, **only("state IN ('unknown','accepted')")
+)
+Index(PREFIX + "effects_retry", effects.c.created_at, **only("state = 'retry'"))
+Index(PREFIX + "effects_business_key", effects.c.effect_key)
+# What an event proves, it must prove of one effect only.
+Index(
+    PREFIX + "effects_correlation",
+    effects.c.recipient,
+    effects.c.effect_type,
+    effects.c.correlation,
+    **only("correlation <> '{}'"),
+)
+Index(
+    PREFIX + "effects_deadline",
+    effects.c.not_after,
+    **only("not_after IS NOT NULL AND state IN ('pending','retry','parked')"),
+)
+# Payloads have one age, and identities one for each recipient.
+Index(
+    PREFIX + "effects_to_erase",
+    effects.c.settled_at,
+    **only("settled_at IS NOT NULL AND erased_level = 0"),
+)
+Index(
+    PREFIX + "effects_to_purge",
+    effects.c.recipient,
+    effects.c.settled_at,
+    **only("settled_at IS NOT NULL AND erased_level = 1"),
+)
+keep_columns(
+    effects,
+    [
+        "effect_id",
+        "recipient",
+        "effect_type",
+        "payload_form",
+        "fingerprint",
+        "idempotency_key",
+        "created_at",
+    ],
+    erasable=["payload", "effect_key"],
+)
+store(effects, "fillfactor = 85")
+
+effect_causes: Final = Table(
+    PREFIX + "effect_causes",
+    metadata,
+    uuid("effect_id"),
+    string("cause_kind"),
+    string("cause_id"),
+    string("handler", nullable=True),
+    time("requested_at"),
+    string("origin", default="live"),
+    PrimaryKeyConstraint("effect_id", "cause_kind", "cause_id"),
+)
+
+Index(PREFIX + "effect_causes_cause", effect_causes.c.cause_kind, effect_causes.c.cause_id)
+
+attempts: Final = Table(
+    PREFIX + "attempts",
+    metadata,
+    uuid("effect_id"),
+    number("attempt_no"),
+    time("started_at"),
+    time("ended_at", nullable=True),
+    string("worker"),
+    string("outcome", nullable=True),
+    string("response_code", nullable=True),
+    blob("response_digest", nullable=True),
+    quoting("error", nullable=True),
+    string("late_outcome", nullable=True),
+    time("late_at", nullable=True),
+    PrimaryKeyConstraint("effect_id", "attempt_no"),
+)
+
+reconciliations: Final = Table(
+    PREFIX + "reconciliations",
+    metadata,
+    uuid("reconciliation_id", primary_key=True),
+    uuid("effect_id"),
+    time("checked_at"),
+    string("method"),
+    string("result"),
+    string("finality", default="none"),
+    blob("evidence_digest", nullable=True),
+    quoting("evidence", nullable=True),
+    string("decision"),
+    number("repeats", default=1),
+)
+Index(PREFIX + "reconciliations_effect", reconciliations.c.effect_id, reconciliations.c.checked_at)
+
+contracts: Final = Table(
+    PREFIX + "contracts",
+    metadata,
+    Column("digest", LargeBinary, primary_key=True),
+    string("recipient"),
+    blob("declaration"),
+    time("registered_at"),
+)
+
+order_heads: Final = Table(
+    PREFIX + "order_heads",
+    metadata,
+    string("order_domain"),
+    string("order_key"),
+    number("last_seq", default=0),
+    number("last_version", nullable=True),
+    PrimaryKeyConstraint("order_domain", "order_key"),
+)
+
+order_versions: Final = Table(
+    PREFIX + "order_versions",
+    metadata,
+    string("order_domain"),
+    string("order_key"),
+    number("version"),
+    uuid("effect_id"),
+    PrimaryKeyConstraint("order_domain", "order_key", "version"),
+)
+
+schedule: Final = Table(
+    PREFIX + "queue",
+    metadata,
+    uuid("work_id", primary_key=True),
+    string("queue"),
+    string("kind"),
+    uuid("subject_id"),
+    string("group_key", nullable=True),
+    number("group_seq", nullable=True),
+    time("ready_at", nullable=True),
+    number("claims", default=0),
+    number("expired_leases", default=0),
+    string("lease_owner", nullable=True),
+    uuid("lease_token", nullable=True),
+    time("lease_until", nullable=True),
+    UniqueConstraint("kind", "subject_id", name=PREFIX + "queue_subject"),
+)
+Index(PREFIX + "queue_due", schedule.c.queue, schedule.c.ready_at)
+Index(PREFIX + "queue_group", schedule.c.queue, schedule.c.group_key, schedule.c.group_seq)
+# Each row is claimed, changed and deleted within moments: dead rows are cleared at once.
+store(
+    schedule,
+    "fillfactor = 70, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000,"
+    " autovacuum_analyze_scale_factor = 0, autovacuum_analyze_threshold = 5000,"
+    " autovacuum_vacuum_cost_delay = 0",
+)
+
+subscriptions: Final = Table(
+    PREFIX + "subscriptions",
+    metadata,
+    string("topic"),
+    string("handler"),
+    string("function"),
+    string("lineage"),
+    PrimaryKeyConstraint("topic", "handler"),
+)
+"""The handlers and ``done`` functions of every release that has started on this database."""
+
+reviews: Final = Table(
+    PREFIX + "incidents",
+    metadata,
+    uuid("incident_id", primary_key=True),
+    string("kind"),
+    string("subject_kind"),
+    string("subject_id"),
+    string("cause"),
+    string("severity"),
+    string("owner"),
+    quoting("note"),
+    time("opened_at"),
+    string("state", default="open"),
+    uuid("decision_id", nullable=True),
+    string("closed_by", nullable=True),
+    time("closed_at", nullable=True),
+    quoting("resolution_note", nullable=True),
+    CheckConstraint("state IN ('open','retrying','closed')", name=PREFIX + "incidents_state"),
+)
+"""What needs a person, one row a subject; those of one ``cause`` are shown as one. ``retrying``: a person had
+the work done again, and it is not over yet."""
+_NOT_CLOSED: Final = only("state <> 'closed'")
+Index(PREFIX + "incidents_open", reviews.c.subject_id, reviews.c.kind, unique=True, **_NOT_CLOSED)
+Index(
+    PREFIX + "incidents_causes",
+    reviews.c.cause,
+    reviews.c.opened_at,
+    reviews.c.state,
+    reviews.c.decision_id,
+    **_NOT_CLOSED,
+)
+Index(PREFIX + "incidents_oldest", reviews.c.opened_at, **_NOT_CLOSED)
+Index(PREFIX + "incidents_subject", reviews.c.subject_id)
+
+alerts: Final = Table(
+    PREFIX + "alerts",
+    metadata,
+    Column("dedupe_key", Text, primary_key=True),
+    string("severity"),
+    time("first_at"),
+    time("last_at"),
+    number("count"),
+)
+
+actions: Final = Table(
+    PREFIX + "audit_log",
+    metadata,
+    uuid("action_id", primary_key=True),
+    string("actor"),
+    string("verb"),
+    string("subject"),
+    string("reason"),
+    string("before"),
+    string("after"),
+    time("at"),
+)
+keep_whole_rows(actions)
+Index(PREFIX + "audit_log_subject", actions.c.subject, actions.c.at)
+Index(PREFIX + "audit_log_newest", actions.c.at)
+
+erasure_reports: Final = Table(
+    PREFIX + "erasure_reports",
+    metadata,
+    uuid("report_id", primary_key=True),
+    time("created_at"),
+    blob("policy_digest"),
+    string("policy"),
+    string("counts"),
+    blob("ids_digest"),
+)
+
+stopped_queues: Final = Table(
+    PREFIX + "stopped_queues",
+    metadata,
+    Column("queue", Text, primary_key=True),
+    string("reason"),
+    string("stopped_by"),
+    time("stopped_at"),
+)
+"""Queues that stand still until a person lets them go on (a retired webhook, say)."""

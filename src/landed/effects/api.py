@@ -1,0 +1,256 @@
+"""``Api`` and ``Smtp``: the providers that effects write to."""
+
+from __future__ import annotations
+
+import math
+import sysconfig
+import traceback
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import fields, replace
+from datetime import timedelta
+from fnmatch import fnmatchcase
+from pathlib import Path
+from typing import Any, Final
+
+import httpx
+
+from landed._internal.errors import ConfigurationError
+from landed.effects.contracts import Contract, Key, SameKey, StatusMap
+from landed.effects.transport import ConnectionPools
+from landed.worker.functions import Limits
+
+READ_METHODS: Final = frozenset({"GET", "HEAD", "OPTIONS"})
+_RETRYABLE: Final = ("401", "403", "425", "429")
+"""Not rejections: a wrong API key or a rate limit must not fail every effect."""
+_DEFAULT_CONTRACT: Final = Contract(
+    statuses=StatusMap(
+        success=tuple(str(code) for code in range(200, 300)),
+        is_success_durable=True,
+        rejections=tuple(str(c) for c in range(400, 500) if str(c) not in (*_RETRYABLE, "408")),
+        not_executed=_RETRYABLE,
+    ),
+    ambiguity_reason="the provider does not deduplicate; an operator decides whether to resend",
+)
+_TTL_MIN: Final = timedelta(minutes=5)
+_LIBRARY_FOLDERS: Final = (str(Path(__file__).parents[1]) + "/", sysconfig.get_path("stdlib"))
+
+
+class Api:
+    """An external system that effects write to.
+
+    By default a 2xx response means succeeded; 401, 403, 425 and 429 mean not executed; any other 4xx
+    except 408 means rejected; and everything else is an unknown outcome.
+
+    Args:
+        name: Identifies the provider. It is part of every idempotency key, so it must not change
+            after deployment.
+        url: The base URL. Omit it if effects use absolute URLs or an SDK.
+        headers: Sent with every request, such as ``{"authorization": "Bearer …"}``. Pass a function
+            to read secrets at startup instead of at import.
+        idempotency_ttl: How long the provider deduplicates by ``Idempotency-Key``; at least five
+            minutes. Unknown outcomes are retried within this time. Without it they become incidents.
+        read_only: Paths or glob patterns where a POST changes nothing, such as ``"/oauth/token"``.
+        rate_limit: Attempts and lookups per second in one worker process, more than 0. Up to one
+            second's worth may be sent at once.
+        concurrency: Attempts in progress per host in one worker process, 1 or more. The default is 8.
+        public_only: Connect only to public IP addresses. Set it if your users supply the URLs.
+        max_response_bytes: The limit for a decoded response body. A larger one counts as lost.
+        contract: Adjusts the default contract. Fields that you leave out keep their defaults, and
+            status codes that you do not list keep their meaning.
+
+    Raises:
+        ConfigurationError: An option is out of range or contradicts ``contract``.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        url: str | None = None,
+        *,
+        headers: Mapping[str, str] | Callable[[], Mapping[str, str]] | None = None,
+        idempotency_ttl: timedelta | None = None,
+        read_only: Sequence[str] = (),
+        rate_limit: float | None = None,
+        concurrency: int | None = None,
+        public_only: bool = False,
+        max_response_bytes: int = 16 * 1024 * 1024,
+        contract: Contract | None = None,
+    ) -> None:
+        if max_response_bytes < 1:
+            raise ConfigurationError(f"Api {name}: max_response_bytes must be positive")
+        self.name = name
+        self.url = url or ""
+        self.headers = headers or {}
+        self.read_only = (read_only,) if isinstance(read_only, str) else tuple(read_only)
+        self.public_only = public_only
+        self.max_response_bytes = max_response_bytes
+        self.contract = _adjust_contract(contract or Contract())
+        if idempotency_ttl is not None:
+            self.contract = _add_idempotency(name, self.contract, idempotency_ttl)
+        self.contract = apply_limits(name, self.contract, rate_limit, concurrency)
+        if not self.contract.statuses.success and not self.contract.statuses.accepted:
+            raise ConfigurationError(
+                f"Api {name}: its contract has no success status, so no effect could succeed. Add one, "
+                "such as StatusMap(success=(200,), is_success_durable=True)"
+            )
+        if self.contract.sends_max is not None and not self.contract.is_same_key_safe:
+            raise ConfigurationError(
+                f"Api {name}: sends_max limits retries at a provider that deduplicates. Set "
+                "idempotency_ttl, or remove it"
+            )
+        self.transport: httpx.BaseTransport | httpx.AsyncBaseTransport | None = None
+        """Replaces the network in tests and in development."""
+        self.pools = ConnectionPools()
+
+    def use_fake(self) -> None:
+        """Print requests and respond with 200 instead of sending them, for development mode."""
+        self.transport = httpx.MockTransport(_fake_response)
+
+    def load(self, environ: Mapping[str, str]) -> None:
+        """Check at startup that the credentials are available.
+
+        Raises:
+            ConfigurationError: A secret is missing. The message names it.
+        """
+        del environ  # the application's own function reads the environment
+        try:
+            self.resolve_headers()
+        except KeyError as e:
+            raise ConfigurationError(
+                f"{self.name}: its headers need {e}, which is not set"
+            ) from None
+
+    def resolve_headers(self) -> Mapping[str, str]:
+        """Return the headers for every request. A fake transport needs no secret."""
+        if not callable(self.headers):
+            return self.headers
+        try:
+            return self.headers()
+        except KeyError:
+            if self.transport is None:
+                raise
+            return {}
+
+    def is_write(self, request: httpx.Request) -> bool:
+        """Return whether a request may change something at the provider."""
+        if request.method in READ_METHODS or request.extensions.get("read_only"):
+            return False
+        path = request.url.path
+        paths = {path, path.removeprefix(httpx.URL(self.url).path.rstrip("/"))}
+        return not any(fnmatchcase(one, pattern) for one in paths for pattern in self.read_only)
+
+    def serves(self, url: httpx.URL) -> bool:
+        """Return whether the provider's contract applies to a URL."""
+        return not self.url or url.netloc == httpx.URL(self.url).netloc
+
+    def check_function(self, name: str, function: Callable[..., Any]) -> None:
+        """Raise ``ConfigurationError`` at startup if an effect function cannot work with this provider."""
+
+    def create_stripe_client(self, client: httpx.Client | httpx.AsyncClient) -> Any:
+        """Return the value of ``api.stripe``. Only ``Stripe.api()`` has one."""
+        del client
+        raise ConfigurationError("api.stripe requires @landed.effect(Stripe.api())")
+
+
+class Smtp(Api):
+    """A mail server, reached with ``smtplib`` or Django's ``send_mail``.
+
+    It implies ``single_write=True``: the function sends one message, as its last call.
+
+    Args:
+        name: Identifies the provider. It must not change after deployment.
+        rate_limit: Messages per second in one worker process.
+        concurrency: Messages in progress in one worker process. The default is 8.
+    """
+
+    def __init__(
+        self, name: str = "smtp", *, rate_limit: float | None = None, concurrency: int | None = None
+    ) -> None:
+        super().__init__(name, rate_limit=rate_limit, concurrency=concurrency)
+
+
+def apply_limits(
+    name: str, contract: Contract, rate_limit: object, concurrency: object
+) -> Contract:
+    """Return the contract with the ``rate_limit`` and ``concurrency`` options of an ``Api``.
+
+    Raises:
+        ConfigurationError: An option is out of range, or the contract sets another value.
+    """
+    is_number = isinstance(rate_limit, int | float) and not isinstance(rate_limit, bool)
+    if rate_limit is not None and not (is_number and 0 < rate_limit < math.inf):  # type: ignore[operator]  # a number
+        raise ConfigurationError(
+            f"Api {name}: rate_limit={rate_limit!r} is invalid. Pass requests per second, more than 0."
+        )
+    Limits.parse(f"Api {name}", {"concurrency": concurrency})
+    given: dict[str, Any] = {"rate_per_s": rate_limit, "concurrency": concurrency}
+    changes = {field: value for field, value in given.items() if value is not None}
+    for field, value in changes.items():
+        if getattr(contract, field) not in (value, getattr(_DEFAULT_CONTRACT, field)):
+            raise ConfigurationError(
+                f"Api {name}: an option and the contract set different values for {field}. Remove one."
+            )
+    return replace(contract, **changes)
+
+
+def told(error: BaseException) -> str:
+    """Format an error and its location in the application's code as one line."""
+    frames = [
+        frame
+        for frame in traceback.extract_tb(error.__traceback__)
+        if "site-packages" not in frame.filename and not frame.filename.startswith(_LIBRARY_FOLDERS)
+    ]
+    place = f", at {frames[-1].filename}:{frames[-1].lineno}" if frames else ""
+    return f"{type(error).__name__}: {error}"[:300] + place
+
+
+def _adjust_contract(given: Contract) -> Contract:
+    """Return the default contract with the fields and status codes that ``given`` sets."""
+    blank = Contract()
+    changes = {
+        field.name: getattr(given, field.name)
+        for field in fields(Contract)
+        if getattr(given, field.name) != getattr(blank, field.name)
+    }
+    lists = [field.name for field in fields(StatusMap) if field.name != "is_success_durable"]
+    listed = {name: tuple(map(str, getattr(given.statuses, name))) for name in lists}
+    taken = {code for codes in listed.values() for code in codes}
+    taken.update(map(str, given.fence.rejected_by if given.fence else ()))
+    defaults = _DEFAULT_CONTRACT.statuses
+    merged = {
+        name: (*listed[name], *(code for code in getattr(defaults, name) if code not in taken))
+        for name in lists
+    }
+    is_durable = given.statuses.is_success_durable or not given.statuses.success
+    changes["statuses"] = StatusMap(is_success_durable=is_durable, **merged)
+    return replace(_DEFAULT_CONTRACT, **changes)
+
+
+def _add_idempotency(name: str, contract: Contract, ttl: object) -> Contract:
+    if not isinstance(ttl, timedelta) or ttl < _TTL_MIN:
+        raise ConfigurationError(
+            f"Api {name}: idempotency_ttl must be a timedelta of at least five minutes, not {ttl!r}"
+        )
+    ttl_s = ttl.total_seconds()
+    key = contract.key or Key()
+    if key.retention_s not in (None, ttl_s):
+        raise ConfigurationError(
+            f"Api {name}: idempotency_ttl is {ttl_s:g} s, but the contract's key has "
+            f"retention_s={key.retention_s:g}. Remove one of them"
+        )
+    same_key = SameKey.REPLAYS if key.same_key is SameKey.UNSAFE else key.same_key
+    is_series_set = contract.retry_window_s != _DEFAULT_CONTRACT.retry_window_s
+    return replace(
+        contract,
+        key=replace(key, same_key=same_key, retention_s=ttl_s),
+        retry_window_s=contract.retry_window_s
+        if is_series_set
+        else min(contract.retry_window_s, ttl_s / 2),
+    )
+
+
+def _fake_response(request: httpx.Request) -> httpx.Response:
+    line = f"{request.method} {request.url} {request.content.decode(errors='replace')}"
+    print(f"pretended: {line}", flush=True)  # noqa: T201  # `landed dev` shows these requests
+    # A browser that is redirected to the provider's page arrives at the page that sends test events.
+    return httpx.Response(200, json={"id": "pretended", "url": "/landed/dev"})

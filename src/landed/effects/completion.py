@@ -1,0 +1,726 @@
+"""State changes of an effect and their consequences: completion, cancellation and deadlines."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+from uuid import UUID
+
+from msgspec import Struct
+from msgspec.structs import replace
+from sqlalchemy import ColumnElement, Connection, and_, exists, func, select, update
+
+from landed._internal.task_errors import EffectInProgressError, NotReplaceableError
+from landed.db.connection import AppConnection
+from landed.db.database import ingest_us
+from landed.db.statements import spelled_out
+from landed.db.tables import attempts, effect_causes, effects, order_heads, outbox, schedule
+from landed.db.tables import effects as effect_rows
+from landed.effects import records
+from landed.effects.contracts import Contract
+from landed.effects.models import (
+    DEFERRED,
+    TERMINAL,
+    Abandoned,
+    Ambiguous,
+    AttemptAnswer,
+    Certainty,
+    EffectReason,
+    EffectState,
+    KeyConflict,
+    NotExecuted,
+)
+from landed.effects.records import (
+    EFFECT,
+    EffectView,
+    effect_queue,
+    is_unsettled,
+    moved,
+    reconcile_queue,
+    view,
+    view_by_key,
+    views,
+)
+from landed.effects.transitions import (
+    EffectSituation,
+    Happening,
+    OrderPolicy,
+    VerdictKind,
+    decide,
+    may_settle_itself,
+    resend_limit_us,
+    situation_of,
+)
+from landed.worker import incidents, tasks
+from landed.worker import queue as task_queue
+from landed.worker.tasks import Subscribers, effect_topic
+
+# --- What follows a move of an effect, in the same transaction: schedule, settlement, review, order.
+
+CALL: Final = "call"
+"""The cause of an effect whose answer a caller waits for."""
+DOUBT: Final = "unknown_outcome"
+"""The review of an effect of which nothing but a person can say what became."""
+
+
+class Delays(Struct, frozen=True, kw_only=True):
+    """When to come again, microseconds; and which handlers are told of settlements."""
+
+    retry_us: int = 1_000_000
+    question_us: int = 1_000_000
+    settled_handlers: tuple[str, ...] = ()
+    """Names of the handlers of this effect type's settlements; none: no settlement row."""
+
+
+def terminal_values(
+    db: AppConnection, result: bytes | None, certainty: Certainty
+) -> dict[str, object]:
+    """The columns that a terminal state brings with it."""
+    values: dict[str, object] = {
+        "settled_at": db.now,
+        "settled_ingest_us": ingest_us(),
+        "certainty": certainty.value,
+        "first_unknown_attempt": None,
+    }
+    if result is not None:
+        values["result"] = result
+        values["result_digest"] = db.context.content_digest(result)
+    return values
+
+
+class Moved(Struct, frozen=True, gc=False):
+    """One move that was written."""
+
+    effect: EffectView
+    """As it was before."""
+    contract: Contract
+    to: EffectState
+    delays: Delays
+    answer: AttemptAnswer | None = None
+
+
+def after_move(
+    db: AppConnection,
+    effect: EffectView,
+    contract: Contract,
+    to: EffectState,
+    *,
+    delays: Delays,
+    answer: AttemptAnswer | None = None,
+) -> None:
+    """Write what a move brings with it. ``effect`` is the effect as it was before."""
+    after_moves(db, [Moved(effect, contract, to, delays, answer)])
+
+
+def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
+    """Write what several moves bring with them; those that settle share their statements."""
+    settled = _with_subscribers(db.conn, [move for move in moves if move.to in TERMINAL])
+    task_queue.drop_all(
+        db.conn, kind=EFFECT, subject_ids=[move.effect.effect_id for move in settled]
+    )
+    over = [move.effect for move in settled if move.to is not EffectState.REJECTED]
+    asked = [effect.effect_id for effect in over if _may_need_person(effect)]
+    incidents.close_subjects(db, asked)
+    tasks.add(db, [message for move in settled for message in _announced(move)])
+    for move in settled:
+        if move.to is EffectState.REJECTED:
+            _tell_refused(db, move)
+        if (
+            move.to is EffectState.CONFIRMED
+            and move.effect.order_policy == OrderPolicy.LATEST_WINS.value
+        ):
+            _supersede_older(db, move.effect, move.contract, move.delays)
+    for move in moves:
+        if move.to not in TERMINAL:
+            _go_on(db, move)
+
+
+def _with_subscribers(conn: Connection, moves: Sequence[Moved]) -> list[Moved]:
+    """Add the ``done`` functions that only other releases have."""
+    subscribers = Subscribers(conn, {effect_topic(move.effect.effect_type) for move in moves})
+    found = []
+    for move in moves:
+        topic = effect_topic(move.effect.effect_type)
+        handlers = subscribers.including(move.delays.settled_handlers, topic)
+        found.append(replace(move, delays=replace(move.delays, settled_handlers=handlers)))
+    return found
+
+
+def _tell_refused(db: AppConnection, move: Moved) -> None:
+    """A refusal that no function of the program hears of, and no caller waits for, needs a person."""
+    effect, kind = move.effect, EffectState.REJECTED.value
+    called = select(effect_causes.c.effect_id).where(
+        effect_causes.c.effect_id == effect.effect_id, effect_causes.c.cause_kind == CALL
+    )
+    is_heard = bool(move.delays.settled_handlers) or db.conn.execute(called).first() is not None
+    if not is_heard:
+        review(
+            db,
+            effect,
+            kind,
+            f"{effect.recipient} refused it, and no function of the program hears of that",
+            severity="warning",
+            cause=incidents.cause_of(kind, effect.recipient, effect.effect_type),
+        )
+    if _may_need_person(effect):
+        id = effect.effect_id
+        incidents.close_subjects(db, [id], but="" if is_heard else kind)
+
+
+def _may_need_person(effect: EffectView) -> bool:
+    """Whether a review may be open: not of an effect that is settled by its first answer."""
+    is_first_answer = effect.attempt_no == 1 and effect.state is EffectState.SENDING
+    return not is_first_answer or effect.lookup_count > 0 or effect.supersedes is not None
+
+
+def _go_on(db: AppConnection, move: Moved) -> None:
+    """Say when, and in which queue, an effect comes again that is not settled."""
+    effect, contract, to = move.effect, move.contract, move.to
+    delays, answer = move.delays, move.answer
+    if to is EffectState.RETRY and _cancel_if_asked(db, replace(effect, state=to), delays):
+        return
+    if to is EffectState.RETRY:
+        wait = answer.retry_after_s if isinstance(answer, NotExecuted) else None
+        delay = delays.retry_us if wait is None else max(delays.retry_us, int(wait * 1_000_000))
+        if _non_acts(db.conn, effect.effect_id) >= contract.failed_attempts_max:
+            _park(db, replace(effect, state=to))
+            return
+        _come_again(db, effect, effect_queue(effect.recipient), delay, answer)
+        return
+    wait = getattr(answer, "retry_after_s", None)
+    delay = delays.question_us if wait is None else max(delays.question_us, int(wait * 1_000_000))
+    _come_again(db, effect, reconcile_queue(effect.recipient), delay, answer)
+    halt = getattr(answer, "halt", None)
+    # A lookup that finds the first write says nothing about the one that was blocked.
+    needs_operator = halt is EffectReason.BLOCKED_WRITE or not may_settle_itself(
+        contract, effect.effect_type, is_halted=halt is not None
+    )
+    if to is EffectState.UNKNOWN and needs_operator:
+        cause = _shared_cause(effect, answer)
+        ask_person(db, effect, why="only an operator can resolve it", cause=cause)
+    if isinstance(answer, KeyConflict):
+        note = "the recipient knows this key with another payload; nothing is sent again"
+        review(db, effect, EffectReason.KEY_CONFLICT.value, note)
+
+
+def _shared_cause(effect: EffectView, answer: AttemptAnswer | None) -> str:
+    """Group effects that raised the same error on the same line, so that one decision releases them.
+
+    A lost response is never grouped, because each one may or may not have been executed.
+    """
+    grouped = (EffectReason.FUNCTION_ERROR, EffectReason.NO_SINGLE_WRITE)
+    if not isinstance(answer, Ambiguous) or answer.halt not in grouped:
+        return ""
+    error_type, line = answer.detail.partition(":")[0], answer.detail.rpartition(", at ")[2]
+    return incidents.cause_of(
+        str(answer.halt), effect.recipient, effect.effect_type, error_type, answer.code, line
+    )
+
+
+def ask_person(db: AppConnection, effect: EffectView, *, why: str, cause: str = "") -> bool:
+    """Open the review of a doubt that nothing settles by itself. Returns whether it was opened."""
+    note = f"{effect.recipient}: {why}"
+    return review(db, effect, DOUBT, note, severity="warning", cause=cause)
+
+
+def review(
+    db: AppConnection,
+    effect: EffectView,
+    kind: str,
+    note: str,
+    *,
+    severity: str = "critical",
+    cause: str = "",
+) -> bool:
+    """Have a person look at an effect. Returns whether that is news."""
+    return incidents.open_review(
+        db,
+        incidents.Review(
+            kind=kind,
+            subject_kind=EFFECT,
+            subject_id=str(effect.effect_id),
+            severity=severity,
+            note=note,
+            cause=cause,
+        ),
+    )
+
+
+def _cancel_if_asked(db: AppConnection, effect: EffectView, delays: Delays) -> bool:
+    """A cancel asked for while it was being sent takes place now that it did not act."""
+    verdict = decide(Happening.CANCEL, EffectSituation(state=effect.state, is_in_doubt=False))
+    assert verdict.kind is VerdictKind.MOVE, "what may be sent again may be cancelled"
+    cancelled = db.conn.execute(
+        update(effects)
+        .where(
+            effects.c.effect_id == effect.effect_id,
+            effects.c.state == effect.state.value,
+            effects.c.attempt_no == effect.attempt_no,
+            effects.c.is_cancel_requested,
+        )
+        .values(
+            state=verdict.to.value,
+            reason=EffectReason.OPERATOR.value,
+            **terminal_values(db, None, Certainty.PROVEN),
+        )
+    )
+    if cancelled.rowcount != 1:
+        return False
+    task_queue.drop(db.conn, kind=EFFECT, subject_id=effect.effect_id)
+    incidents.close_subject(db, subject_id=effect.effect_id)
+    announce(db, effect, verdict.to, delays.settled_handlers)
+    return True
+
+
+def cancel(
+    db: AppConnection, recipient: str, effect_type: str, key: str, *, has_tombstone: bool = False
+) -> bool:
+    """Give up an effect for the program that asked for it; returns whether it never happens.
+
+    Its settlement handlers are not told: the program decides it in this very transaction.
+    """
+    effect = view_by_key(db, recipient, effect_type, key)
+    if effect is None:
+        return False
+    verdict = decide(
+        Happening.CANCEL,
+        EffectSituation(state=effect.state, is_in_doubt=effect.first_unknown_attempt is not None),
+    )
+    if verdict.kind is VerdictKind.STAY:
+        moved(db.conn, effect, effect.state, {"is_cancel_requested": True})
+    if has_tombstone and effect.state is EffectState.UNKNOWN:
+        moved(db.conn, effect, effect.state, {"is_cancel_requested": True})
+        _come_again(db, effect, reconcile_queue(recipient), 0)
+    if verdict.kind is not VerdictKind.MOVE:
+        return effect.state is EffectState.CANCELLED and not effect.is_given_up
+    values = {
+        "reason": EffectReason.APPLICATION.value,
+        **terminal_values(db, None, Certainty.PROVEN),
+    }
+    if not moved(db.conn, effect, verdict.to, values):
+        return False
+    task_queue.drop(db.conn, kind=EFFECT, subject_id=effect.effect_id)
+    incidents.close_subject(db, subject_id=effect.effect_id, note="cancelled")
+    return True
+
+
+def announce(
+    db: AppConnection, effect: EffectView, to: EffectState, handlers: tuple[str, ...]
+) -> None:
+    """Tell the settlement handlers, through the outbox, in this very transaction."""
+    topic = effect_topic(effect.effect_type)
+    handlers = Subscribers(db.conn, [topic]).including(handlers, topic)
+    tasks.add(db, _messages(effect, to, handlers))
+
+
+def _announced(move: Moved) -> list[tasks.OutboxMessage]:
+    return _messages(move.effect, move.to, move.delays.settled_handlers)
+
+
+def _messages(
+    effect: EffectView, to: EffectState, handlers: tuple[str, ...]
+) -> list[tasks.OutboxMessage]:
+    return [
+        tasks.OutboxMessage(
+            kind="settled",
+            destination=f"handler:{handler}",
+            message_id=f"{effect.effect_id}:{handler}",
+            cause_kind=EFFECT,
+            cause_id=effect.effect_id,
+            type=effect.effect_type,
+            body=json.dumps({"effect_id": str(effect.effect_id), "state": to.value}).encode(),
+            queue="handle",
+        )
+        for handler in handlers
+    ]
+
+
+def contradict(db: AppConnection, effect: EffectView, what: str) -> None:
+    """A proof that contradicts a terminal state: an incident, and the state stands."""
+    db.conn.execute(
+        update(effects).where(effects.c.effect_id == effect.effect_id).values(is_contradicted=True)
+    )
+    note = f"{effect.state.value} on record, yet {what}"
+    review(db, effect, EffectReason.CONTRADICTION.value, note)
+
+
+def _come_again(
+    db: AppConnection,
+    effect: EffectView,
+    queue: str,
+    delay_us: int,
+    answer: AttemptAnswer | None = None,
+) -> None:
+    task_queue.move(
+        db,
+        kind=EFFECT,
+        subject_id=effect.effect_id,
+        queue=queue,
+        delay_us=delay_us,
+        # Only an attempt that came back shows that its sender does not end its process.
+        has_ended_process=None if answer is None else isinstance(answer, Abandoned),
+    )
+
+
+def _non_acts(conn: Connection, effect_id: UUID) -> int:
+    """Count the attempts since an operator's last retry. In the state ``retry``, none of them has acted."""
+    return conn.execute(
+        select(func.count())
+        .select_from(attempts.join(effects, effects.c.effect_id == attempts.c.effect_id))
+        .where(
+            attempts.c.effect_id == effect_id,
+            attempts.c.attempt_no > effects.c.retry_budget_start,
+            attempts.c.response_code.is_distinct_from(DEFERRED),
+        )
+    ).scalar_one()
+
+
+def _park(db: AppConnection, effect: EffectView) -> None:
+    """The budget of proven non-acts is spent: no doubt, but a person must look.
+
+    ``effect`` is in the state ``retry`` by now.
+    """
+    verdict = decide(
+        Happening.NON_ACTS_SPENT, EffectSituation(state=effect.state, is_in_doubt=False)
+    )
+    if verdict.kind is not VerdictKind.MOVE or not moved(
+        db.conn, effect, verdict.to, {"reason": EffectReason.RETRIES_EXHAUSTED.value}
+    ):
+        return
+    task_queue.drop(db.conn, kind=EFFECT, subject_id=effect.effect_id)
+    review(
+        db,
+        effect,
+        EffectReason.RETRIES_EXHAUSTED.value,
+        "every attempt was proven not to have acted; it needs a person",
+        severity="warning",
+        cause=incidents.cause_of("not done", effect.recipient, effect.effect_type),
+    )
+
+
+def _supersede_older(
+    db: AppConnection, newer: EffectView, contract: Contract, delays: Delays
+) -> None:
+    """A newer version is confirmed: older ones never begun are moot, others are asked about."""
+    rows = db.conn.execute(
+        select(effects.c.effect_id).where(
+            effects.c.order_domain == newer.order_domain,
+            effects.c.order_key == newer.order_key,
+            effects.c.version < newer.version,
+            effects.c.recipient == newer.recipient,  # another's order says nothing here
+            is_unsettled(effects.c.state),
+        )
+    )
+    for older in views(db.conn, list(rows.scalars())):
+        verdict = decide(Happening.SUPERSEDED, situation_of(older.doubt, contract))
+        if verdict.kind is VerdictKind.MOVE:
+            values = {
+                "reason": EffectReason.SUPERSEDED.value,
+                "superseded_by": newer.effect_id,
+                **terminal_values(db, None, Certainty.PROVEN),
+            }
+            if moved(db.conn, older, verdict.to, values):
+                task_queue.drop(db.conn, kind=EFFECT, subject_id=older.effect_id)
+                incidents.close_subject(db, subject_id=older.effect_id)
+                announce(db, older, verdict.to, delays.settled_handlers)
+        elif older.state in (EffectState.UNKNOWN, EffectState.ACCEPTED):
+            _come_again(db, older, reconcile_queue(older.recipient), 0)
+
+
+# --- Changes that the application makes to an enqueued effect, in its own transaction.
+
+_WAITING = (EffectState.PENDING, EffectState.RETRY)
+
+
+def reschedule(db: AppConnection, recipient: str, name: str, key: str, *, after_us: int) -> bool:
+    """Set the time of the next attempt. Return ``False`` if the effect is not waiting for one."""
+    effect = _locked(db, recipient, name, key)
+    if effect is None or effect.state not in _WAITING:
+        return False
+    if not moved(db.conn, effect, effect.state, {"not_before": db.now + after_us}):
+        return False
+    queue = records.effect_queue(recipient)
+    task_queue.move(
+        db, kind=records.EFFECT, subject_id=effect.effect_id, queue=queue, delay_us=after_us
+    )
+    return True
+
+
+def replace_effect(
+    db: AppConnection, old_key: str, request: records.EffectRequest
+) -> records.EffectRef:
+    """Cancel an effect and enqueue another in its place, so that at most one of them is executed.
+
+    Raises:
+        EffectInProgressError: The old effect is being sent, or its outcome is unknown.
+        NotReplaceableError: It does not exist, was executed, or already has another replacement.
+        PayloadMismatchError: The new key is in use with other arguments.
+    """
+    recipient, name = request.recipient, request.effect_type
+    old = _locked(db, recipient, name, old_key)
+    existing = view_by_key(db, recipient, name, request.effect_key)
+    prefix = f"{name} {old_key!r} cannot be replaced:"
+    if old is None:
+        raise NotReplaceableError(f"{prefix} no effect has this key.")
+    if existing is not None and old.superseded_by == existing.effect_id:
+        return records.request(db, request)
+    if existing is not None:
+        raise NotReplaceableError(
+            f"{prefix} the key {request.effect_key!r} is in use. A replacement needs a new key, such as "
+            'one with a revision number: key="{order}/{revision}".'
+        )
+    if old.superseded_by is not None:
+        raise NotReplaceableError(f"{prefix} it already has a replacement. Replace that one.")
+    if old.state is EffectState.CONFIRMED or old.is_contradicted or old.is_given_up:
+        raise NotReplaceableError(
+            f"{prefix} it was, or may have been, executed. To execute another one, omit replaces=."
+        )
+    if old.state not in (*TERMINAL, *_WAITING, EffectState.PARKED):
+        raise EffectInProgressError(
+            f"{prefix} it is {old.state.value} and may have been executed. Wait for its result."
+        )
+    cancel(db, recipient, name, old_key)
+    incidents.close_subject(db, subject_id=old.effect_id, note="replaced")
+    return records.revise(db, old.effect_id, request)
+
+
+def _locked(db: AppConnection, recipient: str, name: str, key: str) -> EffectView | None:
+    """Read an effect, and keep workers from changing it until the transaction ends."""
+    found = view_by_key(db, recipient, name, key)
+    if found is None:
+        return None
+    # An update, because SQLite has no FOR UPDATE and its driver begins a transaction only to write.
+    is_it = effect_rows.c.effect_id == found.effect_id
+    db.conn.execute(update(effect_rows).where(is_it).values(reason=effect_rows.c.reason))
+    return view(db.conn, found.effect_id)
+
+
+# --- What time alone may do to an effect: cancel what was never begun, and ask a person. No more.
+#
+# Time never settles a doubt and never makes anything sendable.
+
+# Each in the words of a partial index: else every look would walk through all effects there ever were.
+_MAY_EXPIRE: Final = effects.c.state.in_(spelled_out("pending", "retry", "parked"))
+IS_IN_DOUBT: Final = effects.c.state.in_(spelled_out("unknown", "accepted"))
+_IS_CONFIRMED: Final = effects.c.state.in_(spelled_out("confirmed"))
+_IS_UNSETTLED: Final = is_unsettled(effects.c.state)
+
+
+def expired(db: AppConnection, *, limit: int) -> list[UUID]:
+    """Effects without doubt whose business deadline has passed, oldest deadline first."""
+    rows = db.conn.execute(
+        select(effects.c.effect_id)
+        .where(
+            effects.c.not_after.is_not(None),
+            _MAY_EXPIRE,
+            effects.c.not_after <= db.now,
+        )
+        .order_by(effects.c.not_after)
+        .limit(limit)
+    )
+    return list(rows.scalars())
+
+
+def expire(
+    db: AppConnection,
+    effect: EffectView,
+    contract: Contract,
+    *,
+    now_us: int,
+    delays: Delays,
+) -> bool:
+    """Cancel an effect without doubt whose business deadline has passed.
+
+    Transaction: effect, schedule, settlement, or nothing. Returns whether it was cancelled.
+    """
+    if effect.not_after is None or effect.not_after > now_us:
+        return False
+    verdict = decide(Happening.EXPIRED, situation_of(effect.doubt, contract))
+    if verdict.kind is not VerdictKind.MOVE:
+        return False
+    values = {
+        "reason": EffectReason.EXPIRED.value,
+        **terminal_values(db, None, Certainty.PROVEN),
+    }
+    if not moved(db.conn, effect, verdict.to, values):
+        return False
+    after_move(db, effect, contract, verdict.to, delays=delays)
+    return True
+
+
+def doubtful(conn: Connection, *, limit: int, after: UUID | None = None) -> list[UUID]:
+    """Effects that wait for an answer, in the order of their ids; ``after`` goes on from a page."""
+    conditions: list[ColumnElement[bool]] = [IS_IN_DOUBT]
+    if after is not None:
+        conditions.append(effects.c.effect_id > after)
+    rows = conn.execute(
+        select(effects.c.effect_id).where(*conditions).order_by(effects.c.effect_id).limit(limit)
+    )
+    return list(rows.scalars())
+
+
+def is_key_forgotten(effect: EffectView, contract: Contract, *, now_us: int) -> bool:
+    """A same key is safe there, but not any more for this effect: its memory may be over."""
+    limit = resend_limit_us(effect.doubt, contract)
+    return (
+        effect.state is EffectState.UNKNOWN
+        and effect.first_unknown_attempt is not None
+        and contract.is_same_key_safe
+        and not effect.doubt.is_halted
+        and limit is not None
+        and now_us >= limit
+    )
+
+
+def report_forgotten_key(db: AppConnection, effect: EffectView, contract: Contract) -> bool:
+    """Say that no resend can settle this doubt any more, and ask a person.
+
+    Transaction: reason, review and alert, or nothing. Returns whether it was news.
+    """
+    if effect.reason in (EffectReason.KEY_EXPIRED.value, EffectReason.KEY_CONFLICT.value):
+        return False
+    verdict = decide(Happening.RESEND_OVER, situation_of(effect.doubt, contract))
+    if verdict.kind is not VerdictKind.STAY:
+        return False
+    if not moved(db.conn, effect, verdict.to, {"reason": EffectReason.KEY_EXPIRED.value}):
+        return False
+    note = (
+        f"{effect.recipient}: it may have acted, and the recipient may have forgotten the key; a look-up, "
+        "a seal or a person may still settle it"
+    )
+    review(db, effect, EffectReason.KEY_EXPIRED.value, note)
+    return True
+
+
+def newer_confirmed_us(conn: Connection, effect: EffectView) -> int | None:
+    """Since when a newer version of its order key is confirmed at the recipient."""
+    if effect.order_domain is None:
+        return None
+    since: int | None = conn.execute(
+        select(func.min(effects.c.settled_at)).where(
+            effects.c.order_domain == effect.order_domain,
+            effects.c.order_key == effect.order_key,
+            effects.c.version > effect.version,
+            effects.c.recipient == effect.recipient,  # another's order says nothing here
+            _IS_CONFIRMED,
+        )
+    ).scalar()
+    return since
+
+
+def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bool:
+    """A newer version was begun where nothing but a seal keeps the order.
+
+    An old decision that comes so late is sealed instead of sent: this recipient compares no versions,
+    and would go back. Asked in the transaction that begins an attempt; others that ask about the same order
+    key wait for its end.
+    """
+    if (
+        effect.order_policy != OrderPolicy.STRICT.value
+        or contract.tombstone is None
+        or contract.fence is not None
+    ):
+        return False
+    conn.execute(
+        select(order_heads.c.last_version)
+        .where(
+            order_heads.c.order_domain == effect.order_domain,
+            order_heads.c.order_key == effect.order_key,
+        )
+        .with_for_update()
+    )
+    may_have_acted = and_(
+        _IS_UNSETTLED,
+        effects.c.key_known_since.is_not(None),
+        effects.c.state.in_(
+            [EffectState.SENDING.value, EffectState.UNKNOWN.value, EffectState.ACCEPTED.value]
+        ),
+    )
+    # Each has an index of its own. In this order: one that is confirmed meanwhile is seen by the second look.
+    return any(
+        _any_newer(conn, effect, and_(effects.c.recipient == effect.recipient, condition))
+        for condition in (may_have_acted, _IS_CONFIRMED)
+    )
+
+
+def is_newer_waiting(conn: Connection, effect: EffectView) -> bool:
+    """A newer version of its order key cannot begin before this one is settled."""
+    if effect.order_domain is None:
+        return False
+    waiting = effects.c.state.in_([EffectState.PENDING.value, EffectState.RETRY.value])
+    return _any_newer(conn, effect, and_(_IS_UNSETTLED, waiting))
+
+
+def wake_older(db: AppConnection, effect: EffectView) -> int:
+    """Have older doubts of the same order key asked about that only waited for a person.
+
+    Now that a newer effect waits for them, a seal may settle them. Returns how many were woken.
+    """
+    if effect.order_domain is None:
+        return 0
+    older = select(effects.c.effect_id).where(
+        effects.c.order_domain == effect.order_domain,
+        effects.c.order_key == effect.order_key,
+        effects.c.version < effect.version,
+        _IS_UNSETTLED,
+        effects.c.state == EffectState.UNKNOWN.value,
+    )
+    woken = db.conn.execute(
+        update(schedule)
+        .where(
+            schedule.c.kind == EFFECT,
+            schedule.c.subject_id.in_(older),
+            schedule.c.ready_at.is_(None),
+        )
+        .values(ready_at=db.now)
+    )
+    return woken.rowcount
+
+
+class DoubtAge(NamedTuple):
+    """The oldest doubt of one recipient, and how many there are."""
+
+    recipient: str
+    age_us: int
+    doubts: int
+
+
+def doubt_ages(db: AppConnection) -> Sequence[DoubtAge]:
+    """The oldest doubt per recipient, counted from the first attempt that may have acted."""
+    since = func.min(func.coalesce(effects.c.key_known_since, effects.c.created_at))
+    rows = db.conn.execute(
+        select(
+            effects.c.recipient,
+            (db.now - since).label("age"),
+            func.count().label("n"),
+        )
+        .where(IS_IN_DOUBT)
+        .group_by(effects.c.recipient)
+    )
+    return [DoubtAge(row.recipient, max(0, int(row.age)), row.n) for row in rows]
+
+
+def alert_age_us(db: AppConnection) -> int:
+    """How old the oldest alert is that was not sent yet; 0: none."""
+    age = db.conn.execute(
+        select(db.now - func.min(outbox.c.created_at)).where(
+            outbox.c.kind == "alert", outbox.c.state.in_(spelled_out("queued", "parked"))
+        )
+    ).scalar()
+    return 0 if age is None else max(0, int(age))
+
+
+def _any_newer(conn: Connection, effect: EffectView, condition: ColumnElement[bool]) -> bool:
+    return bool(
+        conn.execute(
+            select(
+                exists().where(
+                    effects.c.order_domain == effect.order_domain,
+                    effects.c.order_key == effect.order_key,
+                    effects.c.version > effect.version,
+                    condition,
+                )
+            )
+        ).scalar()
+    )

@@ -1,0 +1,125 @@
+"""What the agents of effects share: the database, what is declared, and how fast things go."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from sqlalchemy import Connection, Engine
+
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed.db.connection import AppConnection, AppContext, jittered_us
+from landed.db.database import WorkerDatabase
+from landed.effects import completion, records
+from landed.effects.contracts import Contract
+from landed.effects.records import EffectView
+from landed.worker.registry import Registry
+
+if TYPE_CHECKING:
+    from landed.effects.effect import Effect
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WorkerSettings:
+    """How fast the agents of effects go. Times in the unit of their name."""
+
+    retry_us: int = 1_000_000
+    """Longest delay before the second attempt; the next ones are twice as long each."""
+    retry_max_us: int = 600_000_000
+    question_us: int = 1_000_000
+    """Delay before the first question about a doubt; the next ones are twice as long each."""
+    question_max_us: int = 900_000_000
+    lease_s: float = 30.0
+    """Of a claim, on top of what one attempt may take."""
+    breaker_after: int = 5
+    """Failures in a row before a recipient is left alone for a while."""
+    breaker_s: float = 1.0
+    breaker_max_s: float = 30.0
+    erase_every_s: float = 3600.0
+    gauge_every_s: float = 15.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WorkerContext:
+    """Everything that an agent of effects is handed."""
+
+    engine: Engine
+    app_context: AppContext
+    registry: Registry
+    worker: str
+    """Written to attempts and leases; shown, never compared with anything."""
+    note: EventCallback = ignore_event
+    chance: random.Random = field(default_factory=random.Random)
+    worker_settings: WorkerSettings = field(default_factory=WorkerSettings)
+    make_database: Callable[[Engine, AppContext], WorkerDatabase] = WorkerDatabase
+    database: WorkerDatabase = field(init=False, repr=False)
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "database", self.make_database(self.engine, self.app_context))
+
+    async def transact(self, work: Callable[[AppConnection], T], *, is_durable: bool = True) -> T:
+        """Run one transaction on a thread, and commit it."""
+        return await self.database.transact(work, is_durable=is_durable)
+
+    def crash_point(self, point: str) -> None:
+        """Note that a crash point is passed (docs/reference/crash-points.md)."""
+        self.note("crash_point", {"point": point})
+
+    def contract(self, conn: Connection, effect: EffectView) -> Contract | None:
+        """The contract an effect is bound to; None if a newer version of the program wrote it."""
+        known = self.registry.contracts.get(effect.contract_digest)
+        if known is None:
+            try:
+                known = records.load(conn, effect.contract_digest)
+            except ValueError:
+                return None
+            if known is not None:
+                self.registry.contracts[effect.contract_digest] = known
+        effect_type = self.effect_type(effect)
+        return known if known is None or effect_type is None else effect_type.adjust(known)
+
+    def effect_type(self, effect: EffectView) -> Effect[Any] | None:
+        """What is declared for an effect; None if this program does not know its type."""
+        return self.registry.effect_types.get((effect.recipient, effect.effect_type))
+
+    def delays(self, effect: EffectView) -> completion.Delays:
+        """When to come again after what happens now; ever later, with jitter, up to a cap."""
+        effect_type = self.effect_type(effect)
+        worker_settings = self.worker_settings
+        backoff_us = self._backoff_us(effect, effect.attempt_no - 1)
+        return completion.Delays(
+            retry_us=backoff_us
+            if backoff_us is not None
+            else jittered_us(
+                worker_settings.retry_us,
+                max(0, effect.attempt_no - 1),
+                worker_settings.retry_max_us,
+                self.chance,
+            ),
+            question_us=self.question_us(effect),
+            settled_handlers=()
+            if effect_type is None
+            else tuple(sorted(effect_type.settled_handlers)),
+        )
+
+    def question_us(self, effect: EffectView) -> int:
+        """The delay before the next question: at least half of the full step, so that it grows."""
+        backoff_us = self._backoff_us(effect, effect.lookup_count)
+        if backoff_us:  # with backoff=0, a lookup would poll without a pause
+            return backoff_us
+        worker_settings = self.worker_settings
+        step: int = min(
+            worker_settings.question_max_us,
+            worker_settings.question_us << min(effect.lookup_count, 32),
+        )
+        return step // 2 + self.chance.randint(0, step - step // 2)
+
+    def _backoff_us(self, effect: EffectView, previous: int) -> int | None:
+        effect_type = self.effect_type(effect)
+        if effect_type is None:
+            return None
+        return effect_type.limits.retry_delay_us(max(0, previous), self.chance)

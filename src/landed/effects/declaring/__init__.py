@@ -1,1 +1,0 @@
-"""What a program declares about effects: recipients, effect types, and what a sender is given."""

@@ -1,0 +1,196 @@
+"""The outcome table: how one attempt of an effect function is classified.
+
+The row numbers in the comments are those of the table in docs/guides/effects.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from landed.effects.contracts import Ambiguity, Contract
+from landed.effects.models import (
+    Accepted,
+    Ambiguous,
+    AttemptAnswer,
+    EffectReason,
+    InFlight,
+    KeyConflict,
+    NotExecuted,
+    NotSent,
+    RejectedByRecipient,
+    Success,
+)
+
+EXECUTED: Final = (Success, Accepted)
+NOT_EXECUTED: Final = (NotSent, NotExecuted)
+UNKNOWN: Final = (Ambiguous, InFlight, KeyConflict)
+
+
+class Send(NamedTuple):
+    """The result of sending the effect's write once."""
+
+    answer: AttemptAnswer
+    is_replay: bool = False
+    """The provider marked its response as the stored response of an earlier request."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Attempt:
+    """Everything that is known about one call of an effect function.
+
+    Attributes:
+        contract: The provider's contract.
+        number: The attempt number, from 1.
+        follows_unknown: An earlier attempt may have been executed.
+        single_write: The application states that the function makes one write, as its last call.
+        sends: Each send of the write through ``api``, in order.
+        blocked: Why ``api`` blocked a write, if it did.
+        is_unawaited: The function returned without awaiting a request.
+        is_key_read: The function read ``api.key``.
+        is_read_outage: The function ended because a read through ``api`` met an outage.
+        error: A description of the exception that the function raised.
+        claim: The outcome that the function stated by raising ``Rejected`` or ``NotSentError``.
+        is_claim_indirect: The claim was raised while handling another exception, or after another
+            request, so it may not be about the response to the write.
+        unrecorded: What the exception or the returned response of another client says.
+    """
+
+    contract: Contract
+    number: int = 1
+    follows_unknown: bool = False
+    single_write: bool = False
+    sends: tuple[Send, ...] = ()
+    blocked: str = ""
+    is_unawaited: bool = False
+    is_key_read: bool = False
+    is_read_outage: bool = False
+    error: str = ""
+    claim: AttemptAnswer | None = None
+    is_claim_indirect: bool = False
+    unrecorded: Send | None = None
+
+    @property
+    def is_keyed(self) -> bool:
+        """Whether the write carried an idempotency key that the provider deduplicates by."""
+        return self.contract.is_same_key_safe and (bool(self.sends) or self.is_key_read)
+
+
+def classify_attempt(attempt: Attempt) -> AttemptAnswer:
+    """Return the outcome of an attempt.
+
+    An unknown outcome that must not be retried is an ``Ambiguous`` with a ``halt`` reason.
+    """
+    if attempt.blocked:  # row 5
+        return Ambiguous(attempt.blocked, halt=EffectReason.BLOCKED_WRITE)
+    if attempt.is_unawaited:  # row 5
+        return Ambiguous("a request was never awaited", halt=EffectReason.NOT_AWAITED)
+    send = _classify_recorded(attempt) if attempt.sends else _classify_unrecorded(attempt)
+    answer = _account_for_earlier_sends(attempt, send)
+    if isinstance(answer, RejectedByRecipient):
+        answer = _refine_rejection(answer, attempt.claim)
+    return _limit_retries(attempt, answer)
+
+
+def _classify_recorded(attempt: Attempt) -> Send:
+    """Classify an attempt by its recorded write, which outranks how the function ended."""
+    send = attempt.sends[-1]
+    if not attempt.error or not isinstance(send.answer, EXECUTED):  # rows 1 to 4
+        return send
+    is_error_in_body = isinstance(attempt.claim, RejectedByRecipient | NotExecuted)
+    if attempt.claim is not None and is_error_in_body and not attempt.is_claim_indirect:
+        # Row 3. A provider that deduplicates returns the same 2xx body for every repeat.
+        return Send(attempt.claim, is_replay=True)
+    detail = f"the write returned {send.answer.code}, then: {attempt.error}"
+    halt = None if attempt.is_read_outage else EffectReason.ERROR_AFTER_WRITE  # row 5
+    return Send(Ambiguous(detail, halt=halt))
+
+
+def _classify_unrecorded(attempt: Attempt) -> Send:
+    """Classify an attempt that sent no write through ``api``."""
+    seen = attempt.unrecorded
+    if not attempt.error and (seen is None or isinstance(seen.answer, EXECUTED)):  # row 1
+        result = b"null" if seen is None else getattr(seen.answer, "result", b"null")
+        return Send(Success(result) if attempt.contract.statuses.is_success_durable else Accepted())
+    if attempt.is_read_outage and not attempt.is_key_read:  # row 2
+        return Send(NotSent(f"a read failed before the write: {attempt.error or 'outage'}"))
+    if seen is not None and isinstance(seen.answer, UNKNOWN):  # row 4; it outranks a claim
+        return seen
+    if seen is not None and (attempt.single_write or attempt.is_keyed):
+        code = getattr(seen.answer, "code", "")
+        may_hide_a_send = isinstance(seen.answer, NOT_EXECUTED) or code == "409"
+        if attempt.contract.is_same_key_safe and may_hide_a_send:
+            # Row 4. The SDKs of such providers retry by themselves and report only the last error.
+            wait_s = getattr(seen.answer, "retry_after_s", None)
+            return Send(Ambiguous(attempt.error, code, retry_after_s=wait_s))
+        return seen  # rows 2 and 3
+    if attempt.claim is not None:  # rows 2 and 3
+        return Send(attempt.claim)
+    code = "" if seen is None else getattr(seen.answer, "code", "")
+    return Send(Ambiguous(attempt.error or f"the function returned a {code} response", code))
+
+
+def _account_for_earlier_sends(attempt: Attempt, send: Send) -> AttemptAnswer:
+    """Apply row 7: a repeat that fails says nothing about the unknown send before it."""
+    answer = send.answer
+    is_repeat = any(isinstance(one.answer, UNKNOWN) for one in attempt.sends[:-1])
+    if not (is_repeat or attempt.follows_unknown) or isinstance(answer, EXECUTED + UNKNOWN):
+        return answer
+    if isinstance(answer, NOT_EXECUTED):
+        # Across attempts, the state machine keeps the effect unknown.
+        wait_s = getattr(answer, "retry_after_s", None)
+        detail = "a response was lost, and the repeat was not executed"
+        return Ambiguous(detail, retry_after_s=wait_s) if is_repeat else answer
+    if not isinstance(answer, RejectedByRecipient):
+        return Ambiguous("a response was lost, and the repeat was fenced") if is_repeat else answer
+    if attempt.is_keyed and (answer.code == "402" or send.is_replay):
+        return answer
+    if attempt.is_keyed and answer.code == "409":
+        return InFlight(code="409")
+    detail = f"the repeat was rejected ({answer.code}), but an earlier send may have been executed"
+    return Ambiguous(detail, answer.code, halt=EffectReason.REJECTED_REPEAT)
+
+
+def _refine_rejection(answer: RejectedByRecipient, claim: AttemptAnswer | None) -> AttemptAnswer:
+    """Let the function describe a rejection, or mark it as temporary. Nothing was executed."""
+    if isinstance(claim, RejectedByRecipient):
+        return answer._replace(result=claim.result)
+    return claim if isinstance(claim, NotExecuted) else answer
+
+
+def _limit_retries(attempt: Attempt, answer: AttemptAnswer) -> AttemptAnswer:
+    """Apply row 6: halt an unknown outcome unless a retry is safe or was asked for."""
+    stays_unknown = attempt.follows_unknown and isinstance(answer, NOT_EXECUTED)
+    if not (stays_unknown or isinstance(answer, UNKNOWN)) or getattr(answer, "halt", None):
+        return answer
+    contract = attempt.contract
+    detail, code = getattr(answer, "detail", ""), getattr(answer, "code", "")
+    if isinstance(answer, Ambiguous) and len(code) == 3 and code.startswith("3"):  # row 5
+        return Ambiguous(f"the write was redirected ({code})", code, halt=EffectReason.REDIRECTED)
+    if attempt.is_keyed or (stays_unknown and contract.is_same_key_safe):
+        # An outage passes, but the function's own error would recur until the key expires.
+        is_explained = attempt.sends or attempt.unrecorded or attempt.is_read_outage
+        is_own_error = not is_explained or answer is attempt.claim
+        limit = contract.failed_attempts_max if is_own_error else contract.sends_max
+        if limit is None or attempt.number < limit:
+            return answer
+        return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_AFTER_RETRIES)
+    if contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:
+        if attempt.number < contract.failed_attempts_max:
+            return answer
+        return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_AFTER_RETRIES)
+    if attempt.sends or stays_unknown:
+        return answer  # the contract allows no retry
+    return Ambiguous(detail, code, halt=_explain_halt(attempt))
+
+
+def _explain_halt(attempt: Attempt) -> EffectReason:
+    """Return why an attempt without a recorded write is unknown, for the incident."""
+    seen = attempt.unrecorded
+    if attempt.follows_unknown:
+        return EffectReason.UNRECORDED_ERROR
+    if seen is None:
+        return EffectReason.FUNCTION_ERROR
+    if isinstance(seen.answer, UNKNOWN) or attempt.single_write:
+        return EffectReason.UNRECORDED_ERROR
+    return EffectReason.NO_SINGLE_WRITE

@@ -1,0 +1,284 @@
+"""Concurrency, rate limit and circuit breaker for the calls of this process to one recipient.
+
+A call that is not allowed now stays pending; no limit changes the outcome of an effect.
+
+An effect's function decides which host it calls, so the host is known only when it sends. Every attempt
+therefore starts with a slot of the recipient's own host, and exchanges it for a slot of another host when
+it sends there. That keeps one dead customer endpoint from delaying the others behind the same ``Api``.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Final, TypeVar
+from uuid import UUID
+
+from landed._internal.clock import Clock
+from landed._internal.instrumentation import EventCallback
+from landed.effects.context import WorkerSettings
+from landed.effects.contracts import Contract
+from landed.effects.models import Ambiguous, AttemptAnswer, NotSent
+
+K = TypeVar("K")
+V = TypeVar("V")
+
+BUSY_WAIT_S: Final = 1.0
+"""The longest wait for a slot of a busy host. There is no wait if the host has been silent this long."""
+_REMEMBERED_MAX: Final = 50_000
+"""Effects whose host is remembered, and hosts. Forgetting one costs one more attempt."""
+
+
+@dataclass(slots=True, eq=False)
+class _Host:
+    """The calls in progress to one host, and its circuit breaker. Times are monotonic."""
+
+    name: str
+    active_ms: float = 0.0
+    """When a call last ended, or the first one began."""
+    in_flight: int = 0
+    failures: int = 0
+    paused_until_ms: float = 0.0
+    is_probing: bool = False
+    freed: asyncio.Event = field(default_factory=asyncio.Event)
+
+
+class RateLimiter:
+    """One recipient's limits, shared by its executor and its reconciler.
+
+    The limits apply per process. With several workers, declare a share of the provider's own limit.
+    """
+
+    def __init__(
+        self,
+        recipient: str,
+        contract: Contract,
+        *,
+        clock: Clock,
+        chance: random.Random,
+        worker_settings: WorkerSettings,
+        note: EventCallback,
+        type_limits: Mapping[str, int] | None = None,
+    ) -> None:
+        self.recipient = recipient
+        self.on_moved: Callable[[], None] = lambda: None
+        """Called when an attempt has moved to another host, which frees a slot."""
+        self.elsewhere = 0
+        """Attempts in progress at other hosts than the recipient's own."""
+        self._concurrency = contract.concurrency
+        self._rate_per_s = contract.rate_per_s
+        self._burst = max(1.0, contract.rate_per_s or 1.0)
+        self._tokens = self._burst
+        self._filled_ms = float(clock.monotonic_ms())
+        self._clock = clock
+        self._chance = chance
+        self._worker_settings = worker_settings
+        self._note = note
+        self._free_by_type = dict(type_limits or {})
+        self._resends_waiting = 0
+        self._own = _Host("")
+        self._hosts: dict[str, _Host] = {}
+        self._host_of: dict[UUID, str] = {}
+
+    @property
+    def is_open(self) -> bool:
+        """Whether the circuit breaker of the recipient's own host is open."""
+        return self._is_open(self._own)
+
+    def room(self, wanted: int) -> int:
+        """Return how many of ``wanted`` calls may begin now."""
+        wanted = min(wanted, self._room_at(self._own))
+        if self._rate_per_s is None:
+            return wanted
+        self._fill()
+        return max(0, min(wanted, int(self._tokens)))
+
+    async def take_for_resend(self) -> bool:
+        """Reserve one call, ahead of first attempts. Return ``False`` if none may begin soon.
+
+        The executor reserves every free slot while it polls, so a resend must wait for the next one.
+        """
+        self._resends_waiting += 1
+        try:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(BUSY_WAIT_S):
+                    while self._own.in_flight >= self._concurrency and not self.is_open:
+                        await self._own.freed.wait()
+        finally:
+            self._resends_waiting -= 1
+        return self._reserve(self.room(1)) == 1
+
+    def take_some(self, wanted: int) -> int:
+        """Reserve up to ``wanted`` calls, and return how many were reserved."""
+        free = max(0, self._concurrency - self._own.in_flight - self._resends_waiting)
+        return self._reserve(self.room(min(wanted, free)))
+
+    def _reserve(self, taken: int) -> int:
+        if self._rate_per_s is not None:
+            self._tokens -= taken
+        self._occupy(self._own, taken)
+        return taken
+
+    def give_back(self, calls: int = 1, *, host: _Host | None = None) -> None:
+        """Release calls that were not made, or whose response is no longer awaited."""
+        if calls:
+            self._vacate(host or self._own, calls)
+            self._tokens = min(self._burst, self._tokens + calls)
+
+    def answered(self, answer: AttemptAnswer, *, host: _Host | None = None) -> None:
+        """Release a call. Only timeouts, server errors and failed connections count for the breaker."""
+        host, settings = host or self._own, self._worker_settings
+        fields = {"recipient": self.recipient, **({"host": host.name} if host.name else {})}
+        if isinstance(answer, Ambiguous | NotSent):
+            host.failures += 1
+        else:
+            if self._is_open(host):
+                self._note("recipient.resumed", fields)
+            host.failures = 0
+        if self._is_open(host):
+            doublings = min(host.failures - settings.breaker_after, 16)
+            longest_s = min(settings.breaker_max_s, settings.breaker_s * 2**doublings)
+            pause_s = longest_s * (0.5 + self._chance.random() / 2)
+            host.paused_until_ms = self._now_ms() + pause_s * 1000
+            self._note("recipient.paused", {**fields, "seconds": pause_s})
+        self._vacate(host, 1)
+
+    def reserve_types(self) -> dict[str, int]:
+        """Reserve all free slots of the effects that have their own ``concurrency``, by name."""
+        reserved, self._free_by_type = self._free_by_type, dict.fromkeys(self._free_by_type, 0)
+        return reserved
+
+    def reserve_type(self, name: str) -> bool:
+        """Reserve one slot of an effect. Return ``False`` if its ``concurrency`` is used up."""
+        if self._free_by_type.get(name) == 0:
+            return False
+        self.release_types({name: -1})
+        return True
+
+    def release_types(self, slots: Mapping[str, int]) -> None:
+        """Release slots that were reserved with ``reserve_types`` or ``reserve_type``."""
+        for name in slots.keys() & self._free_by_type.keys():
+            self._free_by_type[name] += slots[name]
+
+    async def pace(self) -> None:
+        """Wait until the rate limit allows a lookup or a tombstone request."""
+        if self._rate_per_s is not None:
+            self._fill()
+            self._tokens -= 1
+            await asyncio.sleep(max(0.0, -self._tokens) / self._rate_per_s)
+
+    def is_host_blocked(self, effect_id: UUID) -> bool:
+        """Return whether the effect's last attempt went to a host that accepts no call now."""
+        host = self._hosts.get(self._host_of.get(effect_id, ""))
+        return host is not None and not self._room_at(host)
+
+    async def move(self, slot: Slot, name: str) -> bool:
+        """Exchange an attempt's slot for one at another host. Return ``False`` if there is none."""
+        _remember(self._host_of, slot.effect_id, name)
+        until_ms = self._now_ms() + slot.wait_max_s * 1000
+        while not slot.is_released:
+            host = self._hosts.get(name) or _Host(name)
+            if host is slot.host:
+                return True
+            if self._room_at(host):
+                _remember(self._hosts, name, host)
+                self._occupy(host, 1)
+                self._vacate(slot.host or self._own, 1)
+                slot.host = host
+                self._own.failures = 0  # or its breaker would hold back the calls to other hosts
+                self.on_moved()
+                return True
+            # Waiting holds the old slot, which stops the executor from claiming more for a busy host.
+            wait_s = (min(until_ms, host.active_ms + BUSY_WAIT_S * 1000) - self._now_ms()) / 1000
+            if wait_s <= 0 or host.failures:
+                break
+            with suppress(TimeoutError):
+                async with asyncio.timeout(wait_s):
+                    await host.freed.wait()
+        return False
+
+    def forget(self, effect_id: UUID) -> None:
+        """Forget the host of an effect that needs no further attempt."""
+        self._host_of.pop(effect_id, None)
+
+    def _is_open(self, host: _Host) -> bool:
+        return host.failures >= self._worker_settings.breaker_after
+
+    def _room_at(self, host: _Host) -> int:
+        room = max(0, self._concurrency - host.in_flight)
+        if not self._is_open(host):
+            return room
+        return 0 if host.is_probing or self._now_ms() < host.paused_until_ms else min(room, 1)
+
+    def _occupy(self, host: _Host, calls: int) -> None:
+        if not host.in_flight:
+            host.active_ms = self._now_ms()
+        host.in_flight += calls
+        host.is_probing |= calls > 0 and self._is_open(host)
+        if host is not self._own:
+            self.elsewhere += calls
+
+    def _vacate(self, host: _Host, calls: int) -> None:
+        host.in_flight -= calls
+        host.is_probing = False
+        host.freed.set()
+        host.freed.clear()
+        if host is self._own:
+            return
+        self.elsewhere -= calls
+        host.active_ms = self._now_ms()
+        if not host.in_flight and not host.failures:
+            self._hosts.pop(host.name, None)
+
+    def _now_ms(self) -> float:
+        return float(self._clock.monotonic_ms())
+
+    def _fill(self) -> None:
+        now_ms = self._now_ms()
+        passed_s = max(0.0, now_ms - self._filled_ms) / 1000
+        self._tokens = min(self._burst, self._tokens + passed_s * (self._rate_per_s or 0.0))
+        self._filled_ms = now_ms
+
+
+class Slot:
+    """The call that was reserved for one attempt."""
+
+    def __init__(self, limiter: RateLimiter, effect_id: UUID, timeout_s: float) -> None:
+        self.effect_id = effect_id
+        self.wait_max_s = min(BUSY_WAIT_S, timeout_s / 10)
+        self.host: _Host | None = None
+        """``None`` for the recipient's own host."""
+        self.is_denied = False
+        self.is_released = False
+        self._limiter = limiter
+        self._loop = asyncio.get_running_loop()
+
+    async def enter(self, host: str) -> bool:
+        """Reserve a call at ``host``. Return ``False`` if it is busy or its circuit breaker is open."""
+        self.is_denied = not await self._limiter.move(self, host)
+        return not self.is_denied
+
+    def enter_sync(self, host: str) -> bool:
+        """Call ``enter`` from the thread of a synchronous effect."""
+        if self.is_released:
+            return False
+        return asyncio.run_coroutine_threadsafe(self.enter(host), self._loop).result()
+
+    def release(self, answer: AttemptAnswer | None) -> None:
+        """End the call with its outcome, or with ``None`` if that says nothing about the host."""
+        self.is_released = True
+        if answer is None or self.is_denied:
+            self._limiter.give_back(host=self.host)
+            return
+        self._limiter.answered(answer, host=self.host)
+        if not isinstance(answer, Ambiguous | NotSent):
+            self._limiter.forget(self.effect_id)
+
+
+def _remember(known: dict[K, V], key: K, value: V) -> None:
+    known[key] = value
+    if len(known) > _REMEMBERED_MAX:
+        del known[next(iter(known))]

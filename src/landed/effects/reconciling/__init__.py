@@ -1,4 +1,0 @@
-"""Finding out what became of a call whose answer never came.
-
-Start with reconciler.py.
-"""

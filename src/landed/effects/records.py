@@ -1,0 +1,597 @@
+"""Creates and reads effect rows.
+
+records.py reads them, and moves them on.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Final, NamedTuple
+from uuid import UUID
+
+from msgspec import Struct
+from sqlalchemy import (
+    ColumnElement,
+    Connection,
+    Row,
+    insert,
+    literal,
+    select,
+    update,
+)
+from sqlalchemy.types import TypeEngine
+
+from landed._internal.errors import ConfigurationError
+from landed._internal.fingerprint import Fingerprint
+from landed._internal.keys import StoredPayload
+from landed._internal.task_errors import (
+    ActionRejectedError,
+    EffectInProgressError,
+    OrderConflictError,
+    PayloadMismatchError,
+)
+from landed.db.connection import AppConnection, insert_into
+from landed.db.migrations import installation
+from landed.db.statements import (
+    BYTES,
+    FLAG,
+    ID,
+    NUMBER,
+    TEXT,
+    Each,
+    Insert,
+    Prepared,
+    StatementParts,
+    spelled_out,
+)
+from landed.db.tables import contracts, effect_causes, effects, order_heads, order_versions
+from landed.db.types import PAYLOAD
+from landed.effects.contracts import Contract, contract_of, idempotency_key, key_after
+from landed.effects.models import HALTING, TERMINAL, EffectReason, EffectState
+from landed.effects.transitions import Doubt, OrderPolicy, SameVersion, judge_version
+from landed.worker import queue, transactions
+from landed.worker.registry import Registry
+from landed.worker.transactions import Cause
+
+# --- Effects as they are now: read by id or by key, and moved on from the state that was read.
+#
+# Moves go through ``moved`` here, or through the guarded updates of attempts.py and attempts.py, towards a
+# state that the table in effects/transitions.py names.
+
+
+class EffectView(Struct, frozen=True, gc=False):
+    """One effect, as it is now. Times are microseconds since 1970."""
+
+    effect_id: UUID
+    recipient: str
+    effect_type: str
+    effect_key: str | None
+    payload: StoredPayload | None
+    fingerprint: bytes
+    idempotency_key: UUID
+    contract_digest: bytes
+    order_domain: str | None
+    order_key: str | None
+    version: int | None
+    order_policy: str | None
+    is_behind_head: bool
+    state: EffectState
+    reason: str | None
+    certainty: str | None
+    attempt_no: int
+    first_unknown_attempt: int | None
+    first_started_at: int | None
+    last_started_at: int | None
+    key_known_since: int | None
+    send_deadline: int | None
+    not_before: int | None
+    not_after: int | None
+    is_absence_final: bool
+    has_late_success: bool
+    is_contradicted: bool
+    held_by: str | None
+    is_cancel_requested: bool
+    result: StoredPayload | None
+    result_digest: bytes | None
+    recipient_ref: str | None
+    correlation: str
+    lookup_count: int
+    supersedes: UUID | None
+    superseded_by: UUID | None
+    origin: str
+    created_at: int
+    settled_at: int | None
+    erased_level: int
+
+    @property
+    def is_given_up(self) -> bool:
+        """Whether an operator ended it while its outcome was unknown."""
+        return self.reason == EffectReason.GIVEN_UP.value
+
+    @property
+    def doubt(self) -> Doubt:
+        """What the rules need of it."""
+        return Doubt(
+            state=self.state,
+            attempt_no=self.attempt_no,
+            first_unknown_attempt=self.first_unknown_attempt,
+            key_known_since_us=self.key_known_since,
+            is_absence_final=self.is_absence_final,
+            is_halted=self.reason in HALTING,
+        )
+
+
+_COLUMNS: Final = EffectView.__struct_fields__
+_STATE: Final = _COLUMNS.index("state")
+_STATES: Final = {state.value: state for state in EffectState}
+
+
+def view(conn: Connection, effect_id: UUID) -> EffectView | None:
+    """Read one effect."""
+    return next(iter(views(conn, [effect_id])), None)
+
+
+def views(conn: Connection, effect_ids: list[UUID]) -> list[EffectView]:
+    """Read several effects in one statement, in no particular order."""
+    if not effect_ids:
+        return []
+    return [_view(row) for row in _VIEWS.execute(conn, ids=effect_ids).all()]
+
+
+def view_by_key(
+    db: AppConnection, recipient: str, effect_type: str, effect_key: str
+) -> EffectView | None:
+    """Read the effect of a type and key, also after its readable key was erased."""
+    return view_by_identity(
+        db.conn,
+        idempotency_key(installation(db), recipient, effect_type, effect_key),
+    )
+
+
+def is_unsettled(state: ColumnElement[str]) -> ColumnElement[bool]:
+    """An effect that is not settled: in the words and the order of the index, or no planner uses it."""
+    return state.not_in(spelled_out(*(one.value for one in EffectState if one in TERMINAL)))
+
+
+def moved(conn: Connection, effect: EffectView, to: EffectState, values: dict[str, object]) -> bool:
+    """Write one move, guarded by the state and the attempt that were read.
+
+    Returns False if it has moved meanwhile: read again, then apply the late rules or drop the work.
+    """
+    result = conn.execute(
+        update(effects)
+        .where(
+            effects.c.effect_id == effect.effect_id,
+            effects.c.state == effect.state.value,
+            effects.c.attempt_no == effect.attempt_no,
+            effects.c.has_late_success == effect.has_late_success,
+        )
+        .values(state=to.value, **values)
+    )
+    return result.rowcount == 1
+
+
+def view_by_identity(conn: Connection, identity: UUID) -> EffectView | None:
+    """Read the effect of an identity; after a refusal the newest one that a person had done in its place."""
+    row = _BY_IDENTITY.execute(conn, identity=identity).first()
+    if row is None:
+        return None
+    found = _view(row)
+    again = found.superseded_by and view_by_identity(conn, key_after(identity))
+    return again or found
+
+
+def _view(row: Row[Any]) -> EffectView:
+    values = list(row)
+    values[_STATE] = _STATES[values[_STATE]]
+    return EffectView(*values)
+
+
+_VIEWS: Final = Prepared(
+    lambda shape: select(*(effects.c[name] for name in _COLUMNS)).where(
+        shape.among(effects.c.effect_id, "ids")
+    )
+)
+_BY_IDENTITY: Final = Prepared(
+    lambda shape: select(*(effects.c[name] for name in _COLUMNS)).where(
+        effects.c.idempotency_key == shape["identity"]
+    ),
+    identity=ID,
+)
+
+
+# --- Order heads: the versions of an order key, given out under the head's lock.
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OrderedEffect:
+    """An effect's position in its order; ``version`` None takes the next one of the order head."""
+
+    domain: str
+    key: str
+    version: int | None
+    policy: OrderPolicy
+
+
+class OrderPosition(NamedTuple):
+    """A version, and whether a newer one was recorded before it."""
+
+    version: int
+    is_behind_head: bool
+
+
+def take_version(conn: Connection, order: OrderedEffect) -> OrderPosition:
+    """Lock the order head and judge the version; writes nothing that a reader would see.
+
+    Raises:
+        OrderConflictError: another effect has this version.
+    """
+    statement = insert_into(conn, order_heads).values(
+        order_domain=order.domain, order_key=order.key, last_seq=0
+    )
+    head = conn.execute(
+        statement.on_conflict_do_update(
+            index_elements=["order_domain", "order_key"],
+            set_={"last_seq": order_heads.c.last_seq},
+        ).returning(order_heads.c.last_version)
+    ).scalar_one()
+    version = order.version if order.version is not None else (head or 0) + 1
+    is_taken = (
+        conn.execute(
+            select(order_versions.c.effect_id).where(
+                order_versions.c.order_domain == order.domain,
+                order_versions.c.order_key == order.key,
+                order_versions.c.version == version,
+            )
+        ).first()
+        is not None
+    )
+    taken = judge_version(version, head_version=head, is_version_taken=is_taken)
+    if isinstance(taken, SameVersion):
+        raise OrderConflictError(
+            f"version {version} of {order.domain}/{order.key} belongs to another effect"
+        )
+    return OrderPosition(version, taken.is_behind_head)
+
+
+def record_version(
+    conn: Connection, order: OrderedEffect, version: int, effect_id: UUID, *, is_newest: bool
+) -> None:
+    """Give a version to an effect; the newest one moves the head."""
+    conn.execute(
+        insert(order_versions).values(
+            order_domain=order.domain, order_key=order.key, version=version, effect_id=effect_id
+        )
+    )
+    if is_newest:
+        conn.execute(
+            update(order_heads)
+            .where(order_heads.c.order_domain == order.domain, order_heads.c.order_key == order.key)
+            .values(last_version=version)
+        )
+
+
+# --- One effect row per meaning: found or created in the caller's own transaction.
+
+Ordered = OrderedEffect
+EFFECT = "effect"
+"""The schedule's word for an effect as a subject."""
+
+
+def effect_queue(recipient: str) -> str:
+    """Where effects of a recipient wait for their next attempt."""
+    return f"effect:{recipient}"
+
+
+def reconcile_queue(recipient: str) -> str:
+    """Where effects of a recipient wait for their next question."""
+    return f"reconcile:{recipient}"
+
+
+class EffectRequest(Struct, frozen=True, kw_only=True):
+    """What is asked for. The payload bytes are what will be sent, for ever."""
+
+    recipient: str
+    effect_type: str
+    effect_key: str
+    payload: StoredPayload
+    fingerprint: Fingerprint
+    contract_digest: bytes
+    cause: Cause
+    order: Ordered | None = None
+    after_us: int | None = None
+    """How long from now on it must not be begun."""
+    not_after_us: int | None = None
+    correlation: str = "{}"
+    after: EffectView | None = None
+    """The refused one that this is done again for."""
+
+
+class EffectRef(NamedTuple):
+    """One effect. Provisional until your commit; it has no method that sends."""
+
+    effect_id: UUID
+    key: str
+    idempotency_key: UUID
+    state: EffectState
+    is_created: bool
+    """False: it was there already, and is shared."""
+
+
+def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
+    """Find or create the one effect of a type and key, before any call can exist.
+
+    Transaction: effect, cause, order head and schedule row, or nothing; inside the caller's.
+
+    Raises:
+        PayloadMismatchError: the key is known with another payload; nothing was written.
+        OrderConflictError: another effect has this version; nothing was written.
+        CeilingReachedError: of the run that this is part of; roll the item back.
+    """
+    identity = _identity(db, intent)
+    if intent.order is not None:
+        # An ordered effect takes the head's lock, so look before, lest a repeat waits for it.
+        found = view_by_identity(db.conn, identity)
+        if found is not None:
+            return _found(db, intent, found)
+    placed = None if intent.order is None else take_version(db.conn, intent.order)
+    effect_id = db.new_id()
+    version = None if placed is None else placed.version
+    values = {
+        "effect_id": effect_id,
+        "recipient": intent.recipient,
+        "effect_type": intent.effect_type,
+        "effect_key": intent.effect_key,
+        "payload": intent.payload,
+        "payload_form": intent.fingerprint.form,
+        "fingerprint": _fingerprint(db, intent),
+        "idempotency_key": identity,
+        "contract_digest": intent.contract_digest,
+        "order_domain": None if intent.order is None else intent.order.domain,
+        "order_key": None if intent.order is None else intent.order.key,
+        "version": version,
+        "order_policy": None if intent.order is None else intent.order.policy.value,
+        "is_behind_head": placed is not None and placed.is_behind_head,
+        "after_us": intent.after_us,
+        "not_after": intent.not_after_us,
+        "correlation": intent.correlation,
+        "supersedes": None if intent.after is None else intent.after.effect_id,
+        "origin": intent.cause.origin,
+    }
+    if not _insert_once(db, values):
+        found = view_by_identity(db.conn, identity)
+        assert found is not None, (
+            "a row that hindered an insert can be read in the same transaction"
+        )
+        return _found(db, intent, found)
+    if placed is not None and intent.order is not None and version is not None:
+        record_version(
+            db.conn, intent.order, version, effect_id, is_newest=not placed.is_behind_head
+        )
+    transactions.count_effect(db.conn, intent.cause.origin)
+    group = _group(intent.order)
+    work = queue.ScheduledWork(
+        effect_queue(intent.recipient),
+        EFFECT,
+        effect_id,
+        group_key=group,
+        group_seq=version if group else None,
+        delay_us=intent.after_us or 0,
+    )
+    _add_causes(db, [(effect_id, intent.cause)])
+    queue.put(db, [work])
+    return EffectRef(effect_id, intent.effect_key, identity, EffectState.PENDING, is_created=True)
+
+
+def revise(db: AppConnection, previous: UUID, intent: EffectRequest) -> EffectRef:
+    """Record a changed intention as an effect of its own, linked to the one before.
+
+    Raises:
+        EffectInProgressError: the one before may still act.
+    """
+    before = view(db.conn, previous)
+    if before is None:
+        raise ActionRejectedError(f"there is no effect {previous} to revise")
+    never_begun = before.state is EffectState.PENDING and before.attempt_no == 0
+    if before.state not in TERMINAL and not never_begun:
+        raise EffectInProgressError(
+            f"effect {before.effect_key!r} is {before.state}: it may still act; settle, seal or "
+            "cancel it first"
+        )
+    requested = request(db, intent)
+    db.conn.execute(
+        update(effects)
+        .where(effects.c.effect_id == previous)
+        .values(superseded_by=requested.effect_id)
+    )
+    db.conn.execute(
+        update(effects)
+        .where(effects.c.effect_id == requested.effect_id)
+        .values(supersedes=previous)
+    )
+    return requested
+
+
+def repeat(db: AppConnection, refused: EffectView, cause: Cause) -> EffectRef:
+    """Do again what its recipient refused: an effect of its own, which everybody who asks for the key gets.
+
+    It has a new idempotency key, since under the old one the recipient may give its old answer again.
+
+    Raises:
+        ActionRejectedError: it was not refused, or cannot be done again as it was.
+    """
+    if refused.state is not EffectState.REJECTED or refused.superseded_by is not None:
+        raise ActionRejectedError("only what was refused, and not done again since, is done again")
+    if refused.payload is None or refused.effect_key is None or refused.order_key is not None:
+        raise ActionRejectedError(
+            "its content is erased, or what came after it in its order went on: ask for it anew, under "
+            "another key"
+        )
+    mine = effects.c.effect_id == refused.effect_id
+    form = db.conn.execute(select(effects.c.payload_form).where(mine)).scalar_one()
+    intent = EffectRequest(
+        recipient=refused.recipient,
+        effect_type=refused.effect_type,
+        effect_key=refused.effect_key,
+        payload=refused.payload,
+        fingerprint=Fingerprint(form, refused.fingerprint),
+        contract_digest=refused.contract_digest,
+        cause=cause,
+        correlation=refused.correlation,
+        after=refused,
+    )
+    requested = request(db, intent)
+    db.conn.execute(update(effects).where(mine).values(superseded_by=requested.effect_id))
+    return requested
+
+
+def _identity(db: AppConnection, intent: EffectRequest) -> UUID:
+    if intent.after is not None:
+        return key_after(intent.after.idempotency_key)
+    made_at = installation(db)
+    return idempotency_key(made_at, intent.recipient, intent.effect_type, intent.effect_key)
+
+
+def _fingerprint(db: AppConnection, intent: EffectRequest) -> bytes:
+    """What the payload is compared by; of one that is done again it is known."""
+    if intent.after is not None:
+        return intent.after.fingerprint
+    return db.context.content_digest(intent.fingerprint.digest)
+
+
+def _insert_once(db: AppConnection, values: Mapping[str, object]) -> bool:
+    return _INSERT.execute(db, **values).first() is not None
+
+
+def _inserting(shape: StatementParts) -> Insert:
+    return shape.insert(
+        effects,
+        state=literal(EffectState.PENDING.value, TEXT),
+        is_absence_final=literal(value=False),
+        has_late_success=literal(value=False),
+        is_contradicted=literal(value=False),
+        is_cancel_requested=literal(value=False),
+        not_before=shape.at + shape["after_us"],
+        created_at=shape.at,
+    ).on_conflict_do_nothing(index_elements=["idempotency_key"])
+
+
+_NEW: Final[Mapping[str, TypeEngine[Any]]] = {
+    "effect_id": ID,
+    "recipient": TEXT,
+    "effect_type": TEXT,
+    "effect_key": TEXT,
+    "payload": PAYLOAD,
+    "payload_form": TEXT,
+    "fingerprint": BYTES,
+    "idempotency_key": ID,
+    "contract_digest": BYTES,
+    "order_domain": TEXT,
+    "order_key": TEXT,
+    "version": NUMBER,
+    "order_policy": TEXT,
+    "is_behind_head": FLAG,
+    "after_us": NUMBER,
+    "not_after": NUMBER,
+    "correlation": TEXT,
+    "supersedes": ID,
+    "origin": TEXT,
+}
+_INSERT: Final = Prepared(lambda shape: _inserting(shape).returning(effects.c.effect_id), **_NEW)
+_CAUSE: Final = Each(
+    lambda each: each.insert(effect_causes, requested_at=each.at).on_conflict_do_nothing(),
+    effect_id=ID,
+    cause_kind=TEXT,
+    cause_id=TEXT,
+    handler=TEXT,
+    origin=TEXT,
+)
+
+
+def _found(db: AppConnection, intent: EffectRequest, found: EffectView) -> EffectRef:
+    fingerprint = _fingerprint(db, intent)
+    if found.fingerprint != fingerprint:
+        raise PayloadMismatchError(
+            intent.effect_type,
+            intent.effect_key,
+            recorded=found.fingerprint,
+            requested=fingerprint,
+        )
+    _add_causes(db, [(found.effect_id, intent.cause)])
+    return EffectRef(
+        found.effect_id,
+        intent.effect_key,
+        found.idempotency_key,
+        found.state,
+        is_created=False,
+    )
+
+
+def _add_causes(db: AppConnection, added: Sequence[tuple[UUID, Cause]]) -> None:
+    _CAUSE.run(
+        db,
+        [
+            {
+                "effect_id": effect_id,
+                "cause_kind": cause.kind,
+                "cause_id": cause.id,
+                "handler": cause.handler,
+                "origin": cause.origin,
+            }
+            for effect_id, cause in added
+        ],
+    )
+
+
+def _group(order: Ordered | None) -> str | None:
+    """Only strictly ordered effects wait for each other on the schedule."""
+    if order is None or order.policy is not OrderPolicy.STRICT:
+        return None
+    return f"{order.domain}/{order.key}"
+
+
+# --- Contracts as they were when effects were bound to them: by digest, never changed.
+
+
+def register(db: AppConnection, recipient: str, contract: Contract) -> bytes:
+    """Remember a contract, once; returns its digest."""
+    digest = contract.digest()
+    db.conn.execute(
+        insert_into(db.conn, contracts)
+        .values(
+            digest=digest,
+            recipient=recipient,
+            declaration=contract.declaration(),
+            registered_at=db.now,
+        )
+        .on_conflict_do_nothing()
+    )
+    return digest
+
+
+def load(conn: Connection, digest: bytes) -> Contract | None:
+    """The contract with a digest, if it was ever registered here."""
+    declaration = conn.execute(
+        select(contracts.c.declaration).where(contracts.c.digest == digest)
+    ).scalar()
+    return None if declaration is None else contract_of(declaration)
+
+
+def load_all(conn: Connection) -> dict[bytes, Contract]:
+    """Every contract that an effect may still be bound to, by digest."""
+    rows = conn.execute(select(contracts.c.digest, contracts.c.declaration))
+    return {row.digest: contract_of(row.declaration) for row in rows}
+
+
+def register_all(db: AppConnection, registry: Registry) -> None:
+    """Store the application's contracts, and load the earlier ones that open effects are bound to."""
+    own = [(effect.recipient, effect.contract) for effect in registry.effect_types.values()]
+    for recipient, contract in dict.fromkeys([*registry.recipients.items(), *own]):
+        register(db, recipient, contract)
+    try:
+        registry.contracts.update(load_all(db.conn))
+    except ValueError as e:
+        raise ConfigurationError(
+            f"A stored contract was written by a newer version of Landed ({e}). Upgrade Landed."
+        ) from None

@@ -1,0 +1,461 @@
+"""Runs one attempt and stores its outcome.
+
+The executor and the reconciler's same-key resend go through here alike; there is no other way to a
+sender, and none that sends an effect under another key.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Coroutine, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from itertools import count
+from typing import TYPE_CHECKING, Any, Final
+from uuid import UUID
+
+from msgspec.structs import replace
+from sqlalchemy import Connection, select
+from sqlalchemy.exc import InterfaceError, InternalError, OperationalError
+
+from landed._internal.errors import StorageError
+from landed._internal.instrumentation import SpanUpdater, span
+from landed._internal.keys import UnreadablePayload
+from landed.db.connection import AppConnection
+from landed.db.tables import attempts as attempt_rows
+from landed.effects import attempts, evidence
+from landed.effects.attempts import (
+    AnsweredAttempt,
+    AttemptEnd,
+    AttemptNotBegun,
+    BegunAttempt,
+    kept,
+    outcome_of,
+)
+from landed.effects.context import WorkerContext
+from landed.effects.contracts import Contract, FenceText, expires_text, fence_text
+from landed.effects.models import (
+    DEFERRED,
+    Abandoned,
+    Accepted,
+    Ambiguous,
+    AttemptAnswer,
+    EffectState,
+    Inconclusive,
+    Method,
+    NotExecuted,
+    NotSent,
+    Success,
+)
+from landed.effects.rate_limit import RateLimiter, Slot
+from landed.effects.records import EffectView, view
+
+if TYPE_CHECKING:
+    from landed.effects.effect import Effect
+
+
+# --- Answers written down in groups: what comes in while one group commits is the next one.
+
+GROUP_MAX: Final = 100
+"""Answers in one transaction: enough for its cost to be shared, few enough for it to be short."""
+HOLD_S: Final = 60.0
+"""How long an answer in hand waits for a database that is away: without it, the outcome is unknown."""
+LEAVE_S: Final = 3.0
+"""How long all of them wait together, once the worker has to leave."""
+
+
+@dataclass(slots=True, eq=False)
+class Waiting:
+    """An answer in hand that is not written yet."""
+
+    answered: AnsweredAttempt
+    is_resend: bool
+    since_s: float = field(default_factory=lambda: asyncio.get_running_loop().time())
+    """By the event loop's clock."""
+    done: asyncio.Future[AttemptEnd] = field(
+        default_factory=lambda: asyncio.get_running_loop().create_future()
+    )
+    """For the task that waits, which may be cancelled; what counts is ``outcome``."""
+    outcome: AttemptEnd | BaseException | None = None
+
+    def settle(self, outcome: AttemptEnd | BaseException) -> None:
+        """It is written, or cannot be."""
+        self.outcome = outcome
+        if self.done.done():
+            return
+        if isinstance(outcome, BaseException):
+            self.done.set_exception(outcome)
+        else:
+            self.done.set_result(outcome)
+
+
+WriteGroup = Callable[[Sequence[Waiting]], Coroutine[Any, Any, list[AttemptEnd]]]
+WriteAlone = Callable[[Waiting, bool], Coroutine[Any, Any, AttemptEnd]]
+"""The flag says that it may be on record already: a group that held it has failed."""
+
+
+class AttemptCompleter:
+    """Writes what attempts came to, one group at a time.
+
+    A group that fails is written one by one, so that what cannot be written holds up nothing else.
+    """
+
+    def __init__(self, write: WriteGroup, write_alone: WriteAlone) -> None:
+        self._write = write
+        self._write_alone = write_alone
+        self._waiting: list[Waiting] = []
+        self._writing: asyncio.Task[None] | None = None
+        self._left_s: float | None = None
+
+    def leave(self) -> None:
+        """The worker's time is over: what is in hand gets a few seconds more."""
+        if self._left_s is None:
+            self._left_s = asyncio.get_running_loop().time()
+
+    def is_worth_a_try(self, one: Waiting) -> bool:
+        """Whether to go on trying to write an answer while the database is away."""
+        until_s = one.since_s + HOLD_S if self._left_s is None else self._left_s + LEAVE_S
+        return asyncio.get_running_loop().time() < until_s
+
+    async def end(self, answered: AnsweredAttempt, *, is_resend: bool) -> AttemptEnd:
+        """Write one answer, with whatever else waits; returns after its commit.
+
+        The answer is written even if the task that waits for it is cancelled: the worker's
+        time is over then, and the cancellation comes after the answer.
+
+        Raises:
+            StorageError: it could not be written; the attempt is rescued, as if never answered.
+        """
+        waiting = Waiting(answered, is_resend)
+        self._waiting.append(waiting)
+        if self._writing is None:
+            self._writing = asyncio.create_task(self._write_all(), name="landed ends")
+        try:
+            return await waiting.done
+        except asyncio.CancelledError:
+            if waiting.outcome is None:
+                self.leave()
+                waiting.done = asyncio.get_running_loop().create_future()
+                await asyncio.wait({waiting.done})
+                waiting.done.exception()  # retrieved: the cancelled task has no use for it
+            raise
+
+    async def _write_all(self) -> None:
+        group: list[Waiting] = []
+        try:
+            while self._waiting:
+                group = self._waiting[:GROUP_MAX]
+                del self._waiting[: len(group)]
+                await self._write_group(group)
+        except asyncio.CancelledError as e:
+            # The event loop ends, and every task with it: those that wait for this one must not wait on.
+            for one in (*group, *self._waiting):
+                if one.outcome is None:
+                    one.settle(e)
+            self._waiting.clear()
+            raise
+        finally:
+            self._writing = None
+
+    async def _write_group(self, group: Sequence[Waiting]) -> None:
+        ended: Sequence[AttemptEnd] = ()
+        if len(group) > 1:
+            with suppress(Exception):  # each of them meets it again, alone
+                ended = await self._write(group)
+        if ended:
+            for one, end in zip(group, ended, strict=True):
+                one.settle(end)
+            return
+        for one in group:
+            await self._write_one(one, is_again=len(group) > 1)
+
+    async def _write_one(self, one: Waiting, *, is_again: bool) -> None:
+        try:
+            end = await self._write_alone(one, is_again)
+        except asyncio.CancelledError:
+            raise
+        except BaseException as e:  # noqa: BLE001  # it belongs to the task that waits for this one
+            one.settle(e)
+        else:
+            one.settle(end)
+
+
+# --- One attempt: opened durably, sent with no transaction open, and closed with what came back.
+
+_MARGIN: Final = 0.05
+"""Part of an attempt's time kept back, so that a sender is cut off before the send deadline."""
+_MARGIN_MAX_S: Final = 1.0
+_END_TRIES: Final = 5
+_END_PAUSE_S: Final = 0.2
+_END_PAUSE_MAX_S: Final = 1.0
+
+
+class Attempts:
+    """Makes attempts at one recipient."""
+
+    def __init__(self, worker_context: WorkerContext, rate_limiter: RateLimiter) -> None:
+        self._worker_context = worker_context
+        self._rate_limiter = rate_limiter
+        self._ends = AttemptCompleter(self._write, self._write_alone)
+
+    async def make(
+        self,
+        effect: EffectView,
+        contract: Contract,
+        effect_type: Effect[Any],
+        *,
+        is_resend: bool = False,
+    ) -> AttemptEnd | AttemptNotBegun:
+        """Begin, send, end. The caller has taken the right to one call from the rate limiter.
+
+        Raises:
+            StorageError: nothing was begun; or it is not known whether it was (crash-15), and then
+                nothing was sent either: the attempt is rescued.
+        """
+        started_ms = self._worker_context.database.monotonic_ms()
+        if isinstance(effect.payload, UnreadablePayload):
+            self._rate_limiter.give_back()
+            return AttemptNotBegun(effect)
+        try:
+            begun = await self._begin(effect, contract)
+        except BaseException:
+            self._rate_limiter.give_back()
+            raise
+        if isinstance(begun, AttemptNotBegun):
+            self._rate_limiter.give_back()
+            return begun
+        return await self.finish(
+            begun, contract, effect_type, started_ms=started_ms, is_resend=is_resend
+        )
+
+    async def finish(
+        self,
+        begun: BegunAttempt,
+        contract: Contract,
+        effect_type: Effect[Any],
+        *,
+        started_ms: float,
+        is_resend: bool = False,
+    ) -> AttemptEnd:
+        """Send what was begun, and end it; its right to one call is used up, whatever happens.
+
+        Args:
+            begun: durably, by this worker, a moment ago.
+            contract: the one it is bound to.
+            effect_type: what is declared for it.
+            started_ms: on the monotonic clock, before it was begun.
+            is_resend: a question is counted where it settles nothing.
+        """
+        effect = begun.effect
+        with span(
+            "landed.attempt",
+            effect=effect.effect_id,
+            key=f"{effect.effect_type}/{effect.effect_key}",
+            recipient=effect.recipient,
+            attempt=begun.attempt_no,
+        ) as tell:
+            return await self._finish(
+                begun, contract, effect_type, tell, started_ms=started_ms, is_resend=is_resend
+            )
+
+    async def _finish(
+        self,
+        begun: BegunAttempt,
+        contract: Contract,
+        effect_type: Effect[Any],
+        tell: SpanUpdater,
+        *,
+        started_ms: float,
+        is_resend: bool,
+    ) -> AttemptEnd:
+        worker_context, effect = self._worker_context, begun.effect
+        slot = Slot(self._rate_limiter, effect.effect_id, contract.timeout_s)
+        try:
+            answer = await self._sent(begun, contract, effect_type, slot, started_ms=started_ms)
+        except BaseException:
+            # We are being stopped: the attempt stays open, and is rescued.
+            slot.release(None)
+            raise
+        slot.release(answer)
+        if slot.is_denied and isinstance(answer, NotSent | NotExecuted):
+            answer = NotExecuted(code=DEFERRED)
+        outcome = outcome_of(answer)
+        is_good = isinstance(answer, Success | Accepted)
+        tell(outcome=outcome, error=None if is_good else getattr(answer, "detail", "") or outcome)
+        answered = attempts.AnsweredAttempt(
+            effect, contract, answer, worker_context.delays(effect), begun.attempt_no
+        )
+        ended = await self._ends.end(answered, is_resend=is_resend)
+        worker_context.note(
+            "attempt.ended",
+            {
+                "effect_id": str(effect.effect_id),
+                "recipient": effect.recipient,
+                "type": effect.effect_type,
+                "attempt": begun.attempt_no,
+                "outcome": outcome,
+                "state": ended.state.value,
+                "was_late": ended.was_late,
+                "seconds": (worker_context.database.monotonic_ms() - started_ms) / 1000,
+            },
+        )
+        return ended
+
+    # --- Begin --------------------------------------------------------------------------------
+
+    async def _begin(
+        self, effect: EffectView, contract: Contract
+    ) -> BegunAttempt | AttemptNotBegun:
+        worker_context = self._worker_context
+
+        def _work(db: AppConnection) -> BegunAttempt | AttemptNotBegun:
+            begun = attempts.begin(db, effect, contract, worker=worker_context.worker)
+            if isinstance(begun, BegunAttempt):
+                worker_context.crash_point("crash-14")
+            return begun
+
+        begun = await worker_context.transact(_work)
+        if isinstance(begun, BegunAttempt):
+            worker_context.crash_point("crash-15")
+        return begun
+
+    # --- The send -----------------------------------------------------------------------------
+
+    async def _sent(
+        self,
+        begun: BegunAttempt,
+        contract: Contract,
+        effect_type: Effect[Any],
+        slot: Slot,
+        *,
+        started_ms: float,
+    ) -> AttemptAnswer:
+        """Call the effect's function once and return the outcome, which is unknown after any error."""
+        passed_s = (self._worker_context.database.monotonic_ms() - started_ms) / 1000
+        margin_s = min(_MARGIN_MAX_S, contract.timeout_s * _MARGIN)
+        left_s = contract.timeout_s - margin_s - passed_s
+        if left_s <= 0:
+            # The worker was paused after the begin: it has sent nothing, and does not.
+            return NotSent("its time was over before it could be sent")
+        headers = headers_of(begun, contract)
+        self._worker_context.crash_point("crash-16")
+        try:
+            async with asyncio.timeout(left_s):
+                answer = await effect_type.attempt(
+                    begun, contract, headers=headers, timeout_s=left_s, slot=slot
+                )
+        except TimeoutError:
+            return Ambiguous("no answer in time")
+        except asyncio.CancelledError:
+            if _is_being_cancelled():
+                raise
+            return Ambiguous("the function was cancelled")
+        except (Exception, SystemExit) as e:  # noqa: BLE001  # an error proves nothing
+            return kept(Ambiguous(f"{type(e).__name__}: {e}"[:500]))
+        self._worker_context.crash_point("crash-18")
+        return kept(answer)
+
+    # --- End ----------------------------------------------------------------------------------
+
+    async def _write(self, group: Sequence[Waiting]) -> list[AttemptEnd]:
+        """Write the answers of several attempts in one transaction."""
+        ended = await self._worker_context.transact(lambda db: self._written(db, group))
+        self._worker_context.crash_point("crash-20")
+        return ended
+
+    async def _write_alone(self, waiting: Waiting, is_again: bool) -> AttemptEnd:
+        """Write one answer; an answer in hand is worth several tries, and many while the database is away.
+
+        Raises:
+            StorageError: it could not be written; the attempt is rescued, as if never answered.
+        """
+        worker_context, answered = self._worker_context, waiting.answered
+        effect_id = answered.effect.effect_id
+
+        def _work(db: AppConnection) -> AttemptEnd:
+            if is_again:
+                found = _closed(db.conn, effect_id, answered.attempt_no)
+                if found is not None:
+                    return AttemptEnd(found, was_late=False)
+            return self._written(db, [waiting])[0]
+
+        for tries in count(1):
+            try:
+                ended = await worker_context.transact(_work)
+            except StorageError as e:
+                worker_context.note(
+                    "attempt.end_failed",
+                    {"effect_id": str(effect_id), "is_outcome_known": e.is_outcome_known},
+                )
+                is_again = True
+                is_hopeful = tries < _END_TRIES or _is_away(e)
+                if not is_hopeful or not self._ends.is_worth_a_try(waiting):
+                    raise
+                await asyncio.sleep(min(_END_PAUSE_MAX_S, _END_PAUSE_S * tries))
+            else:
+                worker_context.crash_point("crash-20")
+                return ended
+        raise AssertionError("unreachable")
+
+    def _written(self, db: AppConnection, group: Sequence[Waiting]) -> list[AttemptEnd]:
+        ended = attempts.end_all(db, [one.answered for one in group])
+        for one, end in zip(group, ended, strict=True):
+            if one.is_resend and end.state is EffectState.UNKNOWN and not end.was_late:
+                self._count_question(db, one.answered)
+        self._worker_context.crash_point("crash-19")
+        return ended
+
+    def _count_question(self, db: AppConnection, answered: attempts.AnsweredAttempt) -> None:
+        """A resend that settled nothing is a question without a verdict."""
+        fresh = view(db.conn, answered.effect.effect_id)
+        assert fresh is not None, "effects are never deleted"
+        answer, delays = answered.answer, answered.delays
+        if (wait_s := getattr(answer, "retry_after_s", None)) is not None:
+            asked_us = int(wait_s * 1_000_000)
+            delays = replace(delays, question_us=max(delays.question_us, asked_us))
+        evidence.record_lookup(
+            db,
+            fresh,
+            answered.contract,
+            Inconclusive(),
+            evidence=evidence.Evidence(method=Method.RESEND, text=f"resend: {outcome_of(answer)}"),
+            delays=delays,
+        )
+
+
+def headers_of(begun: BegunAttempt, contract: Contract) -> Mapping[str, str]:
+    """Return the idempotency key, fence and expiry headers that the contract declares."""
+    effect, headers = begun.effect, {}
+    if contract.key is not None:
+        headers[contract.key.header] = str(effect.idempotency_key)
+    if contract.fence is not None and effect.order_key is not None and effect.version is not None:
+        fence = FenceText(effect.recipient, effect.order_key, effect.version)
+        headers[contract.fence.header] = fence_text(fence)
+    if contract.expiry is not None:
+        headers[contract.expiry.header] = expires_text(begun.send_deadline_us)
+    return headers
+
+
+def _closed(conn: Connection, effect_id: UUID, attempt_no: int) -> EffectState | None:
+    """Where the effect stands, if this attempt's end is on record already (crash-20)."""
+    row = conn.execute(
+        select(attempt_rows.c.ended_at, attempt_rows.c.outcome, attempt_rows.c.late_outcome).where(
+            attempt_rows.c.effect_id == effect_id, attempt_rows.c.attempt_no == attempt_no
+        )
+    ).one_or_none()
+    if row is None or row.ended_at is None:
+        return None
+    if row.outcome == outcome_of(Abandoned()) and row.late_outcome is None:
+        return None  # the rescuer ended it, without this answer
+    found = view(conn, effect_id)
+    return None if found is None else found.state
+
+
+def _is_away(error: StorageError) -> bool:
+    """Whether the database as a whole fails, rather than this one transaction."""
+    return isinstance(error.__cause__, OperationalError | InterfaceError | InternalError)
+
+
+def _is_being_cancelled() -> bool:
+    task = asyncio.current_task()
+    return task is not None and task.cancelling() > 0

@@ -1,0 +1,232 @@
+"""The HTTP transport of effects and outboxes."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import ipaddress
+import os
+import re
+import socket
+import ssl
+import threading
+from collections.abc import Mapping
+from contextlib import aclosing, closing
+from datetime import UTC
+from email.utils import parsedate_to_datetime
+from typing import Any, Final
+
+import httpx
+
+from landed._internal.clock import SystemClock
+from landed._internal.process import on_thread
+
+# --- The check for URLs that an application's users supply: they must not point into its network.
+
+
+def pin_public_address(request: httpx.Request) -> httpx.Request:
+    """Return a copy of the request that connects to a public IP address of its host.
+
+    The name is resolved once, so that a second DNS response cannot point elsewhere. This blocks.
+
+    Raises:
+        httpx.ConnectError: The host cannot be resolved, or one of its addresses is not public.
+    """
+    url = request.url
+    if url.scheme not in ("http", "https") or not url.host:
+        raise httpx.UnsupportedProtocol("only http and https URLs are called")
+    name = url.raw_host.decode("ascii")
+    try:
+        found = socket.getaddrinfo(name, url.port, type=socket.SOCK_STREAM)
+    except (OSError, UnicodeError) as e:
+        raise httpx.ConnectError(f"{name} cannot be resolved: {e}") from e
+    addresses = [str(entry[4][0]) for entry in found]
+    if private := [address for address in addresses if not is_public(address)]:
+        raise httpx.ConnectError(f"{name} points to {', '.join(private)}, which is not public")
+    return httpx.Request(
+        request.method,
+        url.copy_with(host=addresses[0]),
+        headers=request.headers,
+        stream=request.stream,
+        extensions={**request.extensions, "sni_hostname": name},
+    )
+
+
+def is_public(address: str) -> bool:
+    """Say whether an address lies outside: no private, loopback, link-local or reserved one."""
+    try:
+        ip = ipaddress.ip_address(address.partition("%")[0])
+    except ValueError:
+        return False
+    mapped = getattr(ip, "ipv4_mapped", None)
+    ip = ip if mapped is None else mapped
+    return ip.is_global and not ip.is_multicast
+
+
+# --- The HTTP transport of effects and outboxes, and the errors that prove that a request was not sent.
+
+NOT_SENT: Final = (
+    httpx.ConnectError,  # DNS, a refused connection or the TLS handshake
+    httpx.ConnectTimeout,
+    httpx.PoolTimeout,
+    httpx.UnsupportedProtocol,
+    httpx.InvalidURL,
+)
+"""Raised before the first byte of a request. After any other error the request may have arrived."""
+
+# A request on a connection that the server is closing looks like a lost response. Common servers
+# close idle connections after five seconds.
+_REUSED: Final = httpx.Limits(
+    max_connections=None, max_keepalive_connections=32, keepalive_expiry=2
+)
+_NOT_REUSED: Final = httpx.Limits(max_connections=None, max_keepalive_connections=0)
+
+
+@functools.cache
+def trusted() -> ssl.SSLContext:
+    """Return the default TLS context. It is cached because loading it takes tens of milliseconds."""
+    return httpx.create_ssl_context()
+
+
+class ConnectionPools:
+    """One provider's reusable connections: a pool per process, and one per event loop."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._sync: dict[int, httpx.HTTPTransport] = {}
+        self._async: dict[asyncio.AbstractEventLoop, httpx.AsyncHTTPTransport] = {}
+
+    def get_sync(self, *, reuse: bool) -> httpx.HTTPTransport:
+        """Return a transport. Without ``reuse``, it closes its connection with the response."""
+        if not reuse:
+            return httpx.HTTPTransport(verify=trusted(), limits=_NOT_REUSED)
+        with self._lock:
+            if os.getpid() not in self._sync:
+                self._sync[os.getpid()] = httpx.HTTPTransport(verify=trusted(), limits=_REUSED)
+            return self._sync[os.getpid()]
+
+    def get_async(self, *, reuse: bool) -> httpx.AsyncHTTPTransport:
+        """Return a transport for the running event loop. See ``get_sync``."""
+        if not reuse:
+            return httpx.AsyncHTTPTransport(verify=trusted(), limits=_NOT_REUSED)
+        loop = asyncio.get_running_loop()
+        with self._lock:
+            if loop not in self._async:
+                self._async = {
+                    one: pool for one, pool in self._async.items() if not one.is_closed()
+                }
+                self._async[loop] = httpx.AsyncHTTPTransport(verify=trusted(), limits=_REUSED)
+            return self._async[loop]
+
+    async def aclose(self) -> None:
+        """Close the connections of this process and event loop. The pools stay usable."""
+        with self._lock:
+            sync_pool = self._sync.pop(os.getpid(), None)
+            async_pool = self._async.pop(asyncio.get_running_loop(), None)
+        if sync_pool is not None:
+            sync_pool.close()
+        if async_pool is not None:
+            await async_pool.aclose()
+
+
+class ResponseTooLargeError(httpx.DecodingError):
+    """A response body above the limit. The ``response`` attribute has the status and headers."""
+
+    def __init__(self, response: httpx.Response, limit: int) -> None:
+        super().__init__(f"the response is larger than max_response_bytes={limit}")
+        self.response = response
+
+
+class BufferingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
+    """A transport that sends a request once through shared pools, and reads the whole response.
+
+    Args:
+        pools: The connections. Closing this transport leaves them open.
+        reuse: Whether a connection may be kept for later requests.
+        max_response_bytes: The limit for a decoded body. Above it, ``ResponseTooLargeError`` is raised.
+        public_only: Connect only to public IP addresses.
+        fake: A transport that replaces the network.
+    """
+
+    def __init__(
+        self,
+        pools: ConnectionPools,
+        *,
+        reuse: bool,
+        max_response_bytes: int,
+        public_only: bool = False,
+        fake: Any = None,
+    ) -> None:
+        self._pools = pools
+        self._reuse = reuse and not public_only  # host names would share a pinned connection
+        self._limit = max_response_bytes
+        self._is_pinned = public_only and fake is None
+        self._fake = fake
+
+    def handle_request(self, request: httpx.Request) -> httpx.Response:
+        """Send the request and return the buffered response."""
+        sent = pin_public_address(request) if self._is_pinned else request
+        transport = self._fake or self._pools.get_sync(reuse=self._reuse)
+        body = bytearray()
+        with closing(transport.handle_request(sent)) as response:
+            for chunk in response.iter_bytes():
+                self._append(response, body, chunk)
+        return _copy_response(response, body)
+
+    async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
+        """Send the request and return the buffered response."""
+        if self._is_pinned:
+            pin = functools.partial(pin_public_address, request)
+            request = await on_thread(pin, name="landed dns")
+        transport = self._fake or self._pools.get_async(reuse=self._reuse)
+        body = bytearray()
+        async with aclosing(await transport.handle_async_request(request)) as response:
+            async for chunk in response.aiter_bytes():
+                self._append(response, body, chunk)
+        return _copy_response(response, body)
+
+    def _append(self, response: httpx.Response, body: bytearray, chunk: bytes) -> None:
+        body += chunk
+        if len(body) > self._limit:
+            raise ResponseTooLargeError(response, self._limit)
+
+
+def _copy_response(response: httpx.Response, decoded: bytearray) -> httpx.Response:
+    headers = response.headers.copy()
+    if headers.pop("content-encoding", None) is not None:
+        headers.pop("content-length", None)
+    return httpx.Response(
+        response.status_code,
+        headers=headers,
+        stream=httpx.ByteStream(bytes(decoded)),
+        extensions=response.extensions,
+    )
+
+
+def read_body(response: httpx.Response) -> bytes:
+    """Return the body of a ``BufferingTransport`` response, and leave it unread for the client."""
+    assert isinstance(response.stream, httpx.ByteStream)
+    return b"".join(response.stream)
+
+
+def parse_retry_after(headers: Mapping[str, str]) -> float | None:
+    """Return the seconds that a ``Retry-After`` header asks for, as a number or as an HTTP date.
+
+    A date is compared with the response's ``Date`` header, so that clock skew does not matter.
+    """
+    text = headers.get("retry-after", "")
+    if re.fullmatch(r"\s*[0-9]{1,18}\s*", text):
+        return float(text)
+    until_s = _parse_http_date(text)
+    if until_s is None:
+        return None
+    now_s = _parse_http_date(headers.get("date", "")) or SystemClock().wall_ms() / 1000
+    return max(0.0, until_s - now_s)
+
+
+def _parse_http_date(text: str) -> float | None:
+    try:
+        parsed = parsedate_to_datetime(text)
+        return parsed.replace(tzinfo=parsed.tzinfo or UTC).timestamp()
+    except (ValueError, OverflowError):
+        return None

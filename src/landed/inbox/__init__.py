@@ -1,0 +1,24 @@
+"""The inbox: events are verified, stored once, acknowledged, and handled in one transaction.
+
+Start with ``Source`` in source.py.
+"""
+
+from landed._internal.keys import SigningKey
+from landed.inbox.classification import Invalid
+from landed.inbox.provider import Provider, ProviderEvent
+from landed.inbox.signatures import HmacScheme, StandardScheme
+from landed.inbox.source import Source, WebhookResponse
+from landed.worker.registry import ReceivedEvent, TransportRef
+
+__all__ = [
+    "HmacScheme",
+    "Invalid",
+    "Provider",
+    "ProviderEvent",
+    "ReceivedEvent",
+    "SigningKey",
+    "Source",
+    "StandardScheme",
+    "TransportRef",
+    "WebhookResponse",
+]

@@ -1,0 +1,275 @@
+"""Verifies and parses a delivery, and derives the identity and fingerprint of each event.
+
+The one way in, for live traffic and runs alike (rule H28). Does no I/O; may take as long as a user's
+own check takes, so it never runs on the event loop.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Final, NamedTuple
+
+from sqlalchemy import Connection, Engine, select
+
+from landed.db.connection import insert_into, transact
+from landed.db.tables import forms
+from landed.db.types import is_storable, storable
+from landed.inbox import events as cloudevents
+from landed.inbox.classification import (
+    TYPE_IGNORED,
+    Paths,
+    Producer,
+    QuarantinedEvent,
+    QuarantineReason,
+    form_name,
+    is_beyond_floor,
+)
+from landed.inbox.events import QUERY, DeliveredEvent, IdentityRule, RejectedDelivery, Verified
+from landed.inbox.provider import Provider, ProviderEvent, unparseable
+from landed.inbox.receipts import NewReceipt, new_receipt
+from landed.worker.registry import Registry
+from landed.worker.transactions import LIVE
+
+# --- From the bytes of an authentic delivery to events with an identity.
+#
+# Called after authentication only: nothing of a body is looked at before.
+
+Headers = Mapping[str, Sequence[str]]
+"""By lower-case name, every line of each."""
+
+
+def _texts(event: DeliveredEvent) -> list[str]:
+    wanted = (
+        event.source,
+        event.id,
+        event.type,
+        event.schema_version,
+        event.subject,
+        event.sequence,
+        event.content_type,
+    )
+    return [text for text in wanted if text is not None]
+
+
+def read_vendor_events(
+    vendor: Provider, headers: Headers, body: bytes
+) -> tuple[DeliveredEvent, ...]:
+    """Parse an authentic delivery. Bytes that are not an event are returned with a ``parse_error`` (rule H45)."""
+    content_type = next(map(storable, headers.get("content-type", ())), None)
+
+    def delivered(event: ProviderEvent) -> DeliveredEvent:
+        data = body if event.data is None else event.data
+        found = DeliveredEvent(
+            source=event.source or vendor.name,
+            id=event.id,
+            identity_rule=IdentityRule.FIELD if event.error is None else IdentityRule.DERIVED,
+            type=event.type[:200],
+            schema_version=event.version,
+            subject=event.subject,
+            occurred_us=event.occurred_us,
+            sequence=event.sequence,
+            content_type=content_type,
+            data=data,
+            parse_error=event.error,
+        )
+        limit = cloudevents.TEXT_CHARS_MAX
+        if max(len(found.id), len(found.schema_version or "")) > limit:
+            return delivered(
+                unparseable(data, f"The id or version has more than {limit} characters.")
+            )
+        if not all(map(is_storable, _texts(found))):
+            return delivered(
+                unparseable(data, "An attribute contains a NUL or an unpaired surrogate.")
+            )
+        return found
+
+    return tuple(map(delivered, vendor.read(headers, body)))
+
+
+# --- Which paths a producer's fingerprints leave out, kept for as long as a receipt may name them.
+
+WAIT_MS: Final = 500
+"""For another process that starts with the same declarations; no delivery is judged meanwhile."""
+
+
+def remember(engine: Engine, registry: Registry) -> dict[str, Paths]:
+    """Write down the forms of today, and read those of all days."""
+    declared = {
+        form_name(producer.excluded_paths): producer.excluded_paths
+        for producer in registry.producers.values()
+        if producer.excluded_paths
+    }
+
+    def _work(conn: Connection) -> dict[str, Paths]:
+        if declared:
+            conn.execute(
+                insert_into(conn, forms)
+                .values(
+                    [
+                        {"name": name, "declaration": json.dumps(paths)}
+                        for name, paths in sorted(declared.items())
+                    ]
+                )
+                .on_conflict_do_nothing()
+            )
+        return {
+            row.name: tuple(tuple(path) for path in json.loads(row.declaration))
+            for row in conn.execute(select(forms))
+        }
+
+    return transact(engine, _work, wait_ms=WAIT_MS)
+
+
+# --- From a delivery to arrivals: authentication, identity, disposition, fingerprint.
+
+KEPT_HEADERS: Final = frozenset({"content-type", "webhook-id", "webhook-timestamp", "user-agent"})
+"""And ``ce-*``. Everything else, signatures and tokens above all, is forgotten (rule H7)."""
+OTHERS_MAX: Final = 8
+"""Producers of other endpoints that are tried, only to tell 403 from 401."""
+_HEADER_CHARS_MAX: Final = 1024
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Delivery:
+    """What arrived, before anything of it was read."""
+
+    headers: Headers
+    body: bytes
+    transport: str = "http"
+    transport_ref: str | None = None
+    """Where the transport has it: evidence, and never an identity."""
+    origin: str = LIVE
+    is_stale_approved: bool = False
+    """An approved run lets an old signed time pass, and never a false signature (rule H5)."""
+
+
+class AdmittedDelivery(NamedTuple):
+    """An authentic delivery. A member of a batch may be refused while others are taken."""
+
+    producer: Producer
+    verified: Verified
+    arrivals: tuple[NewReceipt | RejectedDelivery, ...]
+
+
+class RefusedDelivery(NamedTuple):
+    """A delivery that was rejected before it was stored, and its source if that is known."""
+
+    rejected: RejectedDelivery
+    namespace: str | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DeliveryVerifier:
+    """Judges deliveries by what is declared."""
+
+    registry: Registry
+    now_us: Callable[[], int]
+    """By the host's clock as it is: signed times are made by other hosts, and Landed's own time may be
+    ahead, since it never goes back."""
+    forms: Mapping[str, Paths] = field(default_factory=dict)
+    """Paths left out of a fingerprint, by the form's name: of earlier declarations too."""
+
+    def admit(self, delivery: Delivery, namespace: str) -> AdmittedDelivery | RefusedDelivery:
+        """Verify a delivery that arrived at one source's endpoint, and classify its events (rule H2)."""
+        proof = self._authenticate(delivery, namespace)
+        if isinstance(proof, RefusedDelivery):
+            return proof
+        producer, verified = proof
+        if len(delivery.body) > producer.body_bytes_max:
+            return RefusedDelivery(
+                RejectedDelivery(status=413, reason="too_large", detail=_limit(producer)),
+                producer.namespace,
+            )
+        assert producer.parse is not None, "set for every source that authenticates"
+        events = producer.parse(delivery.headers, delivery.body)
+        arrivals = tuple(self.arrive(event, producer, verified, delivery) for event in events)
+        if len(arrivals) == 1 and isinstance(arrivals[0], RejectedDelivery):
+            return RefusedDelivery(arrivals[0], producer.namespace)
+        return AdmittedDelivery(producer, verified, arrivals)
+
+    def arrive(
+        self, event: DeliveredEvent, producer: Producer, verified: Verified, delivery: Delivery
+    ) -> NewReceipt | RejectedDelivery:
+        """Judge one event of an authentic delivery.
+
+        Used as it is where the transport itself is the proof, as for a log that is followed.
+        """
+        if is_beyond_floor(event, producer.age_floor_us(self.now_us())):
+            return beyond_retention(producer.namespace)
+        event = replace(event, headers=kept_headers(delivery.headers, producer))
+        routes = self.registry.routes(producer.namespace)
+        arrival = new_receipt(event, producer, verified, routes, self.forms)
+        disposition = arrival.disposition
+        if isinstance(disposition, QuarantinedEvent):
+            is_unhandled = disposition.reason is QuarantineReason.UNSUPPORTED_TYPE
+            if is_unhandled and self._is_evidence(event, producer):
+                disposition = TYPE_IGNORED  # reconciliation reads it, so it needs no handler
+        return replace(
+            arrival,
+            disposition=disposition,
+            transport=delivery.transport,
+            transport_ref=delivery.transport_ref,
+            origin=delivery.origin,
+        )
+
+    def _authenticate(
+        self, delivery: Delivery, namespace: str
+    ) -> tuple[Producer, Verified] | RefusedDelivery:
+        verified = self._verify(delivery, namespace)
+        if isinstance(verified, Verified):
+            return self.registry.producers[namespace], verified
+        if verified.reason == "timestamp_out_of_range":
+            return RefusedDelivery(verified, namespace)
+        for other in sorted(self.registry.producers.keys() - {namespace})[:OTHERS_MAX]:
+            if isinstance(self._verify(delivery, other), Verified):
+                return RefusedDelivery(
+                    RejectedDelivery(
+                        status=403, reason="not_allowed", detail="not this producer's endpoint"
+                    ),
+                    other,
+                )
+        return RefusedDelivery(verified, namespace)
+
+    def _verify(self, delivery: Delivery, namespace: str) -> Verified | RejectedDelivery:
+        authentication = self.registry.producers[namespace].authentication
+        if authentication is None:
+            return RejectedDelivery(
+                status=403, reason="no_endpoint", detail="This source accepts no HTTP requests."
+            )
+        return authentication.verify(
+            delivery.headers,
+            delivery.body,
+            self.now_us(),
+            is_stale_approved=delivery.is_stale_approved,
+        )
+
+    def _is_evidence(self, event: DeliveredEvent, producer: Producer) -> bool:
+        """Whether a recipient of the producer's name has declared that such events prove effects."""
+        contract = self.registry.recipients.get(producer.namespace)
+        proving = () if contract is None else contract.evidence_events
+        return any(event.type == one.type for one in proving)
+
+
+def beyond_retention(namespace: str) -> RejectedDelivery:
+    """The refusal of an event that is older than its producer's replay floor."""
+    return RejectedDelivery(
+        status=400,
+        reason="beyond_retention",
+        detail=f"the event is older than the retention boundary of {namespace}",
+    )
+
+
+def kept_headers(headers: Headers, producer: Producer) -> dict[str, str]:
+    """Return the headers that are stored with an event, and its query string."""
+    allowed = KEPT_HEADERS | producer.stored_headers
+    return {
+        name: lines[0] if name == QUERY else lines[0][:_HEADER_CHARS_MAX]
+        for name, lines in sorted(headers.items())
+        if lines and (name in allowed or name == QUERY or name.startswith("ce-"))
+    }
+
+
+def _limit(producer: Producer) -> str:
+    return f"a body has at most {producer.body_bytes_max} bytes"

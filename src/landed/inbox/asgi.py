@@ -1,0 +1,388 @@
+"""The receiver over HTTP: an ASGI application that runs alone or is mounted into another one.
+
+``POST /{endpoint}`` takes deliveries; ``OPTIONS /{endpoint}`` answers the CloudEvents webhook
+handshake; ``/.well-known/landed`` says how long repeats are recognised; ``/healthz`` says whether
+receipts can be written. What is read is bounded while it is read.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Awaitable, Callable, MutableMapping
+from typing import Any, Final
+from urllib.parse import parse_qs
+
+from sqlalchemy import Connection, Engine
+
+from landed._internal.errors import LandedError
+from landed.db.connection import ping, transact
+from landed.inbox.admission import Headers
+from landed.inbox.events import QUERY, RejectedDelivery
+from landed.inbox.provider import Provider
+from landed.inbox.receiver import Acknowledged, DeliveryAnswer, Receiver, word_of
+from landed.inbox.retention import periods_of, replay_floor
+from landed.worker.registry import Registry
+
+# --- What a refused sender is told, as RFC 9457 problems.
+#
+# Never a redirect and never 410, which senders take for an order to stop for ever; never 500 (rule H6).
+
+MEDIA_TYPE: Final = b"application/problem+json"
+
+TITLES: Final = {
+    400: "The delivery is malformed",
+    401: "The delivery is not authenticated",
+    403: "The sender may not deliver here",
+    404: "Nothing is here",
+    405: "Deliveries are sent with POST",
+    413: "The delivery is too large",
+    415: "The media type is not read here",
+    429: "Deliveries come too fast",
+    503: "It cannot be kept durably now; send it again",
+}
+STATUSES: Final = frozenset({400, 401, 403, 413, 415, 429, 503})
+"""What a refused delivery can be answered with; 404 and 405 answer what is none."""
+
+
+def problem(rejected: RejectedDelivery) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
+    """Status, headers and body of a refusal."""
+    body = json.dumps(
+        {
+            "type": f"urn:landed:problem:{rejected.reason}",
+            "title": TITLES[rejected.status],
+            "status": rejected.status,
+            "detail": rejected.detail,
+            "code": rejected.reason,
+        }
+    ).encode()
+    headers = [(b"content-type", MEDIA_TYPE)]
+    if rejected.status in (429, 503):
+        wait_s = 1 if rejected.retry_after_s is None else rejected.retry_after_s
+        headers.append((b"retry-after", str(wait_s).encode()))
+    if rejected.status == 401:
+        headers.append((b"www-authenticate", b"Signature"))
+    if rejected.status == 405:
+        headers.append((b"allow", b"POST, OPTIONS"))
+    return rejected.status, headers, body
+
+
+# --- What producers may know: how old an event may be, and how long a repeat is recognised.
+
+LEVELS = (
+    "0: everything is kept",
+    "1: payloads are gone; repeats are recognised",
+    "2: readable identities are gone; repeats are recognised",
+)
+
+
+def describe(
+    engine: Engine, registry: Registry, name: str, now_us: int
+) -> dict[str, object] | None:
+    """The document of ``/.well-known/landed?producer=NAME``; None if there is no such producer.
+
+    Each is told of itself only: who else delivers here is nobody's business.
+
+    Digests are never dropped before the replay floor has passed them, so a repeat is recognised for
+    ever, or refused as too old. ``retention_s``, in seconds after an event was settled, is how long its
+    readable identity stays at least; null: for ever.
+    """
+    producer = registry.producers.get(name)
+    if producer is None:
+        return None
+
+    def work(conn: Connection) -> int | None:
+        floors = (replay_floor(conn, name), producer.age_floor_us(now_us))
+        return max((floor for floor in floors if floor is not None), default=None)
+
+    floor = transact(engine, work, is_durable=False)
+    period = periods_of(registry, registry.installation).receipts[name]
+    return {
+        "acknowledgement": "202 says that an event is durably held; it says nothing of later effects",
+        "erased_levels": list(LEVELS),
+        "producer": name,
+        "replay_floor_us": floor,
+        "recognises_repeats": "for ever" if floor is None else "since the replay floor",
+        "retention_s": period.length_s,
+        "retention_rests_on": period.binding.name,
+        "body_bytes_max": producer.body_bytes_max,
+    }
+
+
+# --- The receiver over HTTP: an ASGI application that runs alone or is mounted into another one.
+
+AsgiMessage = MutableMapping[str, Any]
+Receive = Callable[[], Awaitable[AsgiMessage]]
+Send = Callable[[AsgiMessage], Awaitable[None]]
+
+RECEIPT_HEADER: Final = b"landed-receipt"
+DISPOSITION_HEADER: Final = b"landed-disposition"
+
+
+class _Gone(Exception):  # noqa: N818  # the sender left; there is no one to answer
+    """The sender left before its request was complete."""
+
+
+class WebhookApp:
+    """An ASGI application around an ``Receiver``.
+
+    Args:
+        intake: the receiver; started by the first delivery, or by the server's lifespan.
+        prefix: taken off the path, where the server does not do it.
+    """
+
+    def __init__(self, intake: Receiver, *, prefix: str = "") -> None:
+        self.intake = intake
+        self._prefix = prefix.rstrip("/")
+
+    async def __call__(self, scope: AsgiMessage, receive: Receive, send: Send) -> None:
+        match scope["type"]:
+            case "http":
+                await self._http(scope, receive, send)
+            case "lifespan":
+                await self._lifespan(receive, send)
+            case _:
+                # A websocket is refused by closing it before it was accepted.
+                await send({"type": "websocket.close", "code": 1008})
+
+    async def _lifespan(self, receive: Receive, send: Send) -> None:
+        while True:
+            message = await receive()
+            if message["type"] == "lifespan.startup":
+                self.intake.start()
+                await send({"type": "lifespan.startup.complete"})
+            else:
+                await self.intake.close()
+                await send({"type": "lifespan.shutdown.complete"})
+                return
+
+    async def _http(self, scope: AsgiMessage, receive: Receive, send: Send) -> None:
+        try:
+            status, headers, body = await self._answer(scope, receive)
+        except _Gone:
+            return
+        await send(
+            {
+                "type": "http.response.start",
+                "status": status,
+                "headers": [*headers, (b"content-length", str(len(body)).encode())],
+            }
+        )
+        await send(
+            {"type": "http.response.body", "body": b"" if scope["method"] == "HEAD" else body}
+        )
+        if status in (200, 202) and scope["method"] == "POST":
+            self.intake.note("crash_point", {"point": "crash-4"})
+
+    async def _answer(
+        self, scope: AsgiMessage, receive: Receive
+    ) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
+        path = self._path(scope)
+        method = scope["method"]
+        if path == ".well-known/landed" and method in ("GET", "HEAD"):
+            return await self._described(scope.get("query_string", b""))
+        if path == "healthz" and method in ("GET", "HEAD"):
+            return await self._health()
+        if method == "OPTIONS":
+            return self._handshake(path, scope)
+        if method != "POST":
+            is_endpoint = path in self.intake.registry.producers
+            return problem(RejectedDelivery(status=405 if is_endpoint else 404, reason="no_route"))
+        if not path or "/" in path:
+            return problem(RejectedDelivery(status=404, reason="no_route"))
+        return await self._delivery(path, scope, receive)
+
+    async def _delivery(
+        self, endpoint: str, scope: AsgiMessage, receive: Receive
+    ) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
+        headers = self._headers(scope)
+        if isinstance(headers, RejectedDelivery):
+            return problem(self.intake.refuse(headers))
+        if endpoint not in self.intake.registry.producers:
+            return problem(
+                self.intake.refuse(
+                    RejectedDelivery(
+                        status=403, reason="no_endpoint", detail="no endpoint has this name"
+                    )
+                )
+            )
+        body = await self._body(endpoint, headers, receive)
+        if isinstance(body, RejectedDelivery):
+            return problem(self.intake.refuse(body, endpoint))
+        lines = with_query(headers, scope.get("query_string", b""))
+        return answer_challenge(self.intake, endpoint, lines, body) or respond(
+            self.intake, endpoint, await self.intake.receive(endpoint, lines, body)
+        )
+
+    def _path(self, scope: AsgiMessage) -> str:
+        path: str = scope["path"]
+        for prefix in (scope.get("root_path", ""), self._prefix):
+            if prefix and path.startswith(prefix + "/"):
+                path = path[len(prefix) :]
+        return path.removeprefix("/")
+
+    def _headers(self, scope: AsgiMessage) -> dict[str, list[str]] | RejectedDelivery:
+        bounds = self.intake.bounds
+        lines = scope["headers"]
+        if len(lines) > bounds.headers:
+            return _bad(f"more than {bounds.headers} headers")
+        if sum(len(name) + len(value) for name, value in lines) > bounds.header_bytes:
+            return _bad(f"more than {bounds.header_bytes} bytes of headers")
+        headers: dict[str, list[str]] = {}
+        for name, value in lines:
+            headers.setdefault(name.decode("latin-1").lower(), []).append(value.decode("latin-1"))
+        return headers
+
+    async def _body(
+        self, endpoint: str, headers: dict[str, list[str]], receive: Receive
+    ) -> bytes | RejectedDelivery:
+        """Read a body up to the endpoint's limit, and not one chunk further."""
+        limit = self.intake.registry.producers[endpoint].body_bytes_max
+        too_large = RejectedDelivery(
+            status=413, reason="too_large", detail=f"a body has at most {limit} bytes here"
+        )
+        stated = headers.get("content-length", [""])[0]
+        if stated.isdecimal() and (len(stated) > 18 or int(stated) > limit):
+            return too_large
+        chunks: list[bytes] = []
+        size = 0
+        try:
+            async with asyncio.timeout(self.intake.bounds.body_s):
+                while True:
+                    message = await receive()
+                    if message["type"] == "http.disconnect":
+                        raise _Gone
+                    chunk = message.get("body", b"")
+                    size += len(chunk)
+                    if size > limit:
+                        return too_large
+                    chunks.append(chunk)
+                    if not message.get("more_body", False):
+                        return b"".join(chunks)
+        except TimeoutError:
+            return _bad("the body did not arrive in time")
+
+    def _handshake(
+        self, endpoint: str, scope: AsgiMessage
+    ) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
+        """Answer for declared origins only; the request is never echoed otherwise."""
+        headers = self._headers(scope)
+        if isinstance(headers, RejectedDelivery):
+            return problem(self.intake.refuse(headers))
+        origins = headers.get("webhook-request-origin", ())
+        producer = self.intake.registry.producers.get(endpoint)
+        if producer is not None and len(origins) == 1 and origins[0] in producer.webhook_origins:
+            rate = producer.rate_per_s
+            allowed = "*" if rate is None else str(max(1, int(rate * 60)))
+            return (
+                200,
+                [
+                    (b"webhook-allowed-origin", origins[0].encode("latin-1")),
+                    (b"webhook-allowed-rate", allowed.encode()),
+                    (b"allow", b"POST, OPTIONS"),
+                ],
+                b"",
+            )
+        return problem(
+            self.intake.refuse(
+                RejectedDelivery(
+                    status=403, reason="origin", detail="this origin is not declared here"
+                )
+            )
+        )
+
+    async def _described(self, query: bytes) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
+        name = parse_qs(query.decode("latin-1")).get("producer", [""])[0]
+        intake = self.intake
+        try:
+            described = await asyncio.to_thread(
+                describe, intake.engine, intake.registry, name, intake.now_us()
+            )
+        except LandedError:
+            return problem(
+                RejectedDelivery(status=503, reason="temporarily_unavailable", retry_after_s=1)
+            )
+        if described is None:
+            detail = "say which producer you are: ?producer=NAME"
+            return problem(RejectedDelivery(status=404, reason="no_route", detail=detail))
+        return _json(200, described)
+
+    async def _health(self) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
+        try:
+            await asyncio.to_thread(ping, self.intake.engine)
+        except LandedError:
+            return problem(
+                RejectedDelivery(status=503, reason="temporarily_unavailable", retry_after_s=1)
+            )
+        return _json(200, {"status": "ok"})
+
+
+HttpResponse = tuple[int, list[tuple[bytes, bytes]], bytes]
+"""Status, headers and body."""
+
+
+def with_query(headers: Headers, query: str | bytes) -> Headers:
+    """Return the headers with the raw query string as a pseudo-header."""
+    found = {name: lines for name, lines in headers.items() if name != QUERY}
+    if query:
+        found[QUERY] = [query.decode("latin-1") if isinstance(query, bytes) else query]
+    return found
+
+
+def answer_challenge(
+    intake: Receiver, endpoint: str, headers: Headers, body: bytes
+) -> HttpResponse | None:
+    """Respond to a URL verification challenge. Return ``None`` for any other delivery."""
+    vendor = _vendor_at(intake, endpoint)
+    if vendor is None or not vendor.may_be_challenge(body):
+        return None
+    proof = vendor.verify(headers, body, intake.now_us())
+    if isinstance(proof, RejectedDelivery):
+        return problem(intake.refuse(proof, vendor.name))
+    challenge = vendor.challenge(body)
+    return (
+        None if challenge is None else (200, [(b"content-type", b"text/plain")], challenge.encode())
+    )
+
+
+def respond(intake: Receiver, endpoint: str, answer: DeliveryAnswer) -> HttpResponse:
+    """Return the response that the endpoint's sender expects."""
+    if isinstance(answer, RejectedDelivery):
+        return problem(answer)
+    return acknowledged(answer, _vendor_at(intake, endpoint))
+
+
+def _vendor_at(intake: Receiver, endpoint: str) -> Provider | None:
+    sender = intake.registry.producers[endpoint].authentication
+    return sender if isinstance(sender, Provider) else None
+
+
+def acknowledged(
+    answer: Acknowledged, vendor: Provider | None = None
+) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
+    """202: durably held. Of a single event its receipt and disposition are headers as well.
+
+    A vendor takes nothing but 200 for a yes, and some show their users what they hear.
+    """
+    events = [
+        {"disposition": word_of(item)}
+        if isinstance(item, RejectedDelivery)
+        else {"disposition": word_of(item), "receipt": str(item.receipt_id)}
+        for item in answer.items
+    ]
+    status, headers, body = _json(202, {"events": events})
+    if vendor is not None:
+        kind, body = vendor.reply
+        status, headers = 200, [(b"content-type", kind.encode())]
+    if len(events) == 1:
+        headers.append((DISPOSITION_HEADER, events[0]["disposition"].encode()))
+        headers.append((RECEIPT_HEADER, events[0].get("receipt", "").encode()))
+    return status, headers, body
+
+
+def _json(status: int, document: object) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
+    return status, [(b"content-type", b"application/json")], json.dumps(document).encode()
+
+
+def _bad(detail: str) -> RejectedDelivery:
+    return RejectedDelivery(status=400, reason="bad_syntax", detail=detail)

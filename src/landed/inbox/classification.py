@@ -1,0 +1,203 @@
+"""The settings of a source, and the rules that accept, ignore or quarantine its events."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from fnmatch import fnmatchcase
+from typing import Final, NamedTuple
+
+from landed._internal.fingerprint import (
+    JCS,
+    Fingerprint,
+    Json,
+    NotExactError,
+    canonical_json,
+    fingerprint_raw,
+    parse_json,
+)
+from landed.inbox.events import DeliveredEvent
+from landed.inbox.signatures import Sender
+
+# --- The registry entry of a source: its event types, its authentication and its limits.
+
+Paths = tuple[tuple[str, ...], ...]
+"""Members of a JSON document, each by the names that lead to it."""
+
+BODY_BYTES_MAX: Final = 1024 * 1024
+HEADERS_MAX: Final = 100
+
+
+class Invalid(Exception):  # noqa: N818  # a schema's verdict, raised by a user's own check
+    """The payload does not fit the schema. The message becomes the quarantine's detail."""
+
+
+class UnsupportedVersionError(Exception):
+    """No handler accepts the event's schema version."""
+
+
+SchemaCheck = Callable[[Json], object]
+"""Turn parsed JSON into the handler's data, or raise ``Invalid`` (any exception counts)."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class EventType:
+    """One type a producer may send."""
+
+    name: str
+    validate: Callable[[DeliveredEvent], None] | None = None
+    """Raises ``Invalid`` or ``UnsupportedVersionError`` if the handlers cannot accept an event."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Producer:
+    """An authenticated sender namespace."""
+
+    namespace: str
+    types: Mapping[str, EventType]
+    authentication: Sender | None = None
+    """Verifies deliveries. ``None`` if the source accepts no HTTP requests."""
+    ignore: frozenset[str] = frozenset()
+    """Types or shell-style patterns that are stored without an incident. A declared type overrides a pattern."""
+    order_by: Callable[[DeliveredEvent], str | None] | None = None
+    """Returns an event's order key. Events with the same key are handled one at a time, in order of receipt."""
+    stored_headers: frozenset[str] = frozenset()
+    """Lower-case names of further request headers to store with each event."""
+    parse: Callable[[Mapping[str, Sequence[str]], bytes], Sequence[DeliveredEvent]] | None = None
+    """Returns the events of a delivery, from its headers and its body."""
+    owner: str = "installation"
+    """Who owns its quarantine."""
+    excluded_paths: Paths = ()
+    """Members that differ between deliveries of one event. The fingerprint omits them."""
+    body_bytes_max: int = BODY_BYTES_MAX
+    rate_per_s: float | None = None
+    webhook_origins: frozenset[str] = frozenset()
+    """Who may ask for deliveries by the CloudEvents webhook handshake."""
+    has_signed_event_time: bool = False
+    retry_s: float | None = None
+    """How long it retries one delivery; None: not known, so its receipts never age."""
+    transit_s: float | None = 3600.0
+    """How long a delivery may be under way after it was sent."""
+    replay_s: float | None = 0.0
+    """How far back its own console lets a person replay."""
+    max_age_s: float | None = None
+    """Deliveries of events that are older than this are rejected."""
+
+    def age_floor_us(self, now_us: int) -> int | None:
+        """Return the oldest event time that ``max_age_s`` allows, in microseconds since 1970."""
+        return None if self.max_age_s is None else now_us - int(self.max_age_s * 1_000_000)
+
+
+# --- What becomes of an authentic event: accepted, ignored, or set aside with an immutable reason.
+
+
+class QuarantineReason(StrEnum):
+    """Why an authentic event cannot be processed as it is. A closed list."""
+
+    UNPARSEABLE = "unparseable"
+    UNSUPPORTED_TYPE = "unsupported_type"
+    UNSUPPORTED_SCHEMA_VERSION = "unsupported_schema_version"
+    SCHEMA_INVALID = "schema_invalid"
+    AMBIGUOUS_JSON = "ambiguous_json"
+    HANDLER_POISON = "handler_poison"
+    EFFECT_PAYLOAD_CONFLICT = "effect_payload_conflict"
+    ORDER_CONFLICT = "order_conflict"
+    POLICY_HOLD = "policy_hold"
+
+
+class AcceptedEvent(NamedTuple):
+    """Work may begin. ``data`` is what the handlers get."""
+
+    data: object
+
+
+class IgnoredEvent(NamedTuple):
+    """Receipted and never handled."""
+
+    reason: str
+
+
+class QuarantinedEvent(NamedTuple):
+    reason: QuarantineReason
+    detail: str
+
+
+Disposition = AcceptedEvent | IgnoredEvent | QuarantinedEvent
+
+TYPE_IGNORED: Final = IgnoredEvent("its type is ignored")
+
+
+def classify(event: DeliveredEvent, producer: Producer) -> Disposition:
+    """Say what becomes of an authentic event, live or stored (rules H17, H28)."""
+    if event.parse_error is not None:
+        return QuarantinedEvent(QuarantineReason.UNPARSEABLE, event.parse_error)
+    declared = producer.types.get(event.type)
+    if declared is None or event.type in producer.ignore:
+        if any(event.type == one or fnmatchcase(event.type, one) for one in producer.ignore):
+            return TYPE_IGNORED
+        return QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, event.type[:200])
+    try:
+        parse_json(event.data)
+    except NotExactError as e:
+        # Parsers disagree on which duplicate member counts. Other formats are left to the provider.
+        if e.reason == "repeated_member":
+            return QuarantinedEvent(QuarantineReason.AMBIGUOUS_JSON, str(e)[:500])
+    try:
+        if declared.validate is not None:
+            declared.validate(event)
+    except UnsupportedVersionError:
+        version = str(event.schema_version)[:200]
+        return QuarantinedEvent(QuarantineReason.UNSUPPORTED_SCHEMA_VERSION, version)
+    except Invalid as e:
+        return QuarantinedEvent(QuarantineReason.SCHEMA_INVALID, str(e)[:500])
+    return AcceptedEvent(event.data)
+
+
+def is_beyond_floor(event: DeliveredEvent, floor_us: int | None) -> bool:
+    """Return whether an event's own time is before ``floor_us``, so that a duplicate may go undetected (rule H40)."""
+    return floor_us is not None and event.occurred_us is not None and event.occurred_us < floor_us
+
+
+def fingerprint_event(event: DeliveredEvent, excluded_paths: Paths = ()) -> Fingerprint:
+    """Fingerprint an event's payload."""
+    return fingerprint_data(event.data, excluded_paths)
+
+
+def fingerprint_data(data: bytes, excluded_paths: Paths = ()) -> Fingerprint:
+    """Fingerprint a payload: canonical JSON where it is exact, else the raw bytes.
+
+    A declaration of excluded paths is part of the form's name, so that fingerprints made under
+    different declarations are never compared.
+    """
+    try:
+        document = parse_json(data)
+        canonical = canonical_json(_without(document, excluded_paths))
+    except NotExactError:
+        return fingerprint_raw(data)
+    return Fingerprint(form_name(excluded_paths), hashlib.sha256(canonical).digest())
+
+
+def form_name(excluded_paths: Paths) -> str:
+    """``jcs-1``, or that with the digest of the paths left out."""
+    if not excluded_paths:
+        return JCS
+    declared: Json = sorted("/".join(path) for path in excluded_paths)
+    return f"{JCS}-{hashlib.sha256(canonical_json(declared)).hexdigest()[:16]}"
+
+
+def _without(document: Json, paths: Paths) -> Json:
+    """A document without the members at some paths; a path goes through each item of a list."""
+    if paths and isinstance(document, list):
+        return [_without(item, paths) for item in document]
+    if not paths or not isinstance(document, dict):
+        return document
+    here = {path[0] for path in paths if len(path) == 1}
+    return {
+        name: _without(
+            value, tuple(path[1:] for path in paths if len(path) > 1 and path[0] == name)
+        )
+        for name, value in document.items()
+        if name not in here
+    }

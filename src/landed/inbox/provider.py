@@ -1,0 +1,419 @@
+"""What all vendors have in common: secrets, signatures, and events read from an authentic body.
+
+A vendor is made where the program is imported, which needs no secret; it gets its secrets when the
+program starts, by ``load``.
+"""
+
+from __future__ import annotations
+
+import copy
+import hashlib
+import json
+import os
+import re
+import secrets
+from collections.abc import Mapping, Sequence
+from typing import Any, ClassVar, Final, NamedTuple, Self
+from urllib.parse import parse_qsl
+
+from landed._internal.clock import SystemClock
+from landed._internal.errors import ConfigurationError
+from landed._internal.keys import SigningKey
+from landed.db.types import is_storable
+from landed.inbox import signatures
+from landed.inbox.classification import BODY_BYTES_MAX, Paths
+from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
+from landed.inbox.signatures import Authentication
+
+Headers = Mapping[str, Sequence[str]]
+"""By lower-case name, every line of each."""
+
+
+class ProviderEvent(NamedTuple):
+    """One event of a delivery."""
+
+    id: str
+    type: str
+    source: str = ""
+    """Where ids are unique only within a source, as with CloudEvents."""
+    data: bytes | None = None
+    """Its own part of the body; None: all of it."""
+    subject: str | None = None
+    """What the program's people call the thing that it is about, such as ``order/77``."""
+    version: str | None = None
+    """The schema version of the payload."""
+    occurred_us: int | None = None
+    """The sender's time of the event, in microseconds since 1970."""
+    sequence: str | None = None
+    """The sender's sequence number, for gap reports."""
+    error: str | None = None
+    """Why ``data`` could not be parsed as an event."""
+
+
+class Provider:
+    """A sender of webhooks.
+
+    Args:
+        secret: as the vendor issued it; several while one is replaced. None: ``load`` takes them from
+            the environment, such as ``STRIPE_WEBHOOK_SECRET`` and ``STRIPE_WEBHOOK_SECRET_OLD``.
+        url: the address that the vendor was given, where it signs that as well. None: it is in the
+            environment, such as ``SQUARE_WEBHOOK_URL``.
+        subject: how people call what an event is about, made of what the vendor sends of it:
+            ``order/{metadata.order_id}``. Several: the first one whose places are all there. An event is
+            shown and found under it.
+        name: The source's name, for a second endpoint of one provider. See ``Landed.webhooks``.
+        headers: Names of further request headers to store and to pass to handlers in ``event.headers``.
+    """
+
+    name: str
+    id_headers: ClassVar[tuple[str, ...]] = ()
+    """Where the id is a header: its name, and older ones."""
+    type_header: ClassVar[str] = ""
+    id_member: ClassVar[str] = "id"
+    """Where the id is in the body; empty: there is none, and what is signed identifies an event."""
+    type_member: ClassVar[str] = "type"
+    version_member: ClassVar[str] = ""
+    version_header: ClassVar[str] = ""
+    time_member: ClassVar[str] = ""
+    """The body's member with the event's time, in seconds since 1970 or as RFC 3339."""
+    time_header: ClassVar[str] = ""
+    stored_headers: tuple[str, ...] = ()
+    """Request headers that handlers may need. Never a signature or a credential."""
+    ignored: ClassVar[tuple[str, ...]] = ()
+    """Event types that need no handler, such as a test of the endpoint."""
+    max_body_bytes: ClassVar[int] = BODY_BYTES_MAX
+    origins: frozenset[str] = frozenset()
+    object_path: ClassVar[tuple[str, ...]] = ()
+    """Where the body has what the event is about."""
+    subjects: ClassVar[tuple[str, ...]] = ()
+    """``subject``, where the program says nothing."""
+    _check_ed25519: signatures.Ed25519Check | None = None
+    volatile_paths: ClassVar[Paths] = ()
+    """What differs between two deliveries of one event."""
+    signs_url: ClassVar[bool] = False
+    challenge_type: ClassVar[str | None] = None
+    """The type of a delivery that is no event and is answered with its ``challenge``."""
+    reply: ClassVar[tuple[str, bytes]] = ("text/plain", b"")
+    """What it wants to hear when an event is kept: media type and body."""
+
+    def __init__(
+        self,
+        secret: str | Sequence[str] | None = None,
+        *,
+        url: str | None = None,
+        subject: str | Sequence[str] = (),
+        name: str | None = None,
+        headers: Sequence[str] = (),
+    ) -> None:
+        if name is not None:
+            self.name = _checked_name(name)
+        extra = [headers] if isinstance(headers, str) else headers
+        self.stored_headers = (*self.stored_headers, *map(str.lower, extra))
+        self._given = (secret,) if isinstance(secret, str) else secret
+        self.url = url or ""
+        self._subjects = (
+            (subject,) if isinstance(subject, str) else tuple(subject)
+        ) or self.subjects
+        if plain := [text for text in self._subjects if not _PLACE.search(text)]:
+            raise ConfigurationError(
+                f"{self.name}: subject={plain[0]!r} names no place in an event: write it in braces, as in "
+                '"order/{metadata.order_id}"'
+            )
+        self._authentication: Authentication | None = None
+
+    def renamed(self, name: str) -> Self:
+        """Return a copy with another name, which reads the environment variables of that name."""
+        other = copy.copy(self)
+        other.name, other._authentication = _checked_name(name), None
+        return other
+
+    @property
+    def _variable(self) -> str:
+        return f"{self.name.upper().replace('-', '_')}_WEBHOOK"
+
+    def load(self, environ: Mapping[str, str]) -> None:
+        """Find and check the secrets, when the program starts.
+
+        Raises:
+            ConfigurationError: there is none, or anybody could sign with it.
+        """
+        variable = self._variable
+        given = self._given
+        if given is None:
+            names = (f"{variable}_SECRET", f"{variable}_SECRET_OLD")
+            given = [environ[name] for name in names if environ.get(name)]
+        if not given:
+            raise ConfigurationError(
+                f"{self.name}: no secret; set {variable}_SECRET, or write "
+                f"{type(self).__name__}(secret=…)"
+            )
+        self.url = self.url or environ.get(f"{variable}_URL", "")
+        if self.signs_url and not self.url:
+            raise ConfigurationError(
+                f"{self.name} signs the address that it sends to: set {variable}_URL to what you told "
+                f"it, or write {type(self).__name__}(url=…)"
+            )
+        self._authentication = self._scheme(
+            tuple(
+                SigningKey(id=f"{self.name}-{number}", secret=secret.strip().encode())
+                for number, secret in enumerate(given, 1)
+            )
+        )
+
+    def with_test_secret(self) -> dict[str, str]:
+        """An environment for ``load`` where there is no account: tests and development."""
+        variable = self._variable
+        url = f"http://127.0.0.1/landed/{self.name}"
+        return {f"{variable}_SECRET": self._made_up_secret(), f"{variable}_URL": url}
+
+    @property
+    def authentication(self) -> Authentication:
+        """The signature scheme with its keys. Reads the environment unless ``load`` was called."""
+        if self._authentication is None:
+            self.load(os.environ)
+        assert self._authentication is not None, "load sets it or raises"
+        return self._authentication
+
+    def verify(
+        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+    ) -> Verified | RejectedDelivery:
+        """Check a delivery's signature over its raw bytes. An approved backfill may accept an old timestamp."""
+        return signatures.verify(
+            self.authentication,
+            namespace=self.name,
+            headers=headers,
+            body=self._signed(body),
+            now_us=now_us,
+            is_stale_approved=is_stale_approved,
+            check_ed25519=self._check_ed25519,
+        )
+
+    def read(self, headers: Headers, body: bytes) -> tuple[ProviderEvent, ...]:
+        """Parse an authentic delivery into events. Parts that cannot be parsed have an ``error``."""
+        try:
+            parts = self._split(body)
+        except (ValueError, RecursionError) as e:
+            return (unparseable(body, e),)
+        events: list[ProviderEvent] = []
+        for part in parts:
+            try:
+                events += self._events(headers, part)
+            except Exception as e:  # noqa: BLE001  # includes the application's own read function
+                events.append(unparseable(part, e))
+        return tuple(events)
+
+    def may_be_challenge(self, body: bytes) -> bool:
+        """Whether a delivery may be a question, by its bytes alone."""
+        return self.challenge_type is not None and self.challenge_type.encode() in body
+
+    def challenge(self, body: bytes) -> str | None:
+        """What an authentic delivery wants to hear at once, where it is a question and no event."""
+        try:
+            document = json.loads(body)
+        except (ValueError, RecursionError):
+            return None
+        if not isinstance(document, dict) or document.get("type") != self.challenge_type:
+            return None
+        return str(document.get("challenge", ""))
+
+    def document(self, data: bytes) -> Any:
+        """An event as its handlers see it.
+
+        Raises:
+            ValueError: it is no JSON.
+        """
+        return json.loads(data)
+
+    def object_of(self, document: Any) -> Any:
+        """What an event is about, in its document: all of it, where that is not apart."""
+        found = document
+        for name in self.object_path:
+            if not isinstance(found, dict) or name not in found:
+                return document
+            found = found[name]
+        return found
+
+    def subject_of(self, document: Any) -> str | None:
+        """What people call the thing that an event is about; None where it does not say that."""
+        found = self.object_of(document)
+        for form in self._subjects:
+            texts = [_plain(found, path) for path in _PLACE.findall(form)]
+            if all(texts):
+                left = iter(texts)
+                subject = _PLACE.sub(lambda _: next(left), form)  # noqa: B023  # called at once
+                return subject if len(subject) <= ABOUT_CHARS_MAX and is_storable(subject) else None
+        return None
+
+    def sign(
+        self, type: str, data: Any, id: str, *, now_s: int | None = None
+    ) -> tuple[dict[str, str], bytes]:
+        """Make a delivery as the vendor would, for tests: its headers and its body.
+
+        Args:
+            type: of the event.
+            data: what the event is about.
+            id: of the event, where the vendor gives it one.
+            now_s: when it is sent, seconds since 1970.
+        """
+        for name in reversed(self.object_path):
+            data = {name: data}
+        return self.sign_document(type, data, id, now_s=now_s)
+
+    def sign_document(
+        self,
+        type: str,
+        document: Any,
+        id: str,
+        *,
+        body: bytes | None = None,
+        now_s: int | None = None,
+    ) -> tuple[dict[str, str], bytes]:
+        """Likewise for an event as ``document`` has it, with this type and id; ``body``: its very bytes."""
+        headers, made = self._delivery(type, document, id)
+        body = made if body is None else body
+        return headers | self.signature(body, id, now_s=now_s), body
+
+    def signature(self, body: bytes, id: str = "", *, now_s: int | None = None) -> dict[str, str]:
+        """The headers that prove a body, for tests that write it themselves."""
+        now_s = int(SystemClock().wall_ms()) // 1000 if now_s is None else now_s
+        return signatures.sign(self.authentication, self._signed(body), id=id, now_s=now_s)
+
+    # --- What a vendor says of itself -----------------------------------------------------------
+
+    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+        raise NotImplementedError
+
+    def _signed(self, body: bytes) -> bytes:
+        """What of a body is signed."""
+        return body
+
+    def _made_up_secret(self) -> str:
+        return secrets.token_hex(32)
+
+    def _split(self, body: bytes) -> tuple[bytes, ...]:
+        """Split a batch into its members."""
+        return (body,) if self.id_headers else members(body)
+
+    def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:
+        """Parse one member of a delivery."""
+        document = self.document(data)
+        event = self._identify(headers, data, document)
+        version = _plain(document, self.version_member) or _first(headers, self.version_header)
+        time = _plain(document, self.time_member) or _first(headers, self.time_header)
+        return [
+            event._replace(
+                data=data,
+                subject=self.subject_of(document),
+                version=version or None,
+                occurred_us=int(time) * 1_000_000
+                if _SECONDS.fullmatch(time)
+                else timestamp_us(time),
+            )
+        ]
+
+    def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:
+        """Return an event's id and type."""
+        if not self.id_headers:
+            return self._event(data, document)
+        found = [name for name in self.id_headers if name in headers] or self.id_headers
+        return ProviderEvent(line(headers, found[0]), line(headers, self.type_header))
+
+    def _event(self, data: bytes, document: Any) -> ProviderEvent:
+        """Read one event by its own part of the body."""
+        id = text(document[self.id_member]) if self.id_member else digest(self._signed(data))
+        return ProviderEvent(id, text(document[self.type_member]))
+
+    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
+        """An event as the vendor would send it: the headers that are not signed, and the body."""
+        if self.id_headers:
+            return {self.id_headers[0]: id, self.type_header: type}, json.dumps(document).encode()
+        # Where events have no id, two that a test makes differ all the same.
+        named = {self.id_member or "test_id": id, self.type_member: type}
+        return {}, json.dumps({**document, **named}).encode()
+
+
+def unparseable(data: bytes, error: Exception | str) -> ProviderEvent:
+    """Wrap authentic bytes that are not an event. Their digest identifies a redelivery."""
+    if isinstance(error, KeyError):
+        error = f"The field or header {error} is missing."
+    why = error if isinstance(error, str) else f"{type(error).__name__}: {error}"
+    return ProviderEvent(digest(data), "", source="unparseable", data=data, error=why[:500])
+
+
+def _checked_name(name: str) -> str:
+    if not _NAME.fullmatch(name) or name in ("dev", "metrics", "healthz"):
+        raise ConfigurationError(
+            f"{name!r} cannot be the name of a source, because the name is part of a URL. Use up to 64 letters, "
+            'digits, "-" or "_", other than "dev", "metrics" and "healthz".'
+        )
+    return name
+
+
+def _first(headers: Headers, name: str) -> str:
+    return next(iter(headers.get(name, ())), "")
+
+
+def members(body: bytes) -> tuple[bytes, ...]:
+    """The events of a body, each as it was sent: the items of a JSON array, or the body itself.
+
+    Raises:
+        ValueError: it is an empty array, or none.
+    """
+    if not body.lstrip().startswith(b"["):
+        return (body,)
+    sent = body.decode()
+    found: list[bytes] = []
+    at = sent.index("[") + 1
+    for _ in range(len(json.loads(sent))):
+        at = _GAP.match(sent, at).end()  # type: ignore[union-attr]  # it matches nothing as well
+        _, end = _DECODER.raw_decode(sent, at)
+        found.append(sent[at:end].encode())
+        at = end
+    if not found:
+        raise ValueError("the batch is empty")
+    return tuple(found)
+
+
+def _plain(document: Any, path: str) -> str:
+    """The text or the number at a path; empty if there is none."""
+    for name in path.split("."):
+        document = document.get(name) if isinstance(document, dict) else None
+    is_plain = isinstance(document, str | int) and not isinstance(document, bool)
+    return str(document) if is_plain else ""
+
+
+ABOUT_CHARS_MAX: Final = 200
+_PLACE: Final = re.compile(r"\{([^{}]+)\}")
+_NAME: Final = re.compile(r"[A-Za-z0-9_-]{1,64}")
+_SECONDS: Final = re.compile(r"[0-9]{1,11}")
+_GAP: Final = re.compile(r"[\s,]*")
+_DECODER: Final = json.JSONDecoder()
+
+
+def form(body: bytes) -> dict[str, str]:
+    """The fields of a form.
+
+    Raises:
+        ValueError: it is none.
+    """
+    return dict(parse_qsl(body.decode(), keep_blank_values=True, strict_parsing=True))
+
+
+def digest(signed: bytes) -> str:
+    """What identifies an event that has no id: two that say the same are one."""
+    return hashlib.sha256(signed).hexdigest()
+
+
+def line(headers: Headers, name: str) -> str:
+    """A header that is there once."""
+    (found,) = headers[name]
+    return text(found)
+
+
+def text(value: object) -> str:
+    """An id or a type."""
+    if isinstance(value, bool) or not isinstance(value, str | int) or value == "":
+        raise ValueError(
+            f"an id or a type must be a non-empty string or an integer, not {value!r:.50}"
+        )
+    return str(value)

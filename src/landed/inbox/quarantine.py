@@ -1,0 +1,306 @@
+"""Events set aside: what they are, and the one decision that each gets."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any, Final, NamedTuple
+from uuid import UUID
+
+from sqlalchemy import Connection, RowMapping, insert, select, update
+
+from landed._internal.fingerprint import digest_parts
+from landed._internal.task_errors import ActionRejectedError, TooOldError
+from landed.db.connection import AppConnection
+from landed.db.database import ingest_us
+from landed.db.tables import payloads, quarantine, receipt_conflicts, receipts
+from landed.inbox.classification import (
+    AcceptedEvent,
+    IgnoredEvent,
+    Producer,
+    QuarantinedEvent,
+    QuarantineReason,
+    is_beyond_floor,
+)
+from landed.inbox.events import DeliveredEvent, IdentityRule, Verified
+from landed.inbox.receipts import (
+    NewReceipt,
+    Routes,
+    close_quarantine,
+    enqueue,
+    enqueue_released,
+    keep,
+    new_receipt,
+    restore_payload,
+    route,
+    stored_headers,
+    take_positions,
+)
+from landed.inbox.retention import replay_floor
+
+# --- Events set aside: what they are, and the one decision that each gets.
+
+PARSED: Final = "parsed later, and stored as new events"
+BULK_MAX: Final = 1000
+"""Events that one act releases at most: it is one transaction."""
+
+
+class Released(NamedTuple):
+    """The event goes the way of every other: its handlings are queued. None if it is now ignored."""
+
+    receipt_id: UUID
+    handlings: tuple[UUID, ...]
+
+
+def open_events(
+    conn: Connection,
+    *,
+    namespace: str | None = None,
+    reason: str | None = None,
+    limit: int = 100,
+) -> list[RowMapping]:
+    """Events that wait for a decision, oldest first, without their payloads."""
+    statement = (
+        select(
+            quarantine.c.receipt_id,
+            quarantine.c.reason,
+            quarantine.c.detail,
+            quarantine.c.owner,
+            quarantine.c.opened_at,
+            receipts.c.namespace,
+            receipts.c.type,
+        )
+        .join(receipts, receipts.c.receipt_id == quarantine.c.receipt_id)
+        .where(quarantine.c.decision == "open")
+        .order_by(quarantine.c.opened_at)
+        .limit(limit)
+    )
+    if namespace is not None:
+        statement = statement.where(receipts.c.namespace == namespace)
+    if reason is not None:
+        statement = statement.where(quarantine.c.reason == reason)
+    return list(conn.execute(statement).mappings())
+
+
+class Preview(NamedTuple):
+    """An exact set of events that wait for a decision. ``digest`` names it."""
+
+    receipt_ids: tuple[UUID, ...]
+    digest: bytes
+
+
+def preview(conn: Connection, namespace: str, *, reason: str | None = None) -> Preview:
+    """The events of a producer that wait for a decision, oldest first, ``BULK_MAX`` at most."""
+    rows = open_events(conn, namespace=namespace, reason=reason, limit=BULK_MAX)
+    ids = tuple(row["receipt_id"] for row in rows)
+    return Preview(ids, digest_parts(*(str(receipt_id).encode() for receipt_id in sorted(ids))))
+
+
+def find(conn: Connection, receipt_id: UUID) -> RowMapping | None:
+    """One quarantined event with its receipt, without its payload."""
+    columns = [column for column in quarantine.c if column.name != "payload"]
+    return (
+        conn.execute(
+            select(*columns, receipts.c.namespace, receipts.c.type, receipts.c.disposition)
+            .join(receipts, receipts.c.receipt_id == quarantine.c.receipt_id)
+            .where(quarantine.c.receipt_id == receipt_id)
+        )
+        .mappings()
+        .first()
+    )
+
+
+def release(
+    db: AppConnection,
+    receipt_id: UUID,
+    *,
+    by: str,
+    why: str,
+    producer: Producer,
+    routes: Routes,
+    replay_id: UUID | None = None,
+) -> Released:
+    """Let a quarantined event be handled, if the declarations of today accept it (rule H18).
+
+    Transaction: decision, receipt, payload, outbox rows, schedule rows, closed review; or nothing
+    (with the caller's action row). Effects are not touched: a key that exists already
+    is found, as always.
+
+    Raises:
+        ActionRejectedError: it is decided, unknown, erased, or still not acceptable.
+        TooOldError: it is older than its producer's replay floor.
+    """
+    row = (
+        db.conn.execute(
+            select(receipts, payloads.c.headers, quarantine.c.payload, quarantine.c.reason)
+            .join(quarantine, quarantine.c.receipt_id == receipts.c.receipt_id)
+            .outerjoin(payloads, payloads.c.receipt_id == receipts.c.receipt_id)
+            .where(receipts.c.receipt_id == receipt_id, quarantine.c.decision == "open")
+        )
+        .mappings()
+        .first()
+    )
+    if row is None or row["payload"] is None or row["event_id"] is None:
+        raise _not_open(db.conn, receipt_id, "release")
+    events = [stored_event(row, bytes(row["payload"]))]
+    was_unparseable = row["reason"] == QuarantineReason.UNPARSEABLE
+    if was_unparseable and producer.parse is not None:
+        headers, body = events[0].headers, events[0].data
+        parsed = producer.parse({name: [value] for name, value in headers.items()}, body)
+        events = [replace(event, headers=headers) for event in parsed]
+    floor_us = replay_floor(db.conn, producer.namespace)
+    if any(is_beyond_floor(event, floor_us) for event in events):
+        raise TooOldError(
+            f"the event is older than the replay floor of {producer.namespace}: a repeat could not "
+            "be told from a first"
+        )
+    arrivals = route(db.conn, [reclassify(row, event, producer, routes) for event in events])
+    for arrival in arrivals:
+        found = arrival.disposition
+        # A delivery that parses now is stored as new events, which may be quarantined on their own.
+        is_new_event = was_unparseable and arrival.event.parse_error is None
+        if isinstance(found, QuarantinedEvent) and not is_new_event:
+            raise ActionRejectedError(
+                f"it is still not acceptable: {found.reason.value}: {found.detail}"
+            )
+    if not close_quarantine(db, receipt_id, to="released", by=by, why=why, replay_id=replay_id):
+        raise _not_open(db.conn, receipt_id, "release")
+    if was_unparseable:
+        keep(db, arrivals)
+        _settle(db, receipt_id, disposition="released", reason=PARSED)
+        return Released(receipt_id, ())
+    (arrival,) = arrivals
+    if isinstance(arrival.disposition, IgnoredEvent):
+        restore_payload(db.conn, receipt_id, arrival)
+        _settle(db, receipt_id, disposition="released", reason=arrival.disposition.reason)
+        return Released(receipt_id, ())
+    return Released(receipt_id, tuple(enqueue_released(db, receipt_id, arrival)))
+
+
+def reject(db: AppConnection, receipt_id: UUID, *, by: str, why: str) -> None:
+    """Decide that an event is never handled. Its repeats stay duplicates.
+
+    Raises:
+        ActionRejectedError: it is decided already, or was never set aside.
+    """
+    if not close_quarantine(db, receipt_id, to="rejected", by=by, why=why):
+        raise _not_open(db.conn, receipt_id, "reject")
+    _settle(db, receipt_id, disposition="rejected", reason=why[:200])
+
+
+def stored_event(row: RowMapping, body: bytes) -> DeliveredEvent:
+    """Rebuild an event from its body and a row that has the receipt's columns and ``headers``."""
+    return DeliveredEvent(
+        source=row["source"],
+        id=row["event_id"],
+        identity_rule=IdentityRule(row["identity_rule"]),
+        type=row["type"],
+        schema_version=row["schema_version"],
+        subject=row["subject"],
+        occurred_us=row["occurred_at"],
+        sequence=row["sequence"],
+        content_type=row["content_type"],
+        data=body,
+        headers=stored_headers(row["headers"]),
+    )
+
+
+def reclassify(
+    row: RowMapping, event: DeliveredEvent, producer: Producer, routes: Routes
+) -> NewReceipt:
+    """Classify a stored event with the current declarations. ``row`` is its receipt."""
+    verified = Verified(
+        namespace=row["namespace"],
+        key_id=row["auth_key_id"],
+        method=row["auth_method"],
+        signed_us=row["signed_at"],
+        result=row["auth_result"],
+    )
+    arrival = new_receipt(event, producer, verified, routes)
+    return replace(arrival, origin=row["origin"], transport=row["transport"])
+
+
+def _settle(db: AppConnection, receipt_id: UUID, *, disposition: str, reason: str) -> None:
+    db.conn.execute(
+        update(receipts)
+        .where(receipts.c.receipt_id == receipt_id)
+        .values(
+            disposition=disposition,
+            disposition_reason=reason,
+            settled_at=db.now,
+            settled_ingest_us=ingest_us(),
+        )
+    )
+
+
+def _not_open(conn: Connection, receipt_id: UUID, verb: str) -> ActionRejectedError:
+    found = find(conn, receipt_id)
+    if found is None:
+        return ActionRejectedError(f"cannot {verb}: no event {receipt_id} was set aside")
+    if found["decision"] == "open":
+        return ActionRejectedError(f"cannot {verb}: the payload of {receipt_id} was erased")
+    return ActionRejectedError(
+        f"cannot {verb}: it was {found['decision']} by {found['decided_by']}; a decision stands"
+    )
+
+
+# --- A second content under the id of an event that is held: handled too, if a person says so.
+
+_OWN: Final = (
+    "receipt_id",
+    "identity_digest",
+    "settled_at",
+    "settled_ingest_us",
+    "erased_level",
+    "headers",
+)
+"""What a receipt does not share with the second one of its event."""
+
+
+def accept(db: AppConnection, receipt_id: UUID, *, producer: Producer, routes: Routes) -> UUID:
+    """Have the newest other content of an event handled as an event of its own; returns its receipt's id.
+
+    It has the id of the first, so effects that were asked for under the same keys are not done again.
+
+    Raises:
+        ActionRejectedError: its content was not kept, or the declarations of today refuse it.
+    """
+    first = (
+        db.conn.execute(
+            select(receipts, payloads.c.headers)
+            .outerjoin(payloads, payloads.c.receipt_id == receipts.c.receipt_id)
+            .where(receipts.c.receipt_id == receipt_id)
+        )
+        .mappings()
+        .one()
+    )
+    second = db.conn.execute(
+        select(receipt_conflicts)
+        .where(receipt_conflicts.c.receipt_id == receipt_id)
+        .order_by(receipt_conflicts.c.received_at.desc())
+        .limit(1)
+    ).one()
+    if second.body is None or first["event_id"] is None:
+        raise ActionRejectedError("the second content was not kept, so it cannot be handled")
+    body = bytes(second.body)
+    values: dict[str, Any] = {name: value for name, value in first.items() if name not in _OWN}
+    own_id = db.new_id()
+    digest = db.context.identity_digest(str(receipt_id), second.fingerprint.hex())
+    values |= {
+        "receipt_id": own_id,
+        "identity_digest": digest,
+        "fingerprint_form": second.fingerprint_form,
+        "fingerprint": second.fingerprint,
+        "schema_version": second.schema_version,
+        "disposition_reason": None,
+        "size_bytes": len(body),
+        "received_at": second.received_at,
+        "disposition": "accepted",
+    }
+    event = replace(stored_event(first, body), schema_version=second.schema_version)
+    (arrival,) = route(db.conn, [reclassify(first, event, producer, routes)])
+    if not isinstance(arrival.disposition, AcceptedEvent):
+        raise ActionRejectedError(f"the second content cannot be handled: {arrival.disposition}")
+    db.conn.execute(insert(receipts).values(values))
+    restore_payload(db.conn, own_id, arrival)
+    enqueue(db, [(own_id, arrival)], take_positions(db, [(own_id, arrival)]))
+    return own_id

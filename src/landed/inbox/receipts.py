@@ -1,0 +1,716 @@
+"""Receipts: the durable record that one event was accepted, with its evidence.
+
+One function takes a whole group, so that requests that wait together share one transaction; the
+statements do not grow with the group.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Final, NamedTuple
+from uuid import UUID
+
+from sqlalchemy import Connection, case, delete, insert, null, select, update
+from sqlalchemy.sql.dml import ReturningInsert
+
+from landed._internal.fingerprint import RAW, Fingerprint, fingerprint_raw
+from landed.db.connection import AppConnection, insert_into
+from landed.db.database import ingest_us
+from landed.db.statements import BYTES, FLAG, ID, NUMBER, TEXT, Each, StatementParts
+from landed.db.tables import cursors, payloads, quarantine, receipt_conflicts, receipts, rejections
+from landed.db.types import PAYLOAD, PAYLOAD_TEXT, storable
+from landed.inbox.classification import (
+    TYPE_IGNORED,
+    AcceptedEvent,
+    Disposition,
+    IgnoredEvent,
+    Invalid,
+    Paths,
+    Producer,
+    QuarantinedEvent,
+    QuarantineReason,
+    classify,
+    fingerprint_event,
+    form_name,
+)
+from landed.inbox.events import DeliveredEvent, Verified
+from landed.worker import incidents, queue, tasks
+from landed.worker.tasks import Subscribers, event_topic
+
+# --- Receipts: the durable record that one event was accepted, with its evidence.
+
+RECEIPT = "receipt"
+HANDLE_QUEUE = "handle"
+
+Routes = Callable[[DeliveredEvent], tuple[str, ...]]
+"""Returns the names of this process's handlers for an event."""
+
+_CONFLICT: Final = "receipt_conflict"
+_NO_HANDLER: Final = (
+    QuarantineReason.UNSUPPORTED_TYPE,
+    QuarantineReason.UNSUPPORTED_SCHEMA_VERSION,
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NewReceipt:
+    """One verified, classified event on its way into the records."""
+
+    event: DeliveredEvent
+    verified: Verified
+    disposition: Disposition
+    fingerprint: Fingerprint
+    fingerprint_under: Callable[[str], Fingerprint | None]
+    """Fingerprint the payload under a stored form's name; None if that form is not known."""
+    handlers: tuple[str, ...]
+    """Names of the handlers of its type; one outbox row each."""
+    owner: str
+    transport: str = "http"
+    transport_ref: str | None = None
+    origin: str = "live"
+    order_key: str | None = None
+    """Events of one source with the same key are handled one at a time, in order of receipt."""
+    order_error: str | None = None
+    """Why the order key could not be computed. It matters only if the event has a handler."""
+    is_routed: bool = False
+    """``handlers`` is complete, so those of other releases are not added."""
+
+
+def new_receipt(
+    event: DeliveredEvent,
+    producer: Producer,
+    verified: Verified,
+    routes: Routes,
+    forms: Mapping[str, Paths] | None = None,
+) -> NewReceipt:
+    """Classify and fingerprint an authentic event. Runs the application's validators, and does no I/O.
+
+    Args:
+        event: The parsed event.
+        producer: Its source, as this process declares it.
+        verified: The result of authentication.
+        routes: Names this process's handlers.
+        forms: The excluded paths of earlier fingerprint schemes, by name.
+    """
+    disposition = classify(event, producer)
+    match disposition:  # a validator's message may contain characters that no database stores
+        case QuarantinedEvent(reason, detail):
+            disposition = QuarantinedEvent(reason, storable(detail))
+        case IgnoredEvent(why):
+            disposition = IgnoredEvent(storable(why))
+        case AcceptedEvent():
+            pass
+    order_key = order_error = None
+    if producer.order_by is not None and event.parse_error is None:
+        try:
+            order_key = producer.order_by(event)
+        except Exception as e:  # noqa: BLE001  # the application's function, on a payload it did not expect
+            problem = str(e) if isinstance(e, Invalid) else f"{type(e).__name__}: {e}"
+            order_error = storable(f"order_by failed: {problem}"[:500])
+
+    def fingerprint_under(form: str) -> Fingerprint | None:
+        if form == RAW:
+            return fingerprint_raw(event.data)
+        declared = producer.excluded_paths
+        known = {**(forms or {}), form_name(()): (), form_name(declared): declared}
+        found = fingerprint_event(event, known[form]) if form in known else None
+        return found if found is not None and found.form == form else None
+
+    return NewReceipt(
+        event=event,
+        verified=verified,
+        disposition=disposition,
+        fingerprint=fingerprint_event(event, producer.excluded_paths),
+        fingerprint_under=fingerprint_under,
+        handlers=routes(event) if isinstance(disposition, AcceptedEvent) else (),
+        owner=producer.owner,
+        order_key=order_key,
+        order_error=order_error,
+    )
+
+
+def route(conn: Connection, arrivals: Sequence[NewReceipt]) -> list[NewReceipt]:
+    """Add the handlers that only other releases have, and accept the events that those handle (rule H50)."""
+
+    def topics(a: NewReceipt) -> set[str]:
+        versions = (None, a.event.schema_version)
+        return {event_topic(a.verified.namespace, a.event.type, one) for one in versions}
+
+    subscribers = Subscribers(conn, {topic for a in arrivals for topic in topics(a)})
+    routed = []
+    for a in arrivals:
+        disposition = a.disposition
+        handlers = a.handlers if isinstance(disposition, AcceptedEvent) else ()
+        if not a.is_routed and (
+            isinstance(disposition, AcceptedEvent) or _lacks_handler(disposition)
+        ):
+            handlers = subscribers.including(handlers, *topics(a))
+            if handlers and a.order_error is not None:
+                disposition = QuarantinedEvent(QuarantineReason.POLICY_HOLD, a.order_error)
+            elif handlers and not isinstance(disposition, AcceptedEvent):
+                disposition = AcceptedEvent(a.event.data)
+        routed.append(replace(a, disposition=disposition, handlers=handlers))
+    return routed
+
+
+def _lacks_handler(disposition: Disposition) -> bool:
+    return disposition == TYPE_IGNORED or (
+        isinstance(disposition, QuarantinedEvent) and disposition.reason in _NO_HANDLER
+    )
+
+
+class KeptReceipt(NamedTuple):
+    """The event is durably held once the caller has committed. It says nothing of later effects."""
+
+    receipt_id: UUID
+    disposition: str
+
+
+class SeenBefore(NamedTuple):
+    """The same event with the same payload was kept before; no row was written (rule H10)."""
+
+    receipt_id: UUID
+    disposition: str
+
+
+class Conflicting(NamedTuple):
+    """The same event identity with another payload; the first receipt stands (rule H11)."""
+
+    receipt_id: UUID
+    is_new: bool
+
+
+ReceiptResult = KeptReceipt | SeenBefore | Conflicting
+
+
+def keep(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[ReceiptResult]:
+    """Take a group of events, each at most once, in the order given.
+
+    Transaction: every receipt with its payload and its outbox rows, or its quarantine, review and
+    alert; or nothing.
+
+    The insert comes first and the look-up second, so that two deliveries of one event can never both be
+    first (rule H9).
+    """
+    if not arrivals:
+        return []
+    arrivals = route(db.conn, arrivals)
+    digests = [
+        db.context.identity_digest(a.verified.namespace, a.event.source, a.event.id)
+        for a in arrivals
+    ]
+    ids = [db.new_id() for _ in arrivals]
+    inserted = _insert_receipts(db, arrivals, digests, ids)
+    fresh = [(id, a) for id, a in zip(ids, arrivals, strict=True) if id in inserted]
+    known = _known(db.conn, [digests[i] for i in range(len(ids)) if ids[i] not in inserted])
+    _keep_payloads(db, fresh)
+    positions = take_positions(db, fresh)
+    _quarantine(db, fresh, positions)
+    enqueue(db, fresh, positions)
+    taken: list[ReceiptResult] = []
+    for index, arrival in enumerate(arrivals):
+        if ids[index] in inserted:
+            taken.append(KeptReceipt(ids[index], _word(arrival.disposition)))
+        else:
+            taken.append(_repeat(db, arrival, known[digests[index]]))
+    return taken
+
+
+class _Known(NamedTuple):
+    receipt_id: UUID
+    disposition: str
+    form: str
+    digest: bytes
+    schema_version: str | None
+    reason: str | None
+
+
+def _insert_receipts(
+    db: AppConnection,
+    arrivals: Sequence[NewReceipt],
+    digests: Sequence[bytes],
+    ids: Sequence[UUID],
+) -> set[UUID]:
+    rows = [
+        {
+            "receipt_id": receipt_id,
+            "namespace": a.verified.namespace,
+            "identity_digest": digest,
+            "source": a.event.source,
+            "event_id": a.event.id,
+            "identity_rule": a.event.identity_rule.value,
+            "type": a.event.type,
+            "schema_version": a.event.schema_version,
+            "subject": a.event.subject,
+            "occurred_at": a.event.occurred_us,
+            "signed_at": a.verified.signed_us,
+            "fingerprint_form": a.fingerprint.form,
+            "fingerprint": db.context.content_digest(a.fingerprint.digest),
+            "size_bytes": len(a.event.data),
+            "content_type": a.event.content_type,
+            "auth_method": a.verified.method,
+            "auth_key_id": a.verified.key_id,
+            "auth_result": a.verified.result,
+            "transport": a.transport,
+            "transport_ref": a.transport_ref,
+            "disposition": _word(a.disposition),
+            "disposition_reason": _reason(a.disposition),
+            "origin": a.origin,
+            "sequence": a.event.sequence,
+            "is_over": isinstance(a.disposition, IgnoredEvent),
+        }
+        for a, digest, receipt_id in zip(arrivals, digests, ids, strict=True)
+    ]
+    # In one order everywhere, or two groups that share two events could wait for each other.
+    rows.sort(key=lambda row: str(row["identity_digest"]))
+    return {row.receipt_id for row in _RECEIVE.returned(db, rows)}
+
+
+def _receiving(each: StatementParts) -> ReturningInsert[Any]:
+    is_over = each["is_over"]
+    return (
+        each.insert(
+            receipts,
+            received_at=each.at,
+            settled_at=case((is_over, each.at), else_=null()),
+            settled_ingest_us=case((is_over, ingest_us()), else_=null()),
+        )
+        .on_conflict_do_nothing(index_elements=["identity_digest"])
+        .returning(receipts.c.receipt_id)
+    )
+
+
+_RECEIVE: Final = Each(
+    _receiving,
+    receipt_id=ID,
+    namespace=TEXT,
+    identity_digest=BYTES,
+    source=TEXT,
+    event_id=TEXT,
+    identity_rule=TEXT,
+    type=TEXT,
+    schema_version=TEXT,
+    subject=TEXT,
+    occurred_at=NUMBER,
+    signed_at=NUMBER,
+    fingerprint_form=TEXT,
+    fingerprint=BYTES,
+    size_bytes=NUMBER,
+    content_type=TEXT,
+    auth_method=TEXT,
+    auth_key_id=TEXT,
+    auth_result=TEXT,
+    transport=TEXT,
+    transport_ref=TEXT,
+    disposition=TEXT,
+    disposition_reason=TEXT,
+    origin=TEXT,
+    sequence=TEXT,
+    is_over=FLAG,
+)
+_KEEP_PAYLOAD: Final = Each(
+    lambda each: each.insert(payloads), receipt_id=ID, body=PAYLOAD, headers=PAYLOAD_TEXT
+)
+
+
+def _known(conn: Connection, digests: Sequence[bytes]) -> dict[bytes, _Known]:
+    if not digests:
+        return {}
+    rows = conn.execute(
+        select(
+            receipts.c.identity_digest,
+            receipts.c.receipt_id,
+            receipts.c.disposition,
+            receipts.c.fingerprint_form,
+            receipts.c.fingerprint,
+            receipts.c.schema_version,
+            receipts.c.disposition_reason,
+        ).where(receipts.c.identity_digest.in_(set(digests)))
+    )
+    return {row.identity_digest: _Known(*row[1:]) for row in rows}
+
+
+_Stored = Sequence[tuple[UUID, NewReceipt]]
+"""Events with the ids of their receipts."""
+
+
+def _keep_payloads(db: AppConnection, fresh: _Stored) -> None:
+    rows = []
+    for receipt_id, a in fresh:
+        # A quarantined event's body is in the quarantine table until it is resolved.
+        is_quarantined = isinstance(a.disposition, QuarantinedEvent)
+        body = None if is_quarantined else a.event.data
+        rows.append({"receipt_id": receipt_id, "body": body, "headers": _headers(a)})
+    _KEEP_PAYLOAD.run(db, rows)
+
+
+def _headers(arrival: NewReceipt) -> str:
+    return json.dumps(dict(arrival.event.headers))
+
+
+def stored_headers(column: str | None) -> dict[str, str]:
+    """Parse the headers column of a payload. Return no headers if they are erased or cannot be decrypted."""
+    return json.loads(column) if column and column.startswith("{") else {}
+
+
+class Position(NamedTuple):
+    """An event's place among the events of its order key. All handlers of the event share it."""
+
+    domain: str
+    key: str
+    """A keyed digest, because an order key may be personal data and is never erased."""
+    seq: int
+
+
+def order_domain(namespace: str) -> str:
+    """Return the scope of one source's order keys."""
+    return f"source:{namespace}"
+
+
+def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
+    """Number the events that have an order key, in the order given (rule H27).
+
+    A quarantined event takes a position too, so later events wait for it. An event of a type without a handler does not.
+    Otherwise any new type from the provider would block its key.
+    """
+    keys = {
+        receipt_id: (
+            order_domain(a.verified.namespace),
+            db.context.identity_digest("order key", storable(a.order_key)).hex(),
+        )
+        for receipt_id, a in stored
+        if a.order_key is not None
+        and not isinstance(a.disposition, IgnoredEvent)
+        and _reason(a.disposition) != QuarantineReason.UNSUPPORTED_TYPE
+    }
+    numbers = tasks.next_seqs(db.conn, Counter(keys.values()))
+    positions = {}
+    for receipt_id, key in keys.items():
+        positions[receipt_id] = Position(*key, numbers[key])
+        numbers[key] += 1
+    return positions
+
+
+def placeholder(receipt_id: UUID, position: Position) -> queue.ScheduledWork:
+    """Return a queue row that is never due. It blocks later events until a quarantined one is resolved."""
+    group = tasks.handler_group(position.domain, position.key)
+    return queue.ScheduledWork(HANDLE_QUEUE, RECEIPT, receipt_id, group, position.seq, None)
+
+
+def _quarantine(db: AppConnection, fresh: _Stored, positions: Mapping[UUID, Position]) -> None:
+    quarantined = [
+        (receipt_id, a, a.disposition, positions.get(receipt_id))
+        for receipt_id, a in fresh
+        if isinstance(a.disposition, QuarantinedEvent)
+    ]
+    if not quarantined:
+        return
+    rows = [
+        {
+            "receipt_id": receipt_id,
+            "reason": disposition.reason.value,
+            "detail": disposition.detail,
+            "owner": a.owner,
+            "payload": a.event.data,
+            "order_key": position and position.key,
+            "order_seq": position and position.seq,
+        }
+        for receipt_id, a, disposition, position in quarantined
+    ]
+    db.conn.execute(insert(quarantine).values(opened_at=db.now), rows)
+    queue.put(db, [placeholder(id, held) for id, _, _, held in quarantined if held is not None])
+    for receipt_id, a, disposition, _ in quarantined:
+        kind, namespace = disposition.reason.value, a.verified.namespace
+        incidents.open_review(
+            db,
+            incidents.Review(
+                kind=kind,
+                subject_kind=RECEIPT,
+                subject_id=str(receipt_id),
+                severity="warning",
+                owner=a.owner,
+                note=f"{namespace} sent {a.event.type[:200]}: {disposition.detail}",
+                cause=incidents.cause_of(kind, namespace, a.event.type),
+            ),
+        )
+
+
+def enqueue(db: AppConnection, stored: _Stored, positions: Mapping[UUID, Position]) -> list[UUID]:
+    """Enqueue each accepted event for each of its handlers. Return the ids of the outbox rows."""
+    return tasks.add(
+        db,
+        [
+            handling(
+                id, handler, event_type=a.event.type, origin=a.origin, position=positions.get(id)
+            )
+            for id, a in stored
+            if isinstance(a.disposition, AcceptedEvent)
+            for handler in a.handlers
+        ],
+    )
+
+
+def close_quarantine(
+    db: AppConnection,
+    receipt_id: UUID,
+    *,
+    to: str,
+    by: str,
+    why: str,
+    replay_id: UUID | None = None,
+) -> bool:
+    """Record the one resolution of a quarantined event, and unblock its order key (rule H19).
+
+    Returns ``False`` if it was already resolved.
+    """
+    decided = db.conn.execute(
+        update(quarantine)
+        .where(quarantine.c.receipt_id == receipt_id, quarantine.c.decision == "open")
+        .values(
+            decision=to, decided_by=by, decided_at=db.now, decision_reason=why, replay_id=replay_id
+        )
+    )
+    if decided.rowcount != 1:
+        return False
+    queue.drop(db.conn, kind=RECEIPT, subject_id=receipt_id)
+    incidents.close_subjects(db, [receipt_id], by=by, note=f"{to}: {why}", but=_CONFLICT)
+    return True
+
+
+def enqueue_released(db: AppConnection, receipt_id: UUID, arrival: NewReceipt) -> list[UUID]:
+    """Enqueue an event that has left the quarantine, at the position that it held."""
+    db.conn.execute(
+        update(receipts).where(receipts.c.receipt_id == receipt_id).values(disposition="released")
+    )
+    restore_payload(db.conn, receipt_id, arrival)
+    held = db.conn.execute(
+        select(quarantine.c.order_key, quarantine.c.order_seq).where(
+            quarantine.c.receipt_id == receipt_id, quarantine.c.order_key.is_not(None)
+        )
+    ).first()
+    stored = [(receipt_id, arrival)]
+    if held is None:
+        return enqueue(db, stored, take_positions(db, stored))
+    position = Position(order_domain(arrival.verified.namespace), held.order_key, held.order_seq)
+    return enqueue(db, stored, {receipt_id: position})
+
+
+def restore_payload(conn: Connection, receipt_id: UUID, arrival: NewReceipt) -> None:
+    """Store the body and headers of an existing receipt."""
+    values = {"body": arrival.event.data, "headers": _headers(arrival), "erased_at": None}
+    conn.execute(
+        insert_into(conn, payloads)
+        .values(receipt_id=receipt_id, **values)
+        .on_conflict_do_update(index_elements=["receipt_id"], set_=values)
+    )
+
+
+def accept_ignored(conn: Connection, receipt_id: UUID) -> bool:
+    """Mark an event as accepted whose type was ignored when it arrived.
+
+    Returns ``False`` if it is no such event, or if its identity was erased.
+    """
+    changed = conn.execute(
+        update(receipts)
+        .where(
+            receipts.c.receipt_id == receipt_id,
+            receipts.c.disposition.in_(["ignored", "released"]),
+            receipts.c.disposition_reason == TYPE_IGNORED.reason,
+            receipts.c.erased_level < 2,
+        )
+        .values(
+            disposition="accepted",
+            disposition_reason=None,
+            settled_at=None,
+            settled_ingest_us=None,
+            erased_level=0,
+        )
+    )
+    return changed.rowcount == 1
+
+
+def _handle_resent(db: AppConnection, arrival: NewReceipt, known: _Known) -> bool:
+    """Enqueue a resent event that could not be handled before and can be now (rule H51)."""
+    id = known.receipt_id
+    if not isinstance(arrival.disposition, AcceptedEvent):
+        return False
+    if known.disposition == "quarantined":
+        sender = arrival.verified.namespace
+        if close_quarantine(db, id, to="released", by=sender, why="resent, and now accepted"):
+            enqueue_released(db, id, arrival)
+            return True
+    elif known.reason == TYPE_IGNORED.reason and accept_ignored(db.conn, id):
+        restore_payload(db.conn, id, arrival)
+        enqueue(db, [(id, arrival)], take_positions(db, [(id, arrival)]))
+        return True
+    return False
+
+
+def handling(
+    receipt_id: UUID, handler: str, *, event_type: str, origin: str, position: Position | None
+) -> tasks.OutboxMessage:
+    """The outbox row that hands one receipt to one handler."""
+    domain, key, seq = position or (None, None, None)
+    return tasks.OutboxMessage(
+        kind="handle",
+        destination=f"handler:{handler}",
+        message_id=f"{receipt_id}:{handler}",
+        cause_kind=RECEIPT,
+        cause_id=receipt_id,
+        type=event_type,
+        body=None,
+        queue=HANDLE_QUEUE,
+        order_domain=domain,
+        order_key=key,
+        order_seq=seq,
+        origin=origin,
+    )
+
+
+def _repeat(db: AppConnection, arrival: NewReceipt, known: _Known) -> ReceiptResult:
+    """Compare a repeat with the first, under the form that was stored with the first (rule H12)."""
+    again = (
+        arrival.fingerprint
+        if arrival.fingerprint.form == known.form
+        else arrival.fingerprint_under(known.form)
+    )
+    if again is not None and db.context.content_digest(again.digest) == known.digest:
+        if _handle_resent(db, arrival, known):
+            return KeptReceipt(known.receipt_id, "accepted")
+        return SeenBefore(known.receipt_id, known.disposition)
+    differing = arrival.fingerprint if again is None else again
+    recorded = db.conn.execute(
+        insert_into(db.conn, receipt_conflicts)
+        .values(
+            conflict_id=db.new_id(),
+            receipt_id=known.receipt_id,
+            fingerprint_form=differing.form,
+            fingerprint=db.context.content_digest(differing.digest),
+            body=arrival.event.data,
+            schema_version=arrival.event.schema_version,
+            auth_key_id=arrival.verified.key_id,
+            received_at=db.now,
+        )
+        .on_conflict_do_nothing(index_elements=["receipt_id", "fingerprint"])
+        .returning(receipt_conflicts.c.conflict_id)
+    ).first()
+    if recorded is not None:
+        incidents.open_review(db, _conflict_incident(arrival, known))
+    return Conflicting(known.receipt_id, is_new=recorded is not None)
+
+
+def _conflict_incident(arrival: NewReceipt, known: _Known) -> incidents.Review:
+    incident = incidents.Review(
+        kind=_CONFLICT,
+        subject_kind=RECEIPT,
+        subject_id=str(known.receipt_id),
+        severity="critical",
+        owner=arrival.owner,
+        note="the same event arrived with another payload; the first one stands",
+    )
+    if arrival.event.schema_version == known.schema_version:
+        return incident
+    # During an API upgrade the provider sends every event in two versions. That is one cause.
+    namespace = arrival.verified.namespace
+    versions = sorted(map(str, (arrival.event.schema_version, known.schema_version)))
+    return replace(
+        incident,
+        severity="warning",
+        note=f"{namespace} sends events in versions {' and '.join(versions)}; the first to arrive is used",
+        cause=incidents.cause_of(_CONFLICT, namespace, *versions),
+    )
+
+
+def _word(disposition: Disposition) -> str:
+    match disposition:
+        case AcceptedEvent():
+            return "accepted"
+        case IgnoredEvent():
+            return "ignored"
+        case QuarantinedEvent():
+            return "quarantined"
+
+
+def _reason(disposition: Disposition) -> str | None:
+    match disposition:
+        case AcceptedEvent():
+            return None
+        case IgnoredEvent(reason=reason):
+            return reason
+        case QuarantinedEvent(reason=reason):
+            return reason.value
+
+
+# --- How far the follower of some feed has come, moved together with what it kept of it.
+
+
+def load(conn: Connection, name: str) -> str | None:
+    """A follower's position, as it wrote it; None before its first page."""
+    return conn.execute(select(cursors.c.position).where(cursors.c.name == name)).scalar()
+
+
+def lock(db: AppConnection, name: str) -> str:
+    """Lock a cursor until the transaction ends, and return its position. A new cursor's is empty."""
+    statement = (
+        insert_into(db.conn, cursors)
+        .values(name=name, position="", changed_at=db.now)
+        .on_conflict_do_update(index_elements=["name"], set_={"changed_at": db.now})
+        .returning(cursors.c.position)
+    )
+    return str(db.conn.execute(statement).scalar_one())
+
+
+def save(db: AppConnection, name: str, position: str) -> None:
+    """Move a follower on, in the transaction that keeps what it read up to here."""
+    at = db.now
+    db.conn.execute(
+        insert_into(db.conn, cursors)
+        .values(name=name, position=position, changed_at=at)
+        .on_conflict_do_update(
+            index_elements=["name"], set_={"position": position, "changed_at": at}
+        )
+    )
+
+
+# --- What was refused before receipt: counted by the hour, no payload kept.
+
+UNVERIFIED: Final = "unverified"
+"""The namespace of senders that proved nothing: never a name that a message claims."""
+SAMPLE_CHARS_MAX: Final = 200
+KEPT_US: Final = 90 * 24 * 3_600_000_000
+HOUR_US: Final = 3_600_000_000
+
+
+def count(db: AppConnection, *, namespace: str, reason: str, sample: str, times: int = 1) -> None:
+    """Count a refusal. One row per namespace, reason and hour, whatever is sent.
+
+    Args:
+        namespace: a declared producer's, or ``UNVERIFIED``; so the number of rows is bounded.
+        reason: a fixed word.
+        sample: one redacted line of the first in the hour; holds nothing of the payload.
+        times: how many refusals this is.
+    """
+    at = db.now
+    statement = insert_into(db.conn, rejections).values(
+        namespace=namespace,
+        reason=reason,
+        hour=at // HOUR_US * HOUR_US,
+        count=times,
+        sample=sample[:SAMPLE_CHARS_MAX],
+        first_at=at,
+        last_at=at,
+    )
+    db.conn.execute(
+        statement.on_conflict_do_update(
+            index_elements=["namespace", "reason", "hour"],
+            set_={"count": rejections.c.count + times, "last_at": statement.excluded.last_at},
+        )
+    )
+
+
+def forget_old(db: AppConnection) -> None:
+    """Drop counts that are older than ``KEPT_US``."""
+    db.conn.execute(delete(rejections).where(rejections.c.hour < db.now - KEPT_US))

@@ -1,0 +1,734 @@
+"""Stores the receipts of a delivery and returns the acknowledgement.
+
+An acknowledgement says that the event is durably held. It says nothing of later effects.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import threading
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Final, NamedTuple
+
+from sqlalchemy import Connection, Engine
+from sqlalchemy.exc import DataError, DBAPIError
+
+from landed._internal.clock import Clock
+from landed._internal.errors import LandedError, StorageError
+from landed._internal.instrumentation import EventCallback, SpanUpdater, ignore_event, span
+from landed.db import database
+from landed.db.connection import (
+    AppConnection,
+    AppContext,
+    is_held,
+    is_postgres,
+    raise_durability,
+    transact,
+)
+from landed.inbox import admission, receipts
+from landed.inbox.admission import (
+    AdmittedDelivery,
+    Delivery,
+    DeliveryVerifier,
+    Headers,
+    RefusedDelivery,
+    beyond_retention,
+)
+from landed.inbox.classification import (
+    HEADERS_MAX,
+    Paths,
+    Producer,
+    QuarantinedEvent,
+    is_beyond_floor,
+)
+from landed.inbox.events import RejectedDelivery
+from landed.inbox.receipts import Conflicting, KeptReceipt, NewReceipt, ReceiptResult, keep
+from landed.inbox.retention import replay_floor
+from landed.worker.loops import Notify, silent
+from landed.worker.registry import Registry
+
+__all__ = ["Acknowledged", "DeliveryAnswer", "Receiver", "ReceiverLimits", "word_of"]
+
+
+# --- How fast a producer may send: a bucket for each, of this process.
+
+
+class TokenBuckets:
+    """Buckets that hold one second's worth, full at first."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._buckets: dict[str, tuple[float, float]] = {}
+
+    def take(self, producer: Producer) -> int | None:
+        """Take one token. None: there was one; else how many whole seconds to wait."""
+        rate = producer.rate_per_s
+        if rate is None:
+            return None
+        burst = max(1.0, rate)
+        now_ms = float(self._clock.monotonic_ms())
+        held, at_ms = self._buckets.get(producer.namespace, (burst, now_ms))
+        held = min(burst, held + (now_ms - at_ms) / 1000 * rate)
+        if held < 1.0:
+            self._buckets[producer.namespace] = (held, now_ms)
+            return max(1, math.ceil((1.0 - held) / rate))
+        self._buckets[producer.namespace] = (held - 1.0, now_ms)
+        return None
+
+
+# --- Counts of what was refused, gathered in memory and written now and then.
+#
+# A flood of refusals costs memory for one number per producer and reason, and one transaction a second.
+
+REASONS_MAX: Final = 256
+"""Pairs of producer and reason in memory; both are declared or fixed words."""
+
+WAIT_MS: Final = 100
+"""For another process that counts the same refusals; receipts wait meanwhile."""
+
+
+class _Key(NamedTuple):
+    namespace: str
+    reason: str
+
+
+class Refusals:
+    """Counts refusals. Safe to use from several threads."""
+
+    def __init__(self, engine: Engine, app_context: AppContext, *, note: EventCallback) -> None:
+        self._engine = engine
+        self._app_context = app_context
+        self._note = note
+        self._lock = threading.Lock()
+        self._counts: dict[_Key, tuple[int, str]] = {}
+
+    def count(self, namespace: str | None, reason: str, detail: str) -> None:
+        """Count one. ``detail`` is ours, never text of the delivery."""
+        key = _Key(namespace or receipts.UNVERIFIED, reason)
+        with self._lock:
+            if key in self._counts or len(self._counts) < REASONS_MAX:
+                times, sample = self._counts.get(key, (0, detail))
+                self._counts[key] = (times + 1, sample)
+        self._note("intake.rejected", {"namespace": key.namespace, "reason": reason})
+
+    @property
+    def is_empty(self) -> bool:
+        return not self._counts
+
+    def write(self) -> None:
+        """Write down what was counted; what cannot be written now stays counted."""
+        with self._lock:
+            counts, self._counts = self._counts, {}
+        if not counts:
+            return
+
+        def _work(conn: Connection) -> None:
+            for key, (times, sample) in sorted(counts.items()):
+                receipts.count(
+                    self._app_context.on(conn),
+                    namespace=key.namespace,
+                    reason=key.reason,
+                    sample=sample,
+                    times=times,
+                )
+
+        try:
+            transact(self._engine, _work, is_durable=False, wait_ms=WAIT_MS)
+        except LandedError:
+            with self._lock:
+                for key, (times, sample) in counts.items():
+                    more, _ = self._counts.get(key, (0, sample))
+                    self._counts[key] = (times + more, sample)
+
+
+# --- Receipts in groups: requests that wait together share one transaction and one commit.
+#
+# One group at a time is committed, on a thread of its own, while the next one forms. No request is
+# answered before the commit of its group (rule H8).
+
+ALONE_S: Final = 2.0
+"""After a group failed its members are tried alone for so long; the rest is told to come again."""
+GROUP_WAIT_MS: Final = 500
+"""How long a group waits for a lock on PostgreSQL. Another transaction that is still open may hold the
+identity of one event, and the other events must not wait for its end."""
+ALONE_WAIT_MS: Final = 100
+HELD_S: Final = 5
+"""For so long a delivery that had to wait is told to come again, without another wait for it."""
+
+DeliveryOutcome = tuple[ReceiptResult | RejectedDelivery, ...] | RejectedDelivery
+"""By event of a delivery, in its order; or one answer for the whole delivery."""
+
+
+_Identities = tuple[tuple[str, str, str], ...]
+
+
+class TooManyWaiting(Exception):  # noqa: N818  # an answer on its way, not a failure
+    """More waits than is bounded."""
+
+
+@dataclass(slots=True)
+class _Waiting:
+    admitted: AdmittedDelivery
+    size: int
+    done: asyncio.Future[DeliveryOutcome]
+
+
+class GroupLimits(NamedTuple):
+    """The bounds of groups."""
+
+    members: int = 64
+    size: int = 4 * 1024 * 1024
+    waiting: int = 1024
+    waiting_size: int = 64 * 1024 * 1024
+
+
+class ReceiptGroups:
+    """Takes admitted deliveries and answers each after its commit."""
+
+    def __init__(
+        self,
+        engine: Engine,
+        app_context: AppContext,
+        *,
+        note: EventCallback,
+        sizes: GroupLimits,
+        is_grouping: bool = True,
+        notify: Notify = silent,
+    ) -> None:
+        self._engine = engine
+        self._app_context = app_context
+        self._note = note
+        self._sizes = sizes
+        self._notify = notify
+        self._members_max = sizes.members if is_grouping else 1
+        self._thread = ThreadPoolExecutor(1, thread_name_prefix="landed-receipts")
+        self._waiting: list[_Waiting] = []
+        self._waiting_size = 0
+        self._committing: asyncio.Task[None] | None = None
+        self._held: dict[_Identities, float] = {}
+        """Until when, by the monotonic clock in milliseconds."""
+
+    async def take(self, admitted: AdmittedDelivery) -> DeliveryOutcome:
+        """Keep a delivery's events in the next group.
+
+        Raises:
+            TooManyWaiting: too much waits already.
+        """
+        if self._held.get(_identities(admitted), 0.0) > self._app_context.clock.monotonic_ms():
+            return held()
+        size = sum(len(a.event.data) for a in admitted.arrivals if isinstance(a, NewReceipt))
+        sizes = self._sizes
+        if (
+            len(self._waiting) >= sizes.waiting
+            or self._waiting_size + size > sizes.waiting_size > size
+        ):
+            raise TooManyWaiting
+        member = _Waiting(admitted, size, asyncio.get_running_loop().create_future())
+        self._waiting.append(member)
+        self._waiting_size += size
+        if self._committing is None:
+            self._committing = asyncio.create_task(self._commit_all(), name="landed receipts")
+        return await member.done
+
+    async def on_thread(self, work: Callable[[], None]) -> None:
+        """Run something of ours between two groups."""
+        await asyncio.get_running_loop().run_in_executor(self._thread, work)
+
+    async def close(self) -> None:
+        """Finish what was begun."""
+        if self._committing is not None:
+            await self._committing
+        self._thread.shutdown(wait=False)
+
+    async def _commit_all(self) -> None:
+        try:
+            while self._waiting:
+                group = self._next_group()
+                loop = asyncio.get_running_loop()
+                outcomes = await loop.run_in_executor(
+                    self._thread, self._commit, [member.admitted for member in group]
+                )
+                if any(map(_is_work, outcomes)):
+                    self._notify()
+                for member, outcome in zip(group, outcomes, strict=True):
+                    if not member.done.done():
+                        member.done.set_result(outcome)
+        finally:
+            self._committing = None
+
+    def _next_group(self) -> list[_Waiting]:
+        group: list[_Waiting] = []
+        size = 0
+        for member in self._waiting:
+            size += member.size
+            if group and (size > self._sizes.size or len(group) >= self._members_max):
+                break
+            group.append(member)
+        del self._waiting[: len(group)]
+        self._waiting_size -= sum(member.size for member in group)
+        return group
+
+    def _commit(
+        self, group: Sequence[AdmittedDelivery], wait_ms: int = GROUP_WAIT_MS
+    ) -> list[DeliveryOutcome]:
+        """Commit a group; if that fails and nothing of it was kept, every member alone (rule H15)."""
+        try:
+            outcomes = self._transact(group, wait_ms)
+        except Exception as e:  # noqa: BLE001  # whatever it is, no sender gets a 2xx for it
+            self._failed(e, len(group))
+            if len(group) == 1 and is_held(e):
+                self._remember_held(group[0])
+            if len(group) == 1 or not _is_outcome_known(e):
+                return [refusal_of(e)] * len(group)
+        else:
+            self._note("crash_point", {"point": "crash-3"})
+            return outcomes
+        began_ms = self._app_context.clock.monotonic_ms()
+        alone: list[DeliveryOutcome] = []
+        for admitted in group:
+            if self._app_context.clock.monotonic_ms() - began_ms > ALONE_S * 1000:
+                alone.append(unavailable())
+            else:
+                alone += self._commit([admitted], ALONE_WAIT_MS)
+        return alone
+
+    def _remember_held(self, admitted: AdmittedDelivery) -> None:
+        now_ms = self._app_context.clock.monotonic_ms()
+        still = {known: until for known, until in self._held.items() if until > now_ms}
+        self._held = still | {_identities(admitted): now_ms + HELD_S * 1000}
+
+    def _transact(self, group: Sequence[AdmittedDelivery], wait_ms: int) -> list[DeliveryOutcome]:
+        def _work(conn: Connection) -> list[DeliveryOutcome]:
+            return keep_all(self._app_context.on(conn), group, note=self._note)
+
+        return transact(self._engine, _work, wait_ms=wait_ms)
+
+    def _failed(self, error: Exception, members: int) -> None:
+        self._note(
+            "intake.failed",
+            {
+                "error": str(error) if isinstance(error, StorageError) else type(error).__name__,
+                "members": members,
+            },
+        )
+
+
+def keep_all(
+    db: AppConnection, group: Sequence[AdmittedDelivery], *, note: EventCallback
+) -> list[DeliveryOutcome]:
+    """Keep a group of deliveries in the caller's transaction; one outcome for each."""
+    floors = {
+        producer.namespace: replay_floor(db.conn, producer.namespace)
+        for producer in {
+            admitted.producer.namespace: admitted.producer for admitted in group
+        }.values()
+        # No other producer has a floor that is raised while the program runs.
+        if producer.has_signed_event_time
+    }
+
+    def _judged(
+        admitted: AdmittedDelivery, arrival: NewReceipt | RejectedDelivery
+    ) -> NewReceipt | RejectedDelivery:
+        if isinstance(arrival, RejectedDelivery):
+            return arrival
+        floor_us = floors.get(admitted.producer.namespace)
+        if is_beyond_floor(arrival.event, floor_us):
+            return beyond_retention(admitted.producer.namespace)
+        return arrival
+
+    judged = [[_judged(admitted, arrival) for arrival in admitted.arrivals] for admitted in group]
+    arrivals = [a for each in judged for a in each if isinstance(a, NewReceipt)]
+    note("crash_point", {"point": "crash-6"})
+    taken = iter(keep(db, arrivals))
+    if any(isinstance(arrival.disposition, QuarantinedEvent) for arrival in arrivals):
+        note("crash_point", {"point": "crash-5"})
+    outcomes: list[DeliveryOutcome] = []
+    for each in judged:
+        outcome = tuple(a if isinstance(a, RejectedDelivery) else next(taken) for a in each)
+        is_whole = len(outcome) == 1 and isinstance(outcome[0], RejectedDelivery)
+        outcomes.append(outcome[0] if is_whole else outcome)  # type: ignore[arg-type]  # just checked
+    note("crash_point", {"point": "crash-1"})
+    return outcomes
+
+
+def unavailable(
+    detail: str = "it cannot be kept durably now", retry_after_s: int = 1
+) -> RejectedDelivery:
+    """Durability cannot be promised: come again."""
+    return RejectedDelivery(
+        status=503, reason="temporarily_unavailable", detail=detail, retry_after_s=retry_after_s
+    )
+
+
+def held() -> RejectedDelivery:
+    """Whether it was received before is decided in a transaction that is still open: come again."""
+    return unavailable("another transaction that is still open holds this event", HELD_S)
+
+
+def refusal_of(error: Exception) -> RejectedDelivery:
+    """What a sender is told of a failure: never a 2xx, and never a 500."""
+    if is_held(error):
+        return held()
+    if isinstance(error, StorageError):
+        if isinstance(error.__cause__, DataError):
+            return RejectedDelivery(status=400, reason="not_storable", detail="it cannot be stored")
+        if not error.is_outcome_known:
+            return unavailable("it is not known whether it was kept; a repeat is recognised")
+    return unavailable()
+
+
+def _identities(admitted: AdmittedDelivery) -> _Identities:
+    """Which events a delivery brings, as far as they have an identity."""
+    return tuple(
+        (admitted.producer.namespace, a.event.source, a.event.id)
+        for a in admitted.arrivals
+        if isinstance(a, NewReceipt)
+    )
+
+
+def _is_work(outcome: DeliveryOutcome) -> bool:
+    """Whether something new was kept; of a repeat nothing follows."""
+    return not isinstance(outcome, RejectedDelivery) and any(
+        isinstance(item, KeptReceipt | Conflicting) for item in outcome
+    )
+
+
+def _is_outcome_known(error: Exception) -> bool:
+    return not isinstance(error, StorageError) or error.is_outcome_known
+
+
+# --- A receipt inside a user's own transaction, together with the change that it belongs to.
+
+
+class Acknowledged(NamedTuple):
+    """The stored receipts, one for each event. A member of a batch may be permanently rejected."""
+
+    items: tuple[ReceiptResult | RejectedDelivery, ...]
+
+
+DeliveryAnswer = Acknowledged | RejectedDelivery
+
+
+def receive_within(
+    db: AppConnection,
+    registry: Registry,
+    namespace: str,
+    headers: Headers,
+    body: bytes,
+    *,
+    note: EventCallback,
+) -> DeliveryAnswer:
+    """Take one delivery in the caller's transaction. Commits nothing; the answer is provisional.
+
+    The commit is made as durable as an acknowledgement needs it, which is the one setting that is
+    touched in a user's transaction.
+    """
+    verifier = DeliveryVerifier(registry=registry, now_us=db.context.wall_us)
+    admitted = verifier.admit(Delivery(headers=headers, body=body), namespace)
+    if isinstance(admitted, RefusedDelivery):
+        return admitted.rejected
+    return keep_within(db, admitted, note=note)
+
+
+def keep_within(
+    db: AppConnection, admitted: AdmittedDelivery, *, note: EventCallback
+) -> DeliveryAnswer:
+    """Store an authentic delivery in the caller's transaction, and make that transaction's commit durable."""
+    raise_durability(db.conn)
+    try:
+        with bounded_waits(db.conn, GROUP_WAIT_MS):
+            (outcome,) = keep_all(db, [admitted], note=note)
+    except DBAPIError as e:
+        if not is_held(e):
+            raise
+        return held()
+    return outcome if isinstance(outcome, RejectedDelivery) else Acknowledged(outcome)
+
+
+@contextmanager
+def bounded_waits(conn: Connection, wait_ms: int) -> Iterator[None]:
+    """Bound the waits for locks on PostgreSQL, within a savepoint.
+
+    A wait that ends does not spoil the caller's transaction, and its own setting comes back.
+    """
+    if not is_postgres(conn.dialect):
+        yield
+        return
+    before = conn.exec_driver_sql("SHOW lock_timeout").scalar_one()
+    with conn.begin_nested():
+        conn.exec_driver_sql(f"SET LOCAL lock_timeout = '{wait_ms}ms'")
+        yield
+        conn.exec_driver_sql(f"SET LOCAL lock_timeout = '{before}'")
+
+
+# --- ``Receiver``: from the raw bytes of a delivery to an acknowledgement that is true.
+
+BEAT_S: Final = 20.0
+"""How often the ingest clock is told that we can receive; well under ``receiving_time.BEAT_US``."""
+WRITE_REFUSALS_S: Final = 1.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReceiverLimits:
+    """What one receiver takes. Sizes in bytes, times in seconds."""
+
+    headers: int = HEADERS_MAX
+    header_bytes: int = 32 * 1024
+    body_s: float = 30.0
+    """A body that is not here by then is given up."""
+    judging: int = 2
+    """Threads that authenticate and check; a user's slow check holds up one of them."""
+    sizes: GroupLimits = field(default_factory=GroupLimits)
+
+
+class Receiver:
+    """Verifies and stores the deliveries of one application.
+
+    Args:
+        engine: of the records.
+        registry: what is declared, after the start.
+        note: takes events for logs and metrics.
+        bounds: what is taken at most.
+        is_grouping: share one commit between requests that wait together.
+        notify: tells the workers of this process that something was kept.
+    """
+
+    def __init__(
+        self,
+        engine: Engine,
+        app_context: AppContext,
+        registry: Registry,
+        *,
+        note: EventCallback = ignore_event,
+        bounds: ReceiverLimits | None = None,
+        is_grouping: bool = True,
+        notify: Notify = silent,
+    ) -> None:
+        self.bounds = bounds or ReceiverLimits()
+        self.registry = registry
+        self.engine = engine
+        self.note = note
+        self._app_context = app_context
+        self._verifier: DeliveryVerifier | None = None
+        self._judges = ThreadPoolExecutor(self.bounds.judging, thread_name_prefix="landed-intake")
+        self._groups = ReceiptGroups(
+            engine,
+            app_context,
+            note=note,
+            sizes=self.bounds.sizes,
+            is_grouping=is_grouping,
+            notify=notify,
+        )
+        self._refusals = Refusals(engine, app_context, note=note)
+        self._rates = TokenBuckets(app_context.clock)
+        self._chores: asyncio.Task[None] | None = None
+        self._writing: Future[None] | None = None
+        self._notify = notify
+        self._is_closed = False
+
+    async def receive(self, endpoint: str, headers: Headers, body: bytes) -> DeliveryAnswer:
+        """Take one delivery, and answer only once it is durable (or will never be taken).
+
+        Args:
+            endpoint: the path name it was sent to.
+            headers: by lower-case name, every line of each.
+            body: the raw bytes.
+        """
+        with span("landed.receive", endpoint=endpoint) as tell:
+            answer = await self._receive(endpoint, headers, body, tell)
+            _trace(tell, answer)
+            return answer
+
+    async def _receive(
+        self, endpoint: str, headers: Headers, body: bytes, tell: SpanUpdater
+    ) -> DeliveryAnswer:
+        self._do_chores()
+        if endpoint not in self.registry.producers:
+            return self.refuse(
+                RejectedDelivery(
+                    status=403, reason="no_endpoint", detail="no endpoint has this name"
+                )
+            )
+        loop = asyncio.get_running_loop()
+        try:
+            if self._verifier is None:
+                await loop.run_in_executor(self._judges, self.verifier)
+            verifier = self.verifier()
+            admitted = await loop.run_in_executor(
+                self._judges,
+                partial(verifier.admit, Delivery(headers=headers, body=body), endpoint),
+            )
+        except LandedError as e:
+            self.note("intake.failed", {"error": str(e), "members": 1})
+            return unavailable()
+        except Exception as e:  # noqa: BLE001  # a bug of ours is no verdict on the event
+            self.note("intake.failed", {"error": type(e).__name__, "members": 1})
+            return unavailable()
+        if isinstance(admitted, RefusedDelivery):
+            return self.refuse(admitted.rejected, admitted.namespace)
+        if (rate_limited := self._throttle(admitted)) is not None:
+            return self.refuse(rate_limited, admitted.producer.namespace)
+        events = [one.event for one in admitted.arrivals if isinstance(one, NewReceipt)]
+        tell(event=[event.id for event in events], key=[event.subject or "" for event in events])
+        try:
+            outcome = await self._groups.take(admitted)
+        except TooManyWaiting:
+            return unavailable("too much waits to be kept")
+        if isinstance(outcome, RejectedDelivery):
+            return self.refuse(outcome, admitted.producer.namespace)
+        tell(receipt=[one.receipt_id for one in outcome if not isinstance(one, RejectedDelivery)])
+        for item in outcome:
+            if isinstance(item, RejectedDelivery):
+                self.refuse(item, admitted.producer.namespace)
+            else:
+                self.note(
+                    "intake.received",
+                    {"namespace": admitted.producer.namespace, "disposition": word_of(item)},
+                )
+        return Acknowledged(outcome)
+
+    def receive_sync(
+        self, endpoint: str, headers: Headers, body: bytes, conn: Connection | None = None
+    ) -> DeliveryAnswer:
+        """Take one delivery on this thread, in the caller's transaction or in one of its own."""
+        context = self._app_context
+        # Creating the full verifier writes, which would wait for the caller's own transaction on SQLite.
+        verifier = self.verifier() if conn is None else self._verifier or self._new_verifier({})
+        with span("landed.receive", endpoint=endpoint) as tell:
+            admitted = verifier.admit(Delivery(headers=headers, body=body), endpoint)
+            answer: DeliveryAnswer
+            if isinstance(admitted, RefusedDelivery):
+                answer = admitted.rejected
+            elif (rate_limited := self._throttle(admitted)) is not None:
+                answer = rate_limited
+            elif conn is not None:
+                answer = keep_within(context.on(conn), admitted, note=self.note)
+            else:
+                answer = self._commit_alone(admitted)
+            _trace(tell, answer)
+        if isinstance(answer, RejectedDelivery):
+            self.refuse(answer, endpoint)
+            # On another thread: on SQLite, the caller's open transaction may block the write.
+            if self._writing is None or self._writing.done():
+                self._writing = self._judges.submit(self._refusals.write)
+        return answer
+
+    def _commit_alone(self, admitted: AdmittedDelivery) -> DeliveryAnswer:
+        try:
+            answer = transact(
+                self.engine,
+                lambda conn: keep_within(self._app_context.on(conn), admitted, note=self.note),
+            )
+        except LandedError as e:
+            self.note("intake.failed", {"error": str(e), "members": 1})
+            return refusal_of(e)
+        self._notify()
+        return answer
+
+    def _throttle(self, admitted: AdmittedDelivery) -> RejectedDelivery | None:
+        """Count an authentic delivery against its source's rate limit. Return a 429 if it exceeds the limit."""
+        wait_s = self._rates.take(admitted.producer)
+        if wait_s is None:
+            return None
+        detail = "more than this producer may send"
+        return RejectedDelivery(
+            status=429, reason="rate_limited", detail=detail, retry_after_s=wait_s
+        )
+
+    def now_us(self) -> int:
+        """By the host's clock, which signed times are compared with."""
+        return self._app_context.wall_us()
+
+    def refuse(self, rejected: RejectedDelivery, namespace: str | None = None) -> RejectedDelivery:
+        """Count a refusal. What may succeed when it comes again is not one."""
+        if rejected.status != 503:
+            self._refusals.count(namespace, rejected.reason, rejected.detail)
+        return rejected
+
+    async def write_refusals(self) -> None:
+        """Write down at once what was refused; else it happens within a second or two."""
+        await self._groups.on_thread(self._refusals.write)
+
+    async def close(self) -> None:
+        """Answer what was taken, write down what was counted, and let go of the threads."""
+        self._is_closed = True
+        if self._chores is not None:
+            self._chores.cancel()
+            await asyncio.gather(self._chores, return_exceptions=True)
+        if self._writing is not None:
+            await asyncio.wrap_future(self._writing)
+        if not self._refusals.is_empty:
+            await self.write_refusals()
+        await self._groups.close()
+        self._judges.shutdown(wait=False)
+
+    def verifier(self) -> DeliveryVerifier:
+        """Return the verifier. The first call writes to the database."""
+        if self._verifier is None:
+            self._verifier = self._new_verifier(admission.remember(self.engine, self.registry))
+        return self._verifier
+
+    def _new_verifier(self, forms: Mapping[str, Paths]) -> DeliveryVerifier:
+        return DeliveryVerifier(
+            registry=self.registry,
+            now_us=self._app_context.wall_us,
+            forms=forms,
+        )
+
+    def _do_chores(self) -> None:
+        if self._is_closed:
+            return
+        if self._chores is None or self._chores.done():
+            self._chores = asyncio.create_task(self._keep_house(), name="landed intake")
+
+    def start(self) -> None:
+        """Begin to tell the ingest clock that we can receive; the first delivery does so as well."""
+        self._do_chores()
+
+    async def _keep_house(self) -> None:
+        """Beat, and write refusals, as long as the receiver is open."""
+        beaten_ms: float | None = None
+        while True:
+            now_ms = float(self._app_context.clock.monotonic_ms())
+            if beaten_ms is None or now_ms - beaten_ms >= BEAT_S * 1000:
+                beaten_ms = now_ms
+                await self._groups.on_thread(self._beat)
+            if not self._refusals.is_empty:
+                await self.write_refusals()
+            await asyncio.sleep(WRITE_REFUSALS_S)
+
+    def _beat(self) -> None:
+        try:
+            transact(
+                self.engine,
+                lambda conn: database.beat(self._app_context.on(conn)),
+                is_durable=False,
+                wait_ms=ALONE_WAIT_MS,
+            )
+        except LandedError as e:
+            self.note("intake.failed", {"error": str(e), "members": 0})
+
+
+def _trace(tell: SpanUpdater, answer: DeliveryAnswer) -> None:
+    if isinstance(answer, RejectedDelivery):
+        tell(outcome=answer.reason, error=answer.detail)
+    else:
+        tell(outcome=[word_of(item) for item in answer.items])
+
+
+def word_of(item: ReceiptResult | RejectedDelivery) -> str:
+    """One word for what became of an event, as answers and logs carry it."""
+    match item:
+        case KeptReceipt(disposition=disposition):
+            return disposition
+        case Conflicting():
+            return "conflict"
+        case RejectedDelivery(reason=reason):
+            return reason
+        case _:
+            return "duplicate"

@@ -1,0 +1,233 @@
+"""Tracks the function names of each release, and reports tasks that no function handles.
+
+What was asked for is known by the name of its function. Under another name it would be done again for every
+key, and what waits under the old one would never be done.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections.abc import Collection, Mapping
+from typing import Final, NamedTuple
+from uuid import UUID
+
+from sqlalchemy import ColumnElement, Connection, and_, exists, select, update
+
+from landed._internal.errors import ConfigurationError
+from landed.db import migrations
+from landed.db.connection import AppConnection, uuid_text
+from landed.db.tables import meta, schedule
+from landed.db.tables import outbox as outbox_rows
+from landed.db.tables import reviews as review_rows
+from landed.effects.executor import MISMATCH, report_undeclared
+from landed.effects.records import effect_queue, views
+from landed.inbox.receipts import HANDLE_QUEUE
+from landed.worker import incidents, tasks
+from landed.worker.registry import Registry
+from landed.worker.runtime import Runtime
+
+# --- The names of a program's functions, as its database has seen them.
+
+_LOG: Final = logging.getLogger("landed")
+_PREFIX: Final = "function/"
+_ABOUT: Final = "about/"
+_IN_USE, _RETIRED = "in use", "retired"
+
+
+def release() -> str:
+    """What people call the program that runs now."""
+    name = os.environ.get("LANDED_RELEASE")
+    return f"release {name}" if name else "the program"
+
+
+class Renamed(NamedTuple):
+    """What a program no longer has, and what it has for the first time. Both: perhaps a new name."""
+
+    gone: tuple[str, ...]
+    new: tuple[str, ...]
+
+
+def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> None:
+    """Store the names and subscriptions of this release's functions.
+
+    Raises:
+        ConfigurationError: A function seems to have been renamed.
+    """
+    conn = db.conn
+    handlers = (*registry.handlers, *registry.settled_handlers())
+    declared = {
+        *(f"effect {kind.name}" for kind in registry.effect_types.values()),
+        *(f"job {name}" for name in registry.jobs),
+        *(f"outbox {name}" for name in registry.destinations),
+        # Without the event type: a function that now handles another type was not renamed.
+        *(f"handler {name.partition('/')[0]}" for name in handlers),
+    }
+    aliases = {f"handler {name}" for one in registry.subscriptions for name in one.former_names}
+    retire_aliases(conn, aliases - declared)
+    gone, new = compare(conn, declared)
+    if gone and new and not runtime.is_dev:  # renames are frequent in development
+        function = gone[0].partition(" ")[2].partition("/")[0].rpartition(".")[2]
+        raise ConfigurationError(
+            f"The application no longer has {', '.join(gone)}, and has for the first time "
+            f"{', '.join(new)}. A renamed function would run again for every key. If it was renamed, "
+            f'keep its name with name="{function}". If it was removed, run: landed admin '
+            f'remove-handler "{gone[0]}" --app MODULE:APP'
+        )
+    if gone:
+        # This may be a rollback to the previous release, which must start. It repeats no work.
+        _LOG.warning("This release does not have %s, so that work waits.", ", ".join(gone))
+    remember(conn, declared)
+    if runtime.is_dev:  # no other release runs at the same time
+        tasks.remove(conn)
+    tasks.register(conn, registry.subscriptions)
+    remember_abouts(conn, registry.abouts)
+    if declared and not runtime.has_secrets and migrations.read(conn, migrations.NEWEST) is None:
+        _LOG.warning(
+            "Enqueued work will wait, because no worker has ever run. Call landed.install(app), or "
+            "start `landed worker MODULE:APP` beside this process."
+        )
+
+
+def compare(conn: Connection, declared: Collection[str]) -> Renamed:
+    """Compare what a program declares, each as ``effect refund``, with what the database remembers."""
+    rows = conn.execute(select(meta.c.name, meta.c.value).where(meta.c.name.startswith(_PREFIX)))
+    known = {row.name.removeprefix(_PREFIX): row.value for row in rows}
+    return Renamed(
+        tuple(sorted(n for n, state in known.items() if state == _IN_USE and n not in declared)),
+        tuple(sorted(name for name in declared if name not in known)),
+    )
+
+
+def remember(conn: Connection, declared: Collection[str]) -> None:
+    """The program has these functions."""
+    for name in sorted(declared):
+        migrations.write(conn, _PREFIX + name, _IN_USE)
+
+
+def remember_abouts(conn: Connection, abouts: Mapping[str, str]) -> None:
+    """What the keys of effects and jobs are about: ``order``, by the name of the function."""
+    for name, about in sorted(abouts.items()):
+        migrations.write(conn, _ABOUT + name, about)
+
+
+def abouts(conn: Connection) -> Mapping[str, str]:
+    """What the keys of effects and jobs are about; the same for tools that do not load the program."""
+    rows = conn.execute(select(meta.c.name, meta.c.value).where(meta.c.name.startswith(_ABOUT)))
+    return {row.name.removeprefix(_ABOUT): row.value for row in rows}
+
+
+def format_key(subjects: Mapping[str, str], function: str, key: str | None) -> str:
+    """Return the key of a job or effect as operators see it, such as ``order/77``. See ``abouts``."""
+    return f"{subjects.get(function, function)}/{key}"
+
+
+def function_name(destination: str) -> str:
+    """Return the function's own name: ``paid`` for ``handler:stripe.paid/invoice.paid``."""
+    return destination.removeprefix("handler:").partition("/")[0].rpartition(".")[2]
+
+
+def retire(conn: Connection, name: str) -> list[str]:
+    """Remove every function of this name, or one event type of a handler. Return the removed names."""
+    rows = conn.execute(select(meta.c.name).where(meta.c.name.startswith(_PREFIX))).scalars()
+    found = [row for row in rows if name in (row.removeprefix(_PREFIX), row.rpartition(" ")[2])]
+    conn.execute(update(meta).where(meta.c.name.in_(found)).values(value=_RETIRED))
+    removed = tasks.remove(conn, name.removeprefix("handler "))
+    return [row.removeprefix(_PREFIX) for row in found] or removed
+
+
+def retire_aliases(conn: Connection, aliases: Collection[str]) -> None:
+    """Mark the former names of renamed functions as no longer in use. Their subscriptions stay."""
+    for name in sorted(aliases):
+        conn.execute(update(meta).where(meta.c.name == _PREFIX + name).values(value=_RETIRED))
+
+
+# --- Incidents for work that the running release has no function for, or cannot read.
+
+UNREADABLE: Final = "unreadable"
+"""The kind of these incidents."""
+GRACE_US: Final = 60_000_000
+"""How long a worker of another release has to claim the work."""
+
+
+def report_unclaimed(db: AppConnection, known: Collection[str], *, limit: int) -> int:
+    """Open incidents for overdue work whose destination is not ``known``. Return how many were opened."""
+    # A scalar subquery keeps the planner on the queue, which is small, and away from the outbox.
+    destination = (
+        select(outbox_rows.c.destination)
+        .where(outbox_rows.c.outbox_id == schedule.c.subject_id, outbox_rows.c.state == "queued")
+        .scalar_subquery()
+    )
+    overdue = db.conn.execute(
+        select(schedule.c.subject_id, destination)
+        .where(
+            schedule.c.queue == HANDLE_QUEUE,
+            destination.not_in([*known, ""]),
+            _is_overdue_and_unreported(db, UNREADABLE),
+        )
+        .limit(limit)
+    ).all()
+    for outbox_id, found in overdue:
+        name = found.removeprefix("handler:")
+        error = (
+            f"No running worker has {name}. Deploy a release that has it. If it was deleted on purpose, "
+            f'run `landed admin remove-handler "{name}"` and discard this work.'
+        )
+        tasks.note_failure(db.conn, outbox_id, error, attempts=0)
+        report_unrunnable(db, outbox_id, found, error)
+    return len(overdue)
+
+
+def report_unclaimed_effects(db: AppConnection, known: Collection[str], *, limit: int) -> int:
+    """Open incidents for overdue effects whose provider is not ``known``. Return how many were opened.
+
+    No executor of this release polls their queue. It reports unknown effects of known providers itself.
+    """
+    overdue = db.conn.execute(
+        select(schedule.c.work_id, schedule.c.subject_id)
+        .where(
+            schedule.c.queue.startswith(effect_queue("")),
+            schedule.c.queue.not_in([effect_queue(name) for name in known]),
+            _is_overdue_and_unreported(db, MISMATCH),
+        )
+        .limit(limit)
+    ).all()
+    if not overdue:
+        return 0
+    for effect in views(db.conn, [row.subject_id for row in overdue]):
+        report_undeclared(db, effect)
+    # An executor closes the incident only if the effect was claimed before.
+    db.conn.execute(
+        update(schedule)
+        .where(schedule.c.work_id.in_([row.work_id for row in overdue]))
+        .values(claims=schedule.c.claims + 1)
+    )
+    return len(overdue)
+
+
+def _is_overdue_and_unreported(db: AppConnection, kind: str) -> ColumnElement[bool]:
+    return and_(
+        schedule.c.ready_at < db.now - GRACE_US,
+        schedule.c.lease_until.is_(None) | (schedule.c.lease_until < db.now),
+        ~exists().where(
+            incidents.IS_OPEN,
+            review_rows.c.subject_id == uuid_text(db.conn, schedule.c.subject_id),
+            review_rows.c.kind == kind,
+            review_rows.c.state == "open",
+        ),
+    )
+
+
+def report_unrunnable(db: AppConnection, outbox_id: UUID, destination: str, error: str) -> None:
+    """Open an incident for one outbox row. All rows of one function share it."""
+    incidents.open_review(
+        db,
+        incidents.Review(
+            kind=UNREADABLE,
+            subject_kind=tasks.OUTBOX,
+            subject_id=str(outbox_id),
+            severity="warning",
+            note=f"{release()}: {error}",
+            cause=incidents.cause_of(UNREADABLE, destination),
+        ),
+    )

@@ -1,0 +1,552 @@
+"""A source of webhooks and its handlers."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import math
+import os
+import re
+import typing
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from functools import cache, partial
+from threading import Lock
+from typing import Any, Final, Protocol, TypeVar, Unpack
+from uuid import UUID
+
+import msgspec
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
+
+from landed._internal.errors import ConfigurationError
+from landed._internal.fingerprint import Json
+from landed.inbox.admission import Headers, read_vendor_events
+from landed.inbox.asgi import HttpResponse, WebhookApp, answer_challenge, respond, with_query
+from landed.inbox.classification import (
+    EventType,
+    Invalid,
+    Producer,
+    SchemaCheck,
+    UnsupportedVersionError,
+)
+from landed.inbox.events import DeliveredEvent, split_query
+from landed.inbox.provider import Provider
+from landed.inbox.receiver import Receiver
+from landed.worker.functions import LimitOptions, Taken, taken
+from landed.worker.registry import Handler, ReceivedEvent, Registry
+from landed.worker.runtime import Runtime, Secrets
+from landed.worker.tasks import Subscription, event_topic
+from landed.worker.transactions import in_transaction
+
+# --- Conversion of an event's JSON to the model in a handler's annotation.
+
+
+def check_of(payload: Any) -> SchemaCheck:
+    """Return a function that converts JSON to a type, or raises ``Invalid``.
+
+    Dataclasses, TypedDict, attrs classes and msgspec structs are converted strictly by msgspec. Pydantic models, and
+    types that contain them, are converted by pydantic.
+
+    Raises:
+        ConfigurationError: Neither library can build the type from JSON.
+    """
+    validate = getattr(payload, "model_validate", None)
+    if validate is not None:
+        return _pydantic(validate)
+    try:
+        msgspec.json.schema(payload)
+    except TypeError:
+        return _pydantic(_type_adapter(payload).validate_python)
+
+    def _convert(document: Json) -> object:
+        try:
+            return msgspec.convert(document, type=payload, str_keys=True)
+        except msgspec.ValidationError as e:
+            raise Invalid(str(e)) from None
+
+    return _convert
+
+
+def _type_adapter(payload: Any) -> Any:
+    try:
+        from pydantic import TypeAdapter  # noqa: PLC0415  # optional
+
+        return TypeAdapter(payload)
+    except (ImportError, TypeError, RuntimeError):
+        raise ConfigurationError(
+            f"An event cannot be converted to {payload!r}. Use a pydantic model, a dataclass, a TypedDict or a "
+            "msgspec Struct, or annotate the parameter as ReceivedEvent and read event.object."
+        ) from None
+
+
+def _pydantic(validate: Any) -> SchemaCheck:
+    def _convert(document: Json) -> object:
+        try:
+            return validate(document)
+        except ValueError as e:
+            raise Invalid(str(e)) from None
+
+    return _convert
+
+
+# --- A source of webhooks and its handlers.
+
+F = TypeVar("F", bound=Callable[..., Any])
+OrderBy = str | Callable[[ReceivedEvent[Any]], object]
+"""A template over ``event.object``, such as ``"{customer}"``, or a function of the event."""
+
+_FIELD: Final = re.compile(r"\{([^{}]+)\}")
+
+
+class RequestHeaders(Protocol):
+    """The request headers of any web framework, or a ``dict``."""
+
+    def items(self) -> Iterable[tuple[str, str]]: ...
+
+
+@dataclass(frozen=True, slots=True)
+class WebhookResponse:
+    """The HTTP response to return to the sender of a delivery.
+
+    Attributes:
+        status_code: 200 if the delivery is stored. Otherwise 400, 401, 413, 429 or 503.
+        headers: The response headers, including ``content-type``.
+        body: The response body that the provider expects.
+    """
+
+    status_code: int
+    headers: Mapping[str, str]
+    body: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class _Handler:
+    """One function's registration for one event type and schema version."""
+
+    function: Taken
+    type: str
+    version: str | None
+    check: SchemaCheck | None
+    when: Callable[[ReceivedEvent[Any]], object] | None
+    aliases: tuple[str, ...]
+
+    def name_as(self, source: str, function: str) -> str:
+        suffix = "" if self.version is None else f"@{self.version}"
+        return f"{source}.{function}/{self.type}{suffix}"
+
+    def call(self, session: object, event: ReceivedEvent[Any]) -> Any:
+        if self.when is None or self.when(event):
+            return self.function.call(session, event)
+        return _skip() if self.function.is_async else None
+
+
+class Source:
+    """The webhooks of one provider. Create it with ``Landed.webhooks``, which describes the options."""
+
+    def __init__(
+        self,
+        intake: Intake,
+        vendor: Provider,
+        *,
+        ignore: Iterable[str] = (),
+        order_by: OrderBy | None = None,
+        owner: str | None = None,
+        max_body_bytes: int | None = None,
+        rate_limit: float | None = None,
+        max_event_age: timedelta | None = None,
+    ) -> None:
+        self.vendor = vendor
+        self.name = name = vendor.name
+        self._intake = intake
+        self._handlers: list[_Handler] = []
+        self._ignore = frozenset(check_strings(name, "ignore", ignore))
+        self._order_by = _order_function(name, order_by)
+        (self._owner,) = check_strings(name, "owner", ["installation" if owner is None else owner])
+        for option, value in (("max_body_bytes", max_body_bytes), ("rate_limit", rate_limit)):
+            if value is not None and not (type(value) in (int, float) and 0 < value < math.inf):
+                raise ConfigurationError(f"{name}: {option}={value!r} must be a positive number.")
+        self._max_body_bytes = int(max_body_bytes or vendor.max_body_bytes)
+        self._rate_limit = rate_limit
+        self._max_age_s = None if max_event_age is None else _max_age_s(vendor, max_event_age)
+
+    def on(
+        self,
+        *types: str,
+        name: str | None = None,
+        when: Callable[[ReceivedEvent[Any]], object] | None = None,
+        aliases: Iterable[str] = (),
+        versions: Iterable[str] | None = None,
+        **limits: Unpack[LimitOptions],
+    ) -> Callable[[F], F]:
+        """Register a handler ``(event, db)``, which runs once per event in one transaction.
+
+        If the handler raises, its changes are rolled back and it is retried. With the annotation
+        ``ReceivedEvent[Model]``, ``event.data`` is ``event.object`` converted to the model. An event that does not
+        fit the model is quarantined.
+
+        Args:
+            types: The event types, as the provider names them.
+            name: The name under which its work is stored. Defaults to the function's name.
+            when: A synchronous function of the event. The handler is skipped if it returns a false value.
+            aliases: Former names of the handler. Work that is stored under them is handled too.
+            versions: The values of ``event.schema_version`` that it accepts. Defaults to all. An event in a version
+                that no handler accepts is quarantined.
+            limits: ``retries`` (9), ``backoff`` (about 1 second), ``timeout`` (30 seconds) and
+                ``concurrency`` (per worker process). See :class:`LimitOptions`.
+
+        Raises:
+            ConfigurationError: An option or the function's signature is invalid.
+        """
+        if not types or callable(types[0]):
+            raise ConfigurationError(f'name the event: @{self.name}.on("…")')
+        for type in check_strings(self.name, "types", types):
+            if type in self._ignore:
+                raise ConfigurationError(
+                    f"{self.name}: {type} has a handler and is listed in ignore=. Remove one of them."
+                )
+            if "*" in type:
+                raise ConfigurationError(f"{self.name}: on({type!r}) is a pattern. List each type.")
+        if when is not None:
+            _check_sync_function(self.name, "when", when)
+        former = check_strings(self.name, "aliases", aliases)
+        accepted = (None,) if versions is None else check_strings(self.name, "versions", versions)
+        if not accepted:
+            raise ConfigurationError(f"{self.name}: versions= is empty. Omit it to accept all.")
+
+        def declare(function: F) -> F:
+            spec = taken(function, name=name, limits=limits)
+            self._intake.runtime.check_not_started(spec.name)
+            if len(spec.parameters) != 1:
+                raise ConfigurationError(
+                    f"{spec.name} handles an event: write `{spec.name}(event: ReceivedEvent, "
+                    f"db: {'AsyncSession' if spec.is_async else 'Session'})`"
+                )
+            check = _model_check(spec)
+            self._handlers += [
+                _Handler(spec, type, version, check, when, former)
+                for type in types
+                for version in accepted
+            ]
+            return function
+
+        return declare
+
+    async def receive(
+        self,
+        headers: RequestHeaders,
+        body: bytes,
+        db: AsyncSession | None = None,
+        *,
+        query: str | bytes = "",
+    ) -> WebhookResponse:
+        """Verify and store a delivery that arrived at a route of your own. A worker runs the handlers.
+
+        Args:
+            headers: The request's headers.
+            body: The request's raw body. Limit its size while you read it.
+            db: A session in whose transaction the event is stored. Commit it before you send the response.
+                Without a session, the event is committed when the call returns.
+            query: The request's raw query string, without ``?``. Twilio signs it.
+
+        Returns:
+            The response for the sender. A rejected delivery does not raise.
+        """
+        if db is not None and not isinstance(db, AsyncSession):
+            raise TypeError("receive() takes an AsyncSession. With a Session, call receive_sync().")
+        receiver = (await self._intake.app()).intake
+        if db is not None:
+            return await db.run_sync(
+                lambda sync: self.receive_sync(headers, body, sync, query=query)
+            )
+        lines = _header_lines(headers, body, query)
+        return _response(
+            answer_challenge(receiver, self.name, lines, body)
+            or respond(receiver, self.name, await receiver.receive(self.name, lines, body))
+        )
+
+    def receive_sync(
+        self,
+        headers: RequestHeaders,
+        body: bytes,
+        db: Session | None = None,
+        *,
+        query: str | bytes = "",
+    ) -> WebhookResponse:
+        """Verify and store a delivery in synchronous code. See ``receive``."""
+        if db is not None and not isinstance(db, Session):
+            raise TypeError(
+                "receive_sync() takes a Session. With an AsyncSession, await receive()."
+            )
+        lines = _header_lines(headers, body, query)
+        receiver = self._intake.app_sync().intake
+        response = answer_challenge(receiver, self.name, lines, body)
+        if response is None:
+            conn = None if db is None else self._intake.runtime.join(db).conn
+            response = respond(
+                receiver, self.name, receiver.receive_sync(self.name, lines, body, conn)
+            )
+        return _response(response)
+
+    @property
+    def types(self) -> list[str]:
+        """The handled event types, in order of registration."""
+        return list(dict.fromkeys(handler.type for handler in self._handlers))
+
+    def _subscriptions(self) -> list[Subscription]:
+        return [
+            Subscription(
+                event_topic(self.name, handler.type, handler.version),
+                handler.name_as(self.name, handler.function.name),
+                f"{self.name}.{handler.function.name}",
+                tuple(f"{self.name}.{alias}" for alias in handler.aliases),
+            )
+            for handler in self._handlers
+        ]
+
+    def declare(self, registry: Registry) -> None:
+        """Add the source and its handlers to the registry."""
+        vendor, types = self.vendor, self.types
+        sessions = self._intake.runtime.sessions
+        producer = Producer(
+            namespace=self.name,
+            authentication=vendor,
+            types={type: EventType(name=type, validate=self._validate) for type in types},
+            ignore=self._ignore | (set(vendor.ignored) - set(types)),
+            owner=self._owner,
+            excluded_paths=vendor.volatile_paths,
+            order_by=None if self._order_by is None else self._order_key,
+            stored_headers=frozenset(vendor.stored_headers),
+            parse=partial(read_vendor_events, vendor),
+            body_bytes_max=self._max_body_bytes,
+            rate_per_s=self._rate_limit,
+            webhook_origins=vendor.origins,
+            has_signed_event_time=bool(vendor.time_member),
+            max_age_s=self._max_age_s,
+            retry_s=self._max_age_s,  # no later retry is accepted
+        )
+        registry.add_producer(producer)
+        registry.subscriptions += self._subscriptions()
+        for handler in self._handlers:
+            registry.add_handler(
+                Handler(
+                    name=handler.name_as(self.name, handler.function.name),
+                    function=in_transaction(handler.function, sessions, handler.call),
+                    namespace=self.name,
+                    event_type=handler.type,
+                    schema_version=handler.version,
+                    decode=partial(self._decode, handler.check),
+                    aliases=tuple(handler.name_as(self.name, alias) for alias in handler.aliases),
+                )
+            )
+
+    def _validate(self, event: DeliveredEvent) -> None:
+        handlers = [
+            handler
+            for handler in self._handlers
+            if handler.type == event.type and handler.version in (None, event.schema_version)
+        ]
+        if not handlers:
+            raise UnsupportedVersionError
+        for handler in handlers:
+            if handler.check is not None:
+                self._decode(handler.check, self._unstored(event))
+
+    def _decode(self, check: SchemaCheck | None, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
+        try:
+            body = self.vendor.document(event.data)
+            found = self.vendor.object_of(body)
+            return replace(
+                event, body=body, object=found, data=body if check is None else check(found)
+            )
+        except Invalid:
+            raise
+        except Exception as e:  # noqa: BLE001  # a validator of the application may raise anything
+            raise Invalid(f"{type(e).__name__}: {e}") from None
+
+    def _order_key(self, event: DeliveredEvent) -> str | None:
+        assert self._order_by is not None, "declared only with order_by"
+        key = self._order_by(self._decode(None, self._unstored(event)))
+        if key is not None and type(key) not in (str, int, UUID):
+            raise Invalid(f"the key is a {type(key).__name__}, not a str, an int, a UUID or None")
+        return None if key is None else str(key)
+
+    def _unstored(self, event: DeliveredEvent) -> ReceivedEvent[Any]:
+        """Present an event that has no receipt yet."""
+        headers, query = split_query(event.headers)
+        return ReceivedEvent(
+            namespace=self.name,
+            source=event.source,
+            id=event.id,
+            type=event.type,
+            schema_version=event.schema_version,
+            subject=event.subject,
+            data=event.data,
+            receipt_id=UUID(int=0),
+            received_us=0,
+            occurred_us=event.occurred_us,
+            origin="live",
+            headers=headers,
+            query=query,
+        )
+
+
+async def _skip() -> None:
+    """Stand in for an async handler whose condition is false."""
+
+
+def check_strings(source: str, option: str, given: Iterable[str]) -> tuple[str, ...]:
+    """Return an option's distinct values. Raise ``ConfigurationError`` unless all are non-empty strings."""
+    values: tuple[object, ...] = (given,) if isinstance(given, str) else tuple(given)
+    if not all(isinstance(value, str) and value for value in values):
+        raise ConfigurationError(f"{source}: {option} must be non-empty strings, not {given!r}.")
+    return tuple(dict.fromkeys(map(str, values)))
+
+
+def _max_age_s(vendor: Provider, given: object) -> float:
+    if not isinstance(given, timedelta) or given <= timedelta(0):
+        raise ConfigurationError(
+            f"{vendor.name}: max_event_age={given!r} must be a positive timedelta, such as timedelta(days=30)."
+        )
+    if not vendor.time_member:
+        raise ConfigurationError(
+            f"{vendor.name}: the provider signs no event time, so max_event_age cannot be applied. Remove it."
+        )
+    return given.total_seconds()
+
+
+def _check_sync_function(source: str, option: str, given: object) -> None:
+    if not callable(given) or inspect.iscoroutinefunction(given):
+        raise ConfigurationError(
+            f"{source}: {option}={given!r} must be a synchronous function, such as lambda event: event.object[…]."
+        )
+
+
+def _model_check(spec: Taken) -> SchemaCheck | None:
+    """Return the conversion to the model in a handler's annotation, or ``None`` if it has no model."""
+    annotation = spec.parameters[0].annotation
+    if annotation in (Any, object, ReceivedEvent):
+        return None
+    if typing.get_origin(annotation) is not ReceivedEvent:
+        raise ConfigurationError(
+            f"{spec.name} receives a ReceivedEvent, not {annotation!r}. Annotate the parameter as ReceivedEvent, or "
+            "as ReceivedEvent[Model] to get a validated model in event.data."
+        )
+    (model,) = typing.get_args(annotation)
+    return None if model is Any else check_of(model)
+
+
+def _order_function(
+    source: str, order_by: OrderBy | None
+) -> Callable[[ReceivedEvent[Any]], object] | None:
+    if not isinstance(order_by, str):
+        if order_by is not None:
+            _check_sync_function(source, "order_by", order_by)
+        return order_by
+    paths = _FIELD.findall(order_by)
+    if not paths:
+        raise ConfigurationError(
+            f'{source}: order_by={order_by!r} names no field of event.object. Write order_by="{{{order_by}}}".'
+        )
+
+    def key(event: ReceivedEvent[Any]) -> str | None:
+        values = {path: _value_at(event.object, path) for path in paths}
+        if None in values.values():
+            return None
+        return _FIELD.sub(lambda field: str(values[field[1]]), order_by)
+
+    return key
+
+
+def _value_at(document: Any, path: str) -> object:
+    """Return a field's value. A missing field is an error, because a misspelled name would disable the ordering."""
+    for name in path.split("."):
+        if document is None:
+            return None
+        if not isinstance(document, dict) or name not in document:
+            raise Invalid(
+                f"event.object has no field {path!r}. If some events have no key, pass a function that returns None "
+                "for them."
+            )
+        document = document[name]
+    if isinstance(document, dict | list):
+        raise Invalid(f"the field {path!r} is not a string or a number")
+    return document
+
+
+def _header_lines(headers: RequestHeaders, body: object, query: str | bytes) -> Headers:
+    if not isinstance(body, bytes):
+        raise TypeError(
+            f"The signature covers the raw body, so pass it as bytes, not as {type(body).__name__}."
+        )
+    lines: dict[str, list[str]] = {}
+    for name, value in headers.items():
+        lines.setdefault(name.lower(), []).append(value)
+    return with_query(lines, query)
+
+
+def _response(response: HttpResponse) -> WebhookResponse:
+    status, headers, body = response
+    return WebhookResponse(status, {name.decode(): value.decode() for name, value in headers}, body)
+
+
+class Intake:
+    """An application's webhook sources, and the receiver that they share."""
+
+    def __init__(self, runtime: Runtime) -> None:
+        self.runtime = runtime
+        self.sources: dict[str, Source] = {}
+        self._app: WebhookApp | None = None
+        self._lock = Lock()
+
+    def add(self, source: Source) -> None:
+        """Register a source."""
+        self.runtime.check_not_started(source.name)
+        if self.sources.setdefault(source.name, source) is not source:
+            raise ConfigurationError(
+                f"There is already a source named {source.name!r}. Give the second one another name: "
+                f'landed.webhooks(…, name="{source.name}_2").'
+            )
+        vendor = source.vendor
+        fake = cache(vendor.with_test_secret)  # the same at each start
+        self.runtime.declarations.append(source.declare)
+        self.runtime.secrets[source] = Secrets(
+            vendor.load, lambda: vendor.load(fake()), is_outbound=False
+        )
+
+    async def app(self) -> WebhookApp:
+        """Return the ASGI application, which has one path for each source. Starts Landed if necessary."""
+        if self._app is not None:
+            return self._app
+        return await asyncio.to_thread(self.app_sync)
+
+    def app_sync(self) -> WebhookApp:
+        """Call ``app`` without an event loop."""
+        if self._app is not None:
+            return self._app
+        self.runtime.load_secrets(os.environ)
+        self.runtime.prepare()
+        return self.open()
+
+    def open(self, *, is_grouping: bool = True) -> WebhookApp:
+        """Create the ASGI application, unless it exists. The runtime must be prepared."""
+        runtime = self.runtime
+        with self._lock:
+            if self._app is None:
+                receiver = Receiver(
+                    runtime.engine,
+                    runtime.app_context,
+                    runtime.registry,
+                    note=runtime.note,
+                    is_grouping=is_grouping,
+                    notify=runtime.notify,
+                )
+                self._app = WebhookApp(receiver)
+            return self._app
+
+    async def close(self) -> None:
+        """Respond to the deliveries in progress, and stop the receiver."""
+        if self._app is not None:
+            await self._app.intake.close()
+            self._app = None

@@ -1,0 +1,348 @@
+"""Internal records in the log: idempotency keys, stored responses, class names, and their erasure.
+
+Every write also creates a *key record*. This is an aggregate whose id is derived from the caller
+and the idempotency key, with one event that holds the response. It is written with expected version
+0, so a key is committed at most once across all replicas. A retry reads the response from it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import lru_cache
+from typing import Final, NamedTuple
+from uuid import UUID, uuid5
+
+import msgspec
+
+from landed._internal.errors import ConfigurationError, LandedError
+from landed.log.aggregates.base import Aggregate
+from landed.log.client.base import Log
+from landed.log.errors import AggregateMissingError, VersionConflictError
+from landed.log.ids import AggregateKey, ClientId, EventId, dashed_uuid
+from landed.log.model import (
+    Batch,
+    Delete,
+    DeletePart,
+    Event,
+    FeedRead,
+    Part,
+    Read,
+    ReadFilters,
+    Trim,
+    Write,
+)
+
+# --- The layout of an application's aggregates and idempotency keys in the log.
+
+KEY_RECORDS: Final = UUID("6c616e64-6564-4000-8000-00000000006b")
+"""The aggregate type of key records and of Landed's other internal records."""
+_APPLICATIONS: Final = UUID("6c616e64-6564-4000-8000-000000000000")
+_EVENT_TYPE: Final = 1
+_KEY_TYPE: Final = 2
+_CACHE_SIZE: Final = 10_000
+"""Size of the caches of aggregate keys. Computing a key takes two hashes."""
+
+
+def is_key_record(key: AggregateKey) -> bool:
+    """Return True for internal records, such as key records and snapshots.
+
+    Most readers of the change feed should skip them.
+    """
+    return key.type == KEY_RECORDS
+
+
+class KeyRecord(msgspec.Struct, frozen=True, array_like=True):
+    """The fingerprint of a request and its stored response."""
+
+    fingerprint: bytes
+    response: bytes | None
+    """None if the response was erased."""
+
+
+_ENCODE: Final = msgspec.msgpack.Encoder().encode
+_DECODE: Final = msgspec.msgpack.Decoder(KeyRecord).decode
+
+
+class Names:
+    """The mapping from an application's names to log keys. The mapping must never change."""
+
+    def __init__(self, application: str) -> None:
+        self.org = uuid5(_APPLICATIONS, application)
+        self.client_id = ClientId(self.org)
+        self.aggregate = lru_cache(_CACHE_SIZE)(self._aggregate)
+        """Returns the key for a class name and an id. An id that is a UUID is used directly."""
+        self.mentions = lru_cache(_CACHE_SIZE)(self._mentions)
+        """The list of requests that read an aggregate without changing it, which erasure needs."""
+
+    def _aggregate(self, kind: str, id: str) -> AggregateKey:
+        return AggregateKey(
+            self.org, uuid5(self.org, kind), dashed_uuid(id) or uuid5(self.org, f"{kind}/{id}")
+        )
+
+    def key_record(self, scope: str, key: str) -> AggregateKey:
+        """Return the key of the record for a caller's idempotency key."""
+        return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, f"{len(scope)}:{scope}:{key}"))
+
+    def owns(self, key: AggregateKey) -> bool:
+        """Return True if the key belongs to this application."""
+        return key.org == self.org
+
+    def purge_cursor(self) -> AggregateKey:
+        """Return the key of the record that tracks the progress of purging responses."""
+        return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, "erased answers"))
+
+    def kinds(self) -> AggregateKey:
+        """Return the key of the record that lists the aggregate class names."""
+        return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, "kinds"))
+
+    def snapshots(self, place: AggregateKey) -> AggregateKey:
+        """Return the key under which an aggregate's snapshots are stored."""
+        return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, f"snapshots/{place}"))
+
+    def _mentions(self, place: AggregateKey) -> AggregateKey:
+        return AggregateKey(self.org, KEY_RECORDS, uuid5(self.org, f"mentions/{place}"))
+
+
+def mention_part(mentions: AggregateKey, record: AggregateKey) -> Part:
+    """Return the part that links a stored response to an aggregate that received no event from it."""
+    return Part(mentions, (event_of(record, b""),), None, True, False)
+
+
+def record_part(record: AggregateKey, stored: KeyRecord) -> Part:
+    """Return the part that creates a key record. The whole write fails if the record exists."""
+    return Part(record, (event_of(record, _ENCODE(stored), type_major=_KEY_TYPE),), 0, True, False)
+
+
+def erased_record_part(record: AggregateKey, stored: KeyRecord) -> Part:
+    """Return the part that supersedes a key record with one that has no response."""
+    event = event_of(record, _ENCODE(KeyRecord(stored.fingerprint, None)), type_major=_KEY_TYPE)
+    return Part(record, (event,), 1, False, False)
+
+
+def is_key(event: Event) -> bool:
+    """Return True if the event holds a key record."""
+    return event.type_major == _KEY_TYPE
+
+
+def read_record(event: Event) -> KeyRecord:
+    """Decode the key record in an event."""
+    return _DECODE(event.value)
+
+
+def event_of(
+    record: AggregateKey, value: bytes, *, type_major: int = _EVENT_TYPE, event_ms: int = 0
+) -> Event:
+    """Build an event whose event id refers to the given record."""
+    return Event.new(
+        type_major, value, client_seq=0, event_id=EventId(record.id), event_ms=event_ms
+    )
+
+
+# --- Detection of renamed aggregate classes, which would otherwise silently lose their history.
+
+_KINDS_TIMEOUT_S: Final = 5.0
+
+
+class KnownKinds:
+    """The names of the aggregate classes that have been written to an application's log."""
+
+    def __init__(self, names: Names, log: Log) -> None:
+        self._place = names.kinds()
+        self._client_id = names.client_id
+        self._log = log
+        self._known: set[str] = set()
+
+    async def check(self, kind: type[Aggregate]) -> None:
+        """Check that a class is not a renamed one, before its first aggregate is read.
+
+        Raises:
+            ConfigurationError: The class is new to the log, and a stored class no longer exists.
+            LandedError: The log cannot be read.
+        """
+        if kind._name in self._known:
+            return
+        with suppress(AggregateMissingError):
+            page = await self._log.read(Read(self._place), timeout_s=_KINDS_TIMEOUT_S)
+            self._known |= {one.value.decode() for batch in page.batches for one in batch.events}
+        gone = sorted(self._known - {one._name for one in _all_of(Aggregate)})
+        if gone and kind._name not in self._known:
+            raise ConfigurationError(
+                f"The log has no {kind._name} aggregates, but it has {gone[0]} aggregates, "
+                "and no class has "
+                f'that name. If the class was renamed, write `class {kind.__name__}(Aggregate, name="{gone[0]}")`. '
+                f"Otherwise keep an empty `class {gone[0]}(Aggregate)`."
+            )
+
+    async def remember(self, kind: type[Aggregate]) -> None:
+        """Record that the log contains this class. If that fails, the next write retries it."""
+        if kind._name in self._known:
+            return
+        part = Part(self._place, (event_of(self._place, kind._name.encode()),), None, True, False)
+        with suppress(LandedError):
+            await self._log.write(Write(self._client_id, (part,)), timeout_s=_KINDS_TIMEOUT_S)
+            self._known.add(kind._name)
+
+
+def _all_of(kind: type[Aggregate]) -> Iterator[type[Aggregate]]:
+    for one in kind.__subclasses__():
+        yield one
+        yield from _all_of(one)
+
+
+# --- Purging of expired responses. Their idempotency keys are retained permanently.
+
+TIMEOUT_S: Final = 5.0
+"""Timeout for one read or write."""
+
+
+class ResponsePurger:
+    """Erases an application's old responses, resuming from a stored feed position."""
+
+    def __init__(self, names: Names, log: Log) -> None:
+        self._names = names
+        self._log = log
+        self._place = names.purge_cursor()
+
+    async def erase(self, before_ms: int) -> int:
+        """Erase the responses stored before ``before_ms`` and return their number.
+
+        ``before_ms`` is Unix time in milliseconds on the log's clock. Several processes may call
+        this concurrently.
+
+        Raises:
+            LandedError: The log failed. Retry the call.
+        """
+        after, erased, is_done = await self._load_cursor(), 0, False
+        while not is_done:
+            page = await self._log.feed(FeedRead(after), timeout_s=TIMEOUT_S)
+            began_after = after
+            for entry in page.entries:
+                if entry.batch is not None and entry.batch.server_ms >= before_ms:
+                    is_done = True
+                    break
+                if entry.batch is not None and self._names.owns(entry.key):
+                    erased += await erase_response(self._log, entry.key, entry.batch)
+                after = entry.position
+            else:
+                after, is_done = page.next_after, page.is_at_end
+            if after != began_after:
+                await self._save_cursor(after)
+        return erased
+
+    async def _load_cursor(self) -> int:
+        try:
+            last = (await self._log.details(self._place, timeout_s=TIMEOUT_S)).version
+        except AggregateMissingError:
+            return 0
+        page = await self._log.read(Read(self._place, ReadFilters(last)), timeout_s=TIMEOUT_S)
+        return int(page.batches[0].events[0].value)
+
+    async def _save_cursor(self, position: int) -> None:
+        part = Part(self._place, (event_of(self._place, b"%d" % position),), None, True, False)
+        await self._log.write(Write(self._names.client_id, (part,)), timeout_s=TIMEOUT_S)
+
+
+async def erase_response(log: Log, record: AggregateKey, batch: Batch) -> bool:
+    """Erase the response in a key record and retain its fingerprint.
+
+    Returns:
+        False if the batch is not a key record or has no response.
+
+    Raises:
+        LandedError: The log failed. Retry the call.
+    """
+    if not is_key(batch.events[0]) or (stored := read_record(batch.events[0])).response is None:
+        return False
+    with suppress(VersionConflictError):  # already superseded, but possibly not trimmed yet
+        emptied = Write(batch.client_id, (erased_record_part(record, stored),))
+        await log.write(emptied, timeout_s=TIMEOUT_S)
+    await log.trim(Trim(record, 2, batch.client_id), timeout_s=TIMEOUT_S)
+    return True
+
+
+# --- Erasure of one aggregate, including its events, its snapshots and the related responses.
+
+_ERASE_TIMEOUT_S: Final = 10.0
+"""Timeout for one read or write."""
+
+
+class StoredAggregate(NamedTuple):
+    """Everything that the log stores about one aggregate."""
+
+    name: str
+    """The class name and the id, for example ``Card/7``."""
+    deletions: tuple[DeletePart, ...]
+    """Its snapshots, its mentions and the aggregate itself, at the versions that were read."""
+    events: int
+    records: frozenset[AggregateKey]
+    """The stored responses of all requests that took the aggregate."""
+
+
+async def find_aggregate(log: Log, application: str, name: str) -> StoredAggregate | None:
+    """Find an aggregate by a name such as ``card/7``, or return None.
+
+    The class name is case-insensitive.
+
+    Raises:
+        LandedError: The log cannot be read.
+    """
+    names = Names(application)
+    wanted, _, id = name.partition("/")
+    kinds = {
+        one.value.decode() for batch in await _read(log, names.kinds()) for one in batch.events
+    }
+    for kind in sorted(kinds):
+        place = names.aggregate(kind, id)
+        if not id or kind.lower() != wanted.lower():
+            continue
+        mentions, snapshots = names.mentions(place), names.snapshots(place)
+        found = {key: await _read(log, key) for key in (place, mentions, snapshots)}
+        if any(found.values()):
+            records = {
+                AggregateKey(place.org, KEY_RECORDS, one.event_id)
+                for batch in found[place] + found[mentions]
+                for one in batch.events
+                if one.event_id is not None
+            }
+            # A later request that only reads the erased id must still be able to store its response.
+            deletions = tuple(
+                DeletePart(key, batches[-1].version, key == mentions, allow_continuation=False)
+                for key, batches in found.items()
+                if batches
+            )
+            events = sum(len(batch.events) for batch in found[place])
+            return StoredAggregate(f"{kind}/{id}", deletions, events, frozenset(records))
+    return None
+
+
+async def erase_aggregate(log: Log, application: str, stored: StoredAggregate) -> None:
+    """Erase an aggregate and retire its id, so that a stale replica cannot recreate it.
+
+    Responses are erased before events, so an interrupted erasure can be repeated.
+
+    Raises:
+        VersionConflictError: The aggregate changed after it was found. Find it again.
+        LandedError: The log failed. Retry the call.
+    """
+    for record in sorted(stored.records, key=str):
+        for batch in await _read(log, record):
+            await erase_response(log, record, batch)
+    await log.delete(
+        Delete(Names(application).client_id, stored.deletions), timeout_s=_ERASE_TIMEOUT_S
+    )
+
+
+async def _read(log: Log, place: AggregateKey) -> list[Batch]:
+    """Return the remaining batches of an aggregate, or none if it is deleted or missing."""
+    found: list[Batch] = []
+    with suppress(AggregateMissingError):
+        details = await log.details(place, timeout_s=_ERASE_TIMEOUT_S)
+        next_version = None if details.is_deleted else details.first_version
+        while next_version is not None:
+            page = await log.read(
+                Read(place, ReadFilters(next_version)), timeout_s=_ERASE_TIMEOUT_S
+            )
+            found += page.batches
+            next_version = page.next_version
+    return found

@@ -1,0 +1,8 @@
+"""Browser sync: HTTP routes that accept events saved offline and stream other clients' events.
+
+The JavaScript client is in the ``browser`` directory. Its entry point is queue.js.
+"""
+
+from landed.log.browser.gateway import Gateway
+
+__all__ = ["Gateway"]

@@ -1,0 +1,588 @@
+"""The ASGI application that serves the ``/offline`` routes."""
+
+from __future__ import annotations
+
+import functools
+import gzip
+import hashlib
+import inspect
+import logging
+import re
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from functools import partial
+from importlib import resources
+from typing import Annotated, Any, Final, NamedTuple, Self, TypeVar
+from uuid import UUID, uuid5
+
+import msgspec
+from fastapi import Depends, FastAPI, Request, Response
+from starlette.exceptions import HTTPException
+from starlette.requests import ClientDisconnect
+from starlette.responses import PlainTextResponse
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
+
+from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, LandedError, Rejected
+from landed.idempotency.key_store import is_anonymous, name_of
+from landed.log.aggregates.base import Aggregate, add_aggregate_id, check_arguments, fold
+from landed.log.aggregates.records import Names
+from landed.log.aggregates.store import AggregateStore, ApplicationLog
+from landed.log.browser.stream import (
+    ClientPosition,
+    EventStreamResponse,
+    Follower,
+    Subscription,
+    stream_changes,
+)
+from landed.log.client.base import Log
+from landed.log.errors import VersionConflictError
+from landed.log.ids import AggregateKey, ClientId, EventId, UserId
+from landed.log.offline.models import (
+    UNKNOWN_OUTCOME_REASON,
+    AggregateRepair,
+    QueuedEvent,
+    Run,
+    plan_repair,
+)
+from landed.log.offline.sender import (
+    Committed,
+    NotVisible,
+    Regressed,
+    RunRejected,
+    append_run,
+    owners_of,
+)
+
+# --- The request bodies that the browser client sends.
+
+BODY_BYTES_MAX: Final = 1024 * 1024
+EVENTS_MAX: Final = 1_000
+"""Maximum events per write request. The client sends fewer if they are large."""
+QUEUED_MAX: Final = 10_000
+"""Maximum events per recovery request, which carries only sequences and ids."""
+NAMES_MAX: Final = 32
+"""Maximum names per stream."""
+
+_Number = Annotated[int, msgspec.Meta(ge=0, lt=2**53)]
+_Sequence = Annotated[int, msgspec.Meta(ge=1, lt=2**53)]
+_Text = Annotated[str, msgspec.Meta(min_length=1, max_length=200)]
+
+
+class SentEvent(msgspec.Struct):
+    """One event that was saved in a browser."""
+
+    seq: _Sequence
+    id: UUID
+    type: _Text
+    ms: _Number
+    data: msgspec.Raw
+
+
+class QueuedNumber(msgspec.Struct):
+    """The identifiers of a queued event, without its payload."""
+
+    seq: _Sequence
+    id: UUID
+    isTried: bool  # noqa: N815  # the name on the wire
+
+
+class FromBrowser(msgspec.Struct):
+    """The fields that identify the user, the device and the aggregate in every request."""
+
+    user: str
+    device: UUID
+    name: _Text
+
+
+class SentEvents(FromBrowser):
+    """A request to append events in order."""
+
+    tried: _Number
+    """The highest sequence that the browser previously sent for this name."""
+    events: Annotated[list[SentEvent], msgspec.Meta(min_length=1, max_length=EVENTS_MAX)]
+
+
+class QueuedNumbers(FromBrowser):
+    """A recovery request from a browser whose storage was restored or copied."""
+
+    highest: _Number
+    """The highest sequence that the log reported."""
+    events: Annotated[list[QueuedNumber], msgspec.Meta(min_length=1, max_length=QUEUED_MAX)]
+
+
+# --- Serves the JavaScript client next to its routes, so that their versions always match.
+
+_KIND: Final = "text/javascript; charset=utf-8"
+_COMMENTS: Final = re.compile(r"/\*\*.*?\*/|^\s*//[^\n]*\n", re.DOTALL | re.MULTILINE)
+"""Comments are stripped to reduce the download size."""
+
+
+class _File(NamedTuple):
+    text: bytes
+    zipped: bytes
+    etag: str
+
+
+def serve_file(request: Request, name: str) -> Response:
+    """Return one of the client's files, or 304 if the browser's cached copy is current."""
+    file = _files().get(name)
+    if file is None:
+        return PlainTextResponse("File not found.", 404)
+    headers = {
+        "Cache-Control": "no-cache",
+        "ETag": file.etag,
+        "Vary": "Accept-Encoding",
+        "Service-Worker-Allowed": "/",
+    }
+    if file.etag in request.headers.get("if-none-match", ""):
+        return Response(status_code=304, headers=headers)
+    if "gzip" not in request.headers.get("accept-encoding", ""):
+        return Response(file.text, media_type=_KIND, headers=headers)
+    headers["Content-Encoding"] = "gzip"
+    return Response(file.zipped, media_type=_KIND, headers=headers)
+
+
+@functools.cache
+def _files() -> dict[str, _File]:
+    found = {}
+    for file in (resources.files(__package__) / "static").iterdir():
+        if file.name.endswith(".js"):
+            text = _COMMENTS.sub("", file.read_text("utf-8")).encode()
+            etag = f'"{hashlib.sha256(text).hexdigest()[:16]}"'
+            found[file.name] = _File(text, gzip.compress(text, mtime=0), etag)
+    return found
+
+
+# --- The ASGI application that serves the ``/offline`` routes.
+
+# Annotations must not be deferred here, because FastAPI has to resolve a local dependency.
+
+
+WRITE_S: Final = 12.0
+"""Shorter than the browser's timeout, so that the browser receives the outcome."""
+_EVENT_TYPE: Final = 1
+_UNTYPED_KIND: Final = "offline"
+"""The kind name for aggregates that are identified by a string instead of a class."""
+
+_CONFLICTS_MAX: Final = 5
+_LOGGER: Final = logging.getLogger("landed")
+
+AppendResult = Committed | RunRejected | Regressed | NotVisible
+KeyOf = Callable[[Any, str], Any]
+Check = Callable[[Any, str, str, Any], Any]
+T = TypeVar("T", bound=FromBrowser)
+
+
+class EventRejection(NamedTuple):
+    """The first rejected event of a request, and the reason."""
+
+    seq: int
+    code: str
+    detail: str
+
+
+class ResolvedName(NamedTuple):
+    """The aggregate that a name resolves to for one user."""
+
+    key: AggregateKey
+    kind: type[Aggregate] | None
+    id: str = ""
+
+
+class Gateway:
+    """An ASGI application that accepts events from browsers and streams changes to them.
+
+    Args:
+        application: Application name. It is part of every key, so it must not change.
+        log: The application's log.
+        caller: A dependency that returns the current user, or ``"anonymous"``.
+        key: Maps a user and a name to an aggregate, a string, or None to deny access.
+        check: Validates an event, and raises ``Rejected`` to reject it.
+    """
+
+    def __init__(
+        self,
+        application: str,
+        log: ApplicationLog,
+        *,
+        caller: Callable[..., Any] | str,
+        key: KeyOf,
+        check: Check | None,
+    ) -> None:
+        self._names = Names(application)
+        self._log = log
+        self._run_on_log = log.run_on_log
+        self._caller = caller
+        self._key = key
+        self._check = check
+        self._follower = Follower(log.run_on_log)
+        self._app: FastAPI | None = None
+        self._fallback: ASGIApp | None = None
+
+    def with_fallback(self, fallback: ASGIApp) -> Self:
+        """Forward all paths outside ``/offline`` to another application, and return this gateway."""
+        self._fallback = fallback
+        return self
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Handle an ASGI request."""
+        path = scope.get("path", "").removeprefix(scope.get("root_path", ""))
+        if self._fallback is not None and not path.startswith("/offline/"):
+            await self._fallback(scope, receive, send)
+            return
+        if self._app is None:
+            self._app = self._build_app(scope.get("app"))
+        streams = scope["landed.streams"] = []
+
+        async def unless_streamed(message: Message) -> None:
+            if not streams:
+                await send(message)
+
+        await self._app(scope, receive, unless_streamed)
+        # Stream only now, after the caller's dependencies, such as a database session, are closed.
+        for stream in streams:
+            await stream(scope, receive, send)
+
+    def _build_app(self, parent: Any) -> FastAPI:
+        """Build the routes.
+
+        They use the parent application's exception handlers and dependency overrides.
+        """
+        handlers = {**getattr(parent, "exception_handlers", {}), Rejected: _render_rejection}
+        app = FastAPI(openapi_url=None, exception_handlers=handlers)
+        app.dependency_overrides = getattr(parent, "dependency_overrides", {})
+        who = self._caller if callable(self._caller) else lambda: self._caller
+        Caller = Annotated[Any, Depends(who)]  # noqa: N806  # a type
+
+        @app.post("/offline/events")
+        async def write(request: Request, caller: Caller) -> Response:
+            return await _translate_errors(self._write(caller, await _body(request, SentEvents)))
+
+        @app.post("/offline/recover")
+        async def recover(request: Request, caller: Caller) -> Response:
+            return await _translate_errors(
+                self._recover(caller, await _body(request, QueuedNumbers))
+            )
+
+        @app.get("/offline/events")
+        async def stream(request: Request, caller: Caller) -> Response:
+            request.scope["landed.streams"].append(
+                await _translate_errors(self._stream(caller, request))
+            )
+            return Response()
+
+        @app.get("/offline/{name}")
+        async def file(request: Request, name: str) -> Response:
+            return serve_file(request, name)
+
+        return app
+
+    # --- writes ---
+
+    async def _write(self, caller: Any, body: SentEvents) -> Response:
+        named = await self._resolve_name(caller, body.user, body.name)
+        if named is None:
+            rejection = EventRejection(
+                body.events[0].seq, "not_allowed", f"This user may not access {body.name!r}."
+            )
+            return _write_response(body, Committed(0, 0), rejection)
+        user, client_id = _identity(caller), self._client_id(caller, body.device)
+        entries, rejected = await self._allowed(caller, body, named, client_id)
+        if not entries:
+            return _write_response(body, Committed(0, 0), rejected)
+        run = Run(0, named.key, entries, body.tried)
+
+        async def append(store: AggregateStore) -> AppendResult | EventRejection:
+            user_id = UserId(self._id("user", user))
+            send = partial(
+                append_run, store.log, client_id=client_id, user_id=user_id, timeout_s=WRITE_S
+            )
+            if named.kind is None:
+                found: AppendResult | EventRejection = await send(run)
+            else:
+                found = await _append_applicable(store, named.kind, named.id, run, client_id, send)
+            if isinstance(found, Committed) and found.version is None:
+                return found._replace(version=(await store.log.details(run.key)).version)
+            return found
+
+        match await self._log.run(append):
+            case EventRejection() as inapplicable:
+                return _write_response(body, Committed(0, 0), inapplicable)
+            case Committed() as found:
+                return _write_response(body, found, rejected if found.upto == run.last else None)
+            case RunRejected(code, reason):
+                return _write_response(
+                    body, Committed(0, 0), EventRejection(run.first, f"log-{code}", reason)
+                )
+            case NotVisible():
+                return _write_response(
+                    body,
+                    Committed(0, 0),
+                    EventRejection(run.first, "outcome_unknown", UNKNOWN_OUTCOME_REASON),
+                )
+            case Regressed(highest_seq):
+                return _write_response(body, Committed(0, 0), None, regressed=highest_seq)
+
+    async def _allowed(
+        self, caller: Any, body: SentEvents, named: ResolvedName, client_id: ClientId
+    ) -> tuple[tuple[QueuedEvent, ...], EventRejection | None]:
+        """Return the events before the first rejected one.
+
+        An event already in the log is never rejected.
+        """
+        entries: list[QueuedEvent] = []
+        for sent in body.events:
+            entry = _entry(sent, named, is_tried=sent.seq <= body.tried)
+            try:
+                if named.kind is not None:
+                    check_arguments(named.kind, sent.type, bytes(sent.data))
+                if self._check is not None:
+                    await _value(self._check(caller, body.name, sent.type, _data(sent)))
+            except Rejected as error:
+                if error.retryable:
+                    raise
+                if not (entry.is_attempted and await self._is_in_log(named.key, entry, client_id)):
+                    return tuple(entries), EventRejection(sent.seq, error.code, error.detail)
+            entries.append(entry)
+        return tuple(entries), None
+
+    async def _is_in_log(self, key: AggregateKey, entry: QueuedEvent, client_id: ClientId) -> bool:
+        seq = entry.client_seq
+        owners = await self._run_on_log(
+            lambda log: owners_of(log, key, client_id=client_id, first=seq, last=seq)
+        )
+        return owners.get(seq) == entry.event_id
+
+    async def _recover(self, caller: Any, body: QueuedNumbers) -> Response:
+        """Return the repair plan for a queue that was restored or copied."""
+        named = await self._resolve_name(caller, body.user, body.name)
+        if named is None:
+            raise Rejected("not_allowed", f"This user may not access {body.name!r}.", status=404)
+        key, client_id = named.key, self._client_id(caller, body.device)
+        entries = tuple(
+            QueuedEvent(one.seq, EventId(one.id), 0, _EVENT_TYPE, 0, b"", None, one.isTried)
+            for one in body.events
+        )
+
+        async def plan(log: Log) -> AggregateRepair:
+            first = entries[0].client_seq
+            owners = await owners_of(log, key, client_id=client_id, first=first)
+            return plan_repair(0, key, entries, owners=owners, reported=body.highest)
+
+        repair = await self._run_on_log(plan)
+        stuck = repair.stuck_at
+        return _json(
+            {
+                "device": body.device,
+                "highest": repair.highest_seq,
+                "landed": repair.synced,
+                "renumber": repair.renumber,
+                "rejected": stuck
+                and EventRejection(stuck, "outcome_unknown", UNKNOWN_OUTCOME_REASON)._asdict(),
+            }
+        )
+
+    # --- streams ---
+
+    async def _stream(self, caller: Any, request: Request) -> Response:
+        query = request.query_params
+        names, after = query.getlist("name"), query.getlist("after")
+        if last := request.headers.get("last-event-id"):
+            after = last.split(".")
+        positions = [position for position in map(ClientPosition.of, after) if position]
+        if not len(names) == len(after) == len(positions) or not 1 <= len(names) <= NAMES_MAX:
+            raise _bad_request(
+                f"Pass between 1 and {NAMES_MAX} pairs of the parameters name and after."
+            )
+        if self._follower.is_full:
+            raise Rejected(
+                "temporarily_unavailable",
+                "This server has too many open streams. Retry later.",
+                status=503,
+                retryable=True,
+            )
+        wanted = []
+        for name, position in zip(names, positions, strict=True):
+            named = await self._resolve_name(caller, query.get("user", _identity(caller)), name)
+            wanted.append(Subscription(name, named and named.key, position))
+        user_id = UserId(self._id("user", _identity(caller)))
+        known_log = query.get("log", "")
+        return EventStreamResponse(
+            stream_changes(self._run_on_log, self._follower, wanted, user_id, known_log=known_log)
+        )
+
+    # --- identities and names ---
+
+    async def _resolve_name(self, caller: Any, claimed: str, name: str) -> ResolvedName | None:
+        user = _identity(caller)
+        if claimed != user:
+            raise _bad_request(
+                f"You are signed in as {user!r}, but this queue belongs to {claimed!r}."
+            )
+        found = await _value(self._key(caller, name))
+        if found is None or found is False:
+            return None
+        if isinstance(found, Aggregate):
+            return ResolvedName(
+                self._names.aggregate(found._name, str(found.id)), type(found), str(found.id)
+            )
+        if isinstance(found, str):
+            return ResolvedName(self._names.aggregate(_UNTYPED_KIND, found), None)
+        raise ConfigurationError(
+            f"The key function of landed.browser_sync() returned {found!r}. It must return "
+            "an aggregate, a string, or None to deny access."
+        )
+
+    def _client_id(self, caller: Any, device: UUID) -> ClientId:
+        """Return the client id of a browser.
+
+        It includes the user, so other users cannot write under it.
+        """
+        return ClientId(self._id("browser", f"{_identity(caller)}\n{device}"))
+
+    def _id(self, what: str, text: str) -> UUID:
+        return uuid5(self._names.client_id, f"{what}\n{text}")
+
+
+async def _append_applicable(
+    store: AggregateStore,
+    kind: type[Aggregate],
+    id: str,
+    run: Run,
+    client_id: ClientId,
+    send: Callable[..., Awaitable[AppendResult]],
+) -> AppendResult | EventRejection:
+    """Append the leading events whose methods succeed on the current state.
+
+    An event whose method raises would make the aggregate unreadable. It is rejected once it is the
+    first of a request; the browser sends the remaining events again.
+    """
+    for _ in range(_CONFLICTS_MAX):
+        async with store.lock(kind, id) as state:
+            applicable, error = _try_events(state, run.entries)
+            if not applicable:
+                seq = run.first
+                if await owners_of(store.log, run.key, client_id=client_id, first=seq, last=seq):
+                    # The sequence is taken, so this write only determines which event holds it.
+                    return await send(run._replace(entries=run.entries[:1]))
+                _LOGGER.warning("Rejected a browser's event of %s", kind.__name__, exc_info=error)
+                detail = f"The event cannot be applied to the current state of {kind.__name__}."
+                return EventRejection(seq, "event_not_applicable", detail)
+            with suppress(VersionConflictError):
+                found = await send(run._replace(entries=applicable), expected_version=state.version)
+                await store.remember_kind(kind)
+                return found
+    raise Rejected(
+        "temporarily_unavailable",
+        "The aggregate is being modified concurrently. Retry the request.",
+        status=503,
+        retryable=True,
+    )
+
+
+def _try_events(
+    state: Aggregate, entries: tuple[QueuedEvent, ...]
+) -> tuple[tuple[QueuedEvent, ...], Exception | None]:
+    for index, entry in enumerate(entries):
+        try:
+            fold(state, entry.event().value)
+        except Exception as error:  # noqa: BLE001  # the application's method may raise anything
+            return entries[:index], error
+    return entries, None
+
+
+def _identity(caller: Any) -> str:
+    if is_anonymous(caller):
+        raise HTTPException(401, "Authentication is required.")
+    return name_of(caller)
+
+
+def _entry(sent: SentEvent, named: ResolvedName, *, is_tried: bool) -> QueuedEvent:
+    value = msgspec.json.encode({sent.type: sent.data})
+    if named.kind is not None:
+        value = add_aggregate_id(value, named.id)
+    return QueuedEvent(sent.seq, EventId(sent.id), sent.ms, _EVENT_TYPE, 0, value, None, is_tried)
+
+
+def _data(sent: SentEvent) -> Any:
+    try:
+        return msgspec.json.decode(sent.data)
+    # an unpaired surrogate, or nested too deeply
+    except (msgspec.DecodeError, RecursionError) as e:
+        raise Rejected("invalid_event", str(e)) from None
+
+
+async def _value(found: Any) -> Any:
+    return await found if inspect.isawaitable(found) else found
+
+
+async def _body(request: Request, kind: type[T]) -> T:
+    # Requiring this content type forces a CORS preflight for cross-site requests.
+    if not request.headers.get("content-type", "").startswith("application/json"):
+        raise Rejected(
+            "unsupported_media_type", "The Content-Type must be application/json.", status=415
+        )
+    data = bytearray()
+    try:
+        async for chunk in request.stream():
+            data += chunk
+            if len(data) > BODY_BYTES_MAX:
+                raise Rejected(
+                    "too_large",
+                    f"The request body must not exceed {BODY_BYTES_MAX} bytes.",
+                    status=413,
+                )
+    except ClientDisconnect:
+        raise _bad_request(
+            "The client disconnected before the request body was complete."
+        ) from None
+    try:
+        return msgspec.json.decode(data, type=kind)
+    except (msgspec.DecodeError, RecursionError) as e:
+        raise _bad_request(str(e)) from None
+
+
+def _bad_request(detail: str) -> Rejected:
+    return Rejected("bad_request", detail, status=400)
+
+
+async def _translate_errors(pending_response: Awaitable[Response]) -> Response:
+    try:
+        return await pending_response
+    except (ConfigurationError, Rejected):
+        raise
+    except LandedError as e:
+        raise Rejected("temporarily_unavailable", str(e), status=503, retryable=True) from e
+
+
+async def _render_rejection(_request: Request, error: Exception) -> Response:
+    assert isinstance(error, Rejected)
+    status = 503 if error.retryable else error.status
+    return Response(error.document(), status, error.headers, PROBLEM_TYPE)
+
+
+def _write_response(
+    body: SentEvents,
+    found: Committed,
+    rejection: EventRejection | None,
+    *,
+    regressed: int | None = None,
+) -> Response:
+    document: dict[str, Any] = {
+        "device": body.device,
+        "landed": found.upto,
+        "version": found.version,
+    }
+    if rejection is not None:
+        document["rejected"] = rejection._asdict()
+    if regressed is not None:
+        document["regressed"] = regressed
+    return _json(document)
+
+
+def _json(document: object) -> Response:
+    return Response(
+        msgspec.json.encode(document),
+        media_type="application/json",
+        headers={"Cache-Control": "no-store"},
+    )

@@ -1,0 +1,332 @@
+"""The ``Log`` interface shared by all clients."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import AsyncIterator, Awaitable, Callable
+from types import TracebackType
+from typing import TYPE_CHECKING, Final, NamedTuple, Self, TypeVar, cast
+from uuid import UUID
+
+from landed.log.errors import (
+    ConnectionLostError,
+    LocalProtocolError,
+    LogRejectedError,
+    MalformedWriteError,
+    RemoteProtocolError,
+)
+from landed.log.ids import AggregateKey
+from landed.log.model import (
+    Appended,
+    Batch,
+    Delete,
+    Deleted,
+    Details,
+    FeedPage,
+    FeedRead,
+    GetDetails,
+    Mutation,
+    Page,
+    Read,
+    ReadFilters,
+    Request,
+    Trim,
+    Trimmed,
+    Write,
+)
+from landed.log.protocol.codec import check_types, encode_request
+from landed.log.protocol.fields import MalformedBodyError
+from landed.log.protocol.messages import ListAggregates, ListedAggregates
+
+if TYPE_CHECKING:
+    from landed.log.client.watch import FeedFollower
+
+
+# --- Client-side request validation, shared by all ``Log`` implementations.
+
+_UNFILTERED: Final = [*ReadFilters()[1:]]
+
+
+def check_shape(mutation: Mutation) -> None:
+    """Reject a structurally invalid request before sending it.
+
+    Raises:
+        MalformedWriteError: The request has no aggregates, or a part has no events.
+        LocalProtocolError: The request contains the same aggregate twice.
+    """
+    if isinstance(mutation, Trim):
+        return
+    parts = mutation.parts
+    if not parts:
+        raise MalformedWriteError("The request contains no aggregates.", code=9002)
+    if len(parts) > 1 and len({part.key for part in parts}) < len(parts):
+        raise LocalProtocolError("The request contains the same aggregate twice.")
+    if isinstance(mutation, Write):
+        for part in mutation.parts:
+            if not part.events and not part.only_expects:
+                raise MalformedWriteError(
+                    f"The write has no events for aggregate {part.key}.", code=2000
+                )
+
+
+def check_values(request: Request) -> None:
+    """Reject values that the protocol cannot encode.
+
+    Network clients detect these while encoding. An in-process engine would instead fail a whole
+    group commit, or store values that a server rejects.
+
+    Raises:
+        LocalProtocolError: A value has the wrong type or is out of range.
+    """
+    try:
+        check_types(request)
+        if isinstance(request, Read):
+            from_version, *others = request.filters
+            if others == _UNFILTERED and from_version < 2**64:
+                return  # fast path: nothing can be out of range
+        if not isinstance(request, Write):
+            encode_request(request, None)
+            return
+    except MalformedBodyError as error:
+        raise LocalProtocolError(str(error)) from None
+    # Checking the events directly is faster than encoding them.
+    for part in request.parts:
+        numbers = part.expected_version or 0
+        for client_seq, event_seq, _, event_ms, type_major, type_minor, value, _ in part.events:
+            numbers |= client_seq | event_seq | event_ms | type_major | type_minor
+            if not isinstance(value, bytes):
+                raise LocalProtocolError(
+                    f"An event's value must be bytes, not {type(value).__name__}."
+                )
+        if numbers >= 2**64:
+            raise LocalProtocolError(f"A number in the write to {part.key} exceeds 64 bits.")
+
+
+def from_the_start(read: Read) -> Read:
+    """Return the read with ``from_version`` 0 replaced by 1."""
+    if read.filters.from_version > 0:
+        return read
+    return read._replace(filters=read.filters._replace(from_version=1))
+
+
+# --- Iteration over paginated reads and listings.
+
+NO_SUCH_SHARD: Final = 9002
+RESUMES_MAX: Final = 3
+"""Maximum consecutive reconnects without receiving a page. A server restart causes one."""
+
+
+async def aggregates_of(
+    wanted: ListAggregates, fetch: Callable[[ListAggregates], Awaitable[ListedAggregates]]
+) -> AsyncIterator[tuple[AggregateKey, int]]:
+    """Yield each existing aggregate and its version once, shard by shard.
+
+    An aggregate's first row in the listing is its newest.
+    """
+    seen: set[AggregateKey] = set()
+    while True:
+        try:
+            page = await fetch(wanted)
+        except LogRejectedError as rejected:
+            if rejected.code == NO_SUCH_SHARD and wanted.shard:
+                return
+            raise
+        for row in page.rows:
+            if row.key not in seen:
+                seen.add(row.key)
+                if not row.is_deleted:
+                    yield row.key, row.version
+        if page.next_cursor is None:
+            wanted = wanted._replace(shard=wanted.shard + 1, cursor=None)
+        else:
+            wanted = wanted._replace(cursor=page.next_cursor)
+
+
+async def batches_of(read: Read, fetch: Callable[[Read], Awaitable[Page]]) -> AsyncIterator[Batch]:
+    """Yield each batch that matches a read once (rule P24).
+
+    No connection is held between pages, so the consumer can write while iterating, even with a pool
+    of one connection (rule P25).
+
+    Args:
+        read: The aggregate and filters. Version 0 is treated as 1.
+        fetch: Reads one page.
+
+    Raises:
+        TrimmedError: Unread versions were trimmed. Batches already yielded remain valid.
+        RemoteProtocolError: The cursor does not advance (rule P26).
+        LandedError: ``fetch`` failed. A lost connection is first retried ``RESUMES_MAX`` times.
+    """
+    read = from_the_start(read)
+    yielded = 0
+    lost = 0
+    while True:
+        try:
+            page = await fetch(read)
+        except ConnectionLostError:
+            lost += 1
+            if lost > RESUMES_MAX:
+                raise
+            continue
+        lost = 0
+        for batch in page.batches:
+            if batch.version > yielded:
+                yielded = batch.version
+                yield batch
+        if page.next_version is None:
+            return
+        if page.next_version <= read.filters.from_version:
+            raise RemoteProtocolError(
+                "The cursor did not advance: the page from version "
+                f"{read.filters.from_version} "
+                f"continues at version {page.next_version}."
+            )
+        read = read._replace(filters=read.filters._replace(from_version=page.next_version))
+
+
+# --- The ``Log`` interface shared by all clients.
+
+T = TypeVar("T")
+LogRequest = Request | ListAggregates
+
+
+class LogInfo(NamedTuple):
+    """A log's identity and current feed position."""
+
+    log_id: UUID
+    restore_epoch: int
+    position: int
+    """Position of the newest feed entry, or 0 if the log is empty."""
+
+
+class Log(ABC):
+    """An event log client. Failures raise a subclass of ``LandedError``.
+
+    ``timeout_s`` limits the whole call, including queueing and connecting. ``None`` uses the
+    default. A cancelled ``write``, ``trim`` or ``delete`` has an unknown outcome.
+    """
+
+    _follower: FeedFollower | None = None
+
+    async def write(self, write: Write, *, timeout_s: float | None = None) -> Appended:
+        """Append events atomically, and return once they are durable and readable.
+
+        Raises:
+            VersionConflictError: Catch up, run the command again and use a new client sequence.
+            SequenceTakenError: Read the event with that sequence to see which request wrote it.
+            SequenceInFlightError, OutcomeUnknownError: Catch up and retry with the same sequence.
+            NotSentError, BusyError: Retry the request unchanged.
+            AggregateMissingError, AggregateClosedError, InvalidWriteError, NotAllowedError: Do not
+                retry.
+        """
+        check_shape(write)
+        return await self.ask(write, Appended, timeout_s)
+
+    async def read(self, read: Read, *, timeout_s: float | None = None) -> Page:
+        """Return one page of an aggregate's batches.
+
+        Raises:
+            TrimmedError: The version was trimmed. Read again from ``first_version``.
+            AggregateMissingError: The aggregate was never written or was deleted.
+            ReadFailedError, NotSentError: Retry the read.
+        """
+        return await self.ask(from_the_start(read), Page, timeout_s)
+
+    def read_all(self, read: Read) -> AsyncIterator[Batch]:
+        """Iterate over all matching batches in version order, fetching pages as needed."""
+        return batches_of(read, self.read)
+
+    def watch(self, key: AggregateKey, *, after: int = 0) -> AsyncIterator[Batch]:
+        """Yield each batch after version ``after`` once and in order, then wait for new batches.
+
+        The iterator reconnects automatically, and waits if the aggregate does not exist yet. All
+        watchers of a log share one feed reader.
+
+        Raises:
+            TrimmedError, AggregateMissingError: Unread versions were trimmed, or the aggregate was
+                deleted. Rebuild your state.
+            NotSentError, ReadFailedError, BusyError, NotLeaderError, NodeFailedError: The log was
+                unreadable for 15 seconds. Watch again from the last version you received.
+        """
+        # Imported lazily, because asyncio is slow to import.
+        from landed.log.client.watch import (  # noqa: PLC0415
+            FeedFollower,
+            Watch,
+        )
+
+        if self._follower is None:
+            self._follower = FeedFollower(self._position, self.feed)
+        return Watch(self.read_all, key, after).batches(self._follower)
+
+    async def _position(self) -> int:
+        return (await self.info()).position
+
+    def aggregates(
+        self, *, org: UUID | None = None, type: UUID | None = None
+    ) -> AsyncIterator[tuple[AggregateKey, int]]:
+        """Yield ``(key, version)`` for each existing aggregate, optionally filtered, in any order.
+
+        The result is not a snapshot, so concurrent changes may or may not appear. Listing takes as
+        long as reading the feed, and holds all keys in memory.
+        """
+        return aggregates_of(ListAggregates(0, org, type), self._listed)
+
+    async def _listed(self, wanted: ListAggregates) -> ListedAggregates:
+        return await self.ask(wanted, ListedAggregates, None)
+
+    async def details(self, key: AggregateKey, *, timeout_s: float | None = None) -> Details:
+        """Return an aggregate's metadata.
+
+        Raises ``AggregateMissingError`` if it was never written.
+        """
+        return await self.ask(GetDetails(key), Details, timeout_s)
+
+    async def trim(self, trim: Trim, *, timeout_s: float | None = None) -> None:
+        """Make an aggregate's versions below ``keep_from`` unreadable. Safe to retry."""
+        await self.ask(trim, Trimmed, timeout_s)
+
+    async def delete(self, delete: Delete, *, timeout_s: float | None = None) -> None:
+        """Delete aggregates atomically. Retries are not deduplicated (rule D13)."""
+        check_shape(delete)
+        await self.ask(delete, Deleted, timeout_s)
+
+    async def feed(self, read: FeedRead, *, timeout_s: float | None = None) -> FeedPage:
+        """Return one page of changes to all aggregates after a position, in a stable order.
+
+        Raises:
+            NoFeedError: The server does not support the feed extension.
+        """
+        return await self.ask(read, FeedPage, timeout_s)
+
+    @abstractmethod
+    async def ask(self, request: LogRequest, expected: type[T], timeout_s: float | None, /) -> T:
+        """Execute a request. Return the response of type ``expected``, or raise an error."""
+
+    @abstractmethod
+    async def info(self, *, timeout_s: float | None = None) -> LogInfo:
+        """Return the log's identity and current feed position."""
+
+    @abstractmethod
+    async def close(self) -> None:
+        """Finish requests in progress and release all resources. Idempotent."""
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        await self.close()
+
+
+def for_decisions(log: Log) -> Log:
+    """Return a view of the log for running commands, sharing the same connections.
+
+    Reads go only to the leader, so commands never see stale state. Busy errors are not retried,
+    because the command loop counts its own attempts. An in-process log is returned unchanged.
+    """
+    narrow = getattr(log, "for_decisions", None)
+    return log if narrow is None else cast("Log", narrow())

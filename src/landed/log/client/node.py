@@ -1,0 +1,655 @@
+"""The connections and FIFO request queue of one node."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from enum import Enum
+from itertools import islice
+from random import Random
+from typing import Final, Generic, NamedTuple, Protocol, TypeVar
+
+from landed._internal.errors import NotSentError
+from landed._internal.instrumentation import EventCallback
+from landed.log.client.connection import (
+    Dialler,
+    PendingRequest,
+    PoolConnection,
+    RequestNotSent,
+    Sharing,
+    flush_all,
+)
+from landed.log.client.options import Address, PoolOptions
+from landed.log.errors import (
+    CircuitOpenError,
+    ConnectFailedError,
+    ConnectTimeoutError,
+    IdentityRejectedError,
+    PoolClosedError,
+    PoolExhaustedError,
+)
+from landed.log.limits import Limits
+
+# --- Assignment of queued requests to connections, without I/O.
+#
+# ``assign`` decides which requests to send on which connections, which idle connections to close, how
+# many to open, and whether to reject the remaining requests. Requests are written in the same event
+# loop iteration, so a cancellation cannot occur between assigning and sending.
+#
+# Invariants (rules P12, P13), checked by tests/unit/log/client/test_assign.py:
+#
+# 1. A connection carries one kind of request unless all slots are taken. ALONE never shares.
+# 2. A connection has at most ``depth`` pending requests, and takes none while it has ``bytes_max``
+#    pending bytes.
+# 3. Connections plus dials never exceed ``cap``. Dials never exceed ``dials_max``.
+# 4. Nothing is sent on a connection that is closing, closed or full.
+# 5. Requests of one kind are sent in order. No request overtakes one that has neither a connection
+#    nor a dial, so none starves.
+# 6. The most recently used idle connection is preferred.
+# 7. No dial starts while the breaker is open, and at most one runs during a trial.
+# 8. Every request left in the queue is waiting for a busy or closing connection, or for a dial.
+
+
+class BreakerState(Enum):
+    """The state of a node's circuit breaker."""
+
+    CLOSED = "closed"
+    """Connection attempts are allowed."""
+    OPEN = "open"
+    """A recent attempt failed, so none is allowed."""
+    TRIAL = "trial"
+    """One trial attempt is allowed."""
+
+
+class Waiter(Protocol):
+    """The attributes of a queued request that ``assign`` needs."""
+
+    kind: Sharing
+    size: int
+    """Bytes of its frame."""
+
+
+class AssignableConnection(Protocol):
+    """The attributes of a connection that ``assign`` needs."""
+
+    is_open: bool
+    """Whether the connection accepts requests."""
+    is_writable: bool
+    """Whether the transport's write buffer has room."""
+    kind: Sharing | None
+    """The kind of its pending requests, or ``None`` if idle."""
+    pending: int
+    pending_bytes: int
+    idle_since: float
+    ends_at: float
+    """Loop time at which the connection reaches its maximum age, or infinity."""
+
+
+class PoolLimits(NamedTuple):
+    """The limits that ``assign`` enforces."""
+
+    cap: int
+    dials_max: int
+    depth: int
+    bytes_max: int
+    idle_s: float
+    """Seconds after which an idle connection is closed."""
+
+
+W = TypeVar("W", bound=Waiter)
+C = TypeVar("C", bound=AssignableConnection)
+
+
+class Assignment(NamedTuple, Generic[W, C]):
+    """The actions chosen by ``assign``."""
+
+    sends: list[tuple[W, C]]
+    """In the order of arrival."""
+    closes: list[C]
+    """Connections that are idle or too old. They keep their slots until they are closed."""
+    dials: int
+    """Number of connection attempts to start."""
+    covered: int
+    """Number of requests at the front of the remaining queue that have a dial in progress."""
+    rejects_rest: bool
+    """Whether to reject requests beyond ``covered``, because no connection is left or allowed."""
+
+
+def is_stale(connection: AssignableConnection, now: float, idle_s: float) -> bool:
+    """Return whether a connection is idle and past its idle timeout or maximum age."""
+    return connection.pending == 0 and (
+        now >= connection.idle_since + idle_s or now >= connection.ends_at
+    )
+
+
+def assign(
+    waiting: Iterable[W],
+    connections: Sequence[C],
+    *,
+    dialling: int,
+    breaker: BreakerState,
+    now: float,
+    terms: PoolLimits,
+) -> Assignment[W, C]:
+    """Assign queued requests to connections.
+
+    Args:
+        waiting: The queued requests, in order of arrival.
+        connections: All of the node's connections, including closing ones.
+        dialling: Number of connection attempts in progress. Each holds a slot.
+        breaker: The state of the node's circuit breaker.
+        now: The loop time.
+        terms: The limits to enforce.
+    """
+    closes = [
+        connection
+        for connection in connections
+        if connection.is_open and is_stale(connection, now, terms.idle_s)
+    ]
+    candidates = [
+        _Candidate(connection)
+        for connection in connections
+        if connection.is_open
+        and now < connection.ends_at
+        and connection not in closes  # a busy old one drains
+    ]
+    dials = _Dials(dialling, _dials_left(len(connections), dialling, breaker, terms), terms.depth)
+    sends: list[tuple[W, C]] = []
+    is_blocked = False
+    for waiter in waiting:
+        kind = waiter.kind
+        # An earlier request of its kind waits for a dial.
+        is_held = bool(dials.room) and kind in dials.room
+        candidate = (
+            None if is_held else _own_kind(kind, candidates, terms) or _last_used(candidates)
+        )
+        if candidate is None:
+            if dials.cover(kind):
+                continue
+            candidate = None if is_held else _any_kind(kind, candidates, terms)
+        if candidate is None:
+            is_blocked = True
+            break
+        candidate.give(waiter)
+        sends.append((waiter, candidate.connection))
+    rejects_rest = is_blocked and not candidates and breaker is not BreakerState.CLOSED
+    return Assignment(sends, closes, dials.begun, dials.covered, rejects_rest)
+
+
+class _Candidate(Generic[C]):
+    """A usable connection and its load, including the requests assigned so far."""
+
+    __slots__ = ("bytes", "connection", "count", "kind")
+
+    def __init__(self, connection: C) -> None:
+        self.connection = connection
+        self.kind = connection.kind
+        self.count = connection.pending
+        self.bytes = connection.pending_bytes
+
+    def has_room(self, terms: PoolLimits) -> bool:
+        return (
+            self.count < terms.depth
+            and self.bytes < terms.bytes_max
+            and self.kind is not Sharing.ALONE
+            and self.connection.is_writable
+        )
+
+    def give(self, waiter: Waiter) -> None:
+        # A mixed connection takes the kind of its last request, so kinds separate again quickly.
+        self.kind = waiter.kind
+        self.count += 1
+        self.bytes += waiter.size
+
+
+class _Dials:
+    """Pending connection attempts and the requests reserved for them."""
+
+    __slots__ = ("_depth", "_free", "_left", "begun", "covered", "room")
+
+    def __init__(self, under_way: int, left: int, depth: int) -> None:
+        self.begun = 0
+        self.covered = 0
+        self.room: dict[Sharing, int] = {}
+        """Remaining capacity of the pending connections, by kind."""
+        self._free = under_way
+        self._left = left
+        self._depth = depth
+
+    def cover(self, kind: Sharing) -> bool:
+        """Reserve a place on a pending or new dial. Return ``False`` if there is none."""
+        room = self.room.get(kind, 0)
+        if not room:
+            if self._free:
+                self._free -= 1
+            elif self._left:
+                self._left -= 1
+                self.begun += 1
+            else:
+                return False
+            room = 1 if kind is Sharing.ALONE else self._depth
+        self.room[kind] = room - 1
+        self.covered += 1
+        return True
+
+
+def _dials_left(connections: int, dialling: int, breaker: BreakerState, terms: PoolLimits) -> int:
+    if breaker is BreakerState.OPEN:
+        return 0
+    dials_max = 1 if breaker is BreakerState.TRIAL else terms.dials_max
+    return max(0, min(terms.cap - connections - dialling, dials_max - dialling))
+
+
+def _own_kind(
+    kind: Sharing, candidates: list[_Candidate[C]], terms: PoolLimits
+) -> _Candidate[C] | None:
+    """Return the fullest connection of this kind that has room, to batch socket writes."""
+    best = None
+    for candidate in candidates:
+        if (
+            candidate.kind is kind
+            and candidate.count
+            and candidate.has_room(terms)
+            and (best is None or candidate.count > best.count)
+        ):
+            best = candidate
+    return best
+
+
+def _last_used(candidates: list[_Candidate[C]]) -> _Candidate[C] | None:
+    """Return the most recently used idle connection, so that the others can expire."""
+    best = None
+    for candidate in candidates:
+        if (
+            not candidate.count
+            and candidate.connection.is_writable
+            and (best is None or candidate.connection.idle_since > best.connection.idle_since)
+        ):
+            best = candidate
+    return best
+
+
+def _any_kind(
+    kind: Sharing, candidates: list[_Candidate[C]], terms: PoolLimits
+) -> _Candidate[C] | None:
+    """Return the least loaded connection of any kind. Used when no slot is free."""
+    best = None
+    if kind is Sharing.ALONE:
+        return best
+    for candidate in candidates:
+        if candidate.has_room(terms) and (best is None or candidate.count < best.count):
+            best = candidate
+    return best
+
+
+# --- The circuit breaker for connection attempts.
+
+
+class Breaker:
+    """A circuit breaker for one node (rule P15).
+
+    Only failed connection attempts open it. Broken connections and cancelled calls do not.
+    """
+
+    def __init__(self, cooldown_s: float) -> None:
+        self._cooldown_s = cooldown_s
+        self._open_until: float | None = None
+
+    def state(self, now: float) -> BreakerState:
+        """Return the state at loop time ``now``."""
+        if self._open_until is None:
+            return BreakerState.CLOSED
+        return BreakerState.OPEN if now < self._open_until else BreakerState.TRIAL
+
+    def failed(self, now: float) -> None:
+        """Open the breaker for the cooldown period."""
+        self._open_until = now + self._cooldown_s
+
+    def succeeded(self) -> None:
+        """Close the breaker."""
+        self._open_until = None
+
+
+# --- The connections and FIFO request queue of one node.
+
+AGE_JITTER: Final = 0.1
+"""Relative jitter of the maximum age, so that connections do not all expire at once."""
+
+
+_ENDED_THERE: Final = frozenset({"eof", "reset", "unsolicited"})
+
+
+class NodeStats(NamedTuple):
+    """Connection statistics for one node."""
+
+    idle: int
+    busy: int
+    """Connections with pending requests, including closing ones."""
+    pending: int
+    dialling: int
+    waiting: int
+    breaker: BreakerState
+    dials: int
+    """Connection attempts since the pool was created."""
+    reuses: int
+    """Requests sent on a previously used connection."""
+    discards: dict[str, int]
+    """Connections closed, by reason."""
+
+
+class Node:
+    """The connections and request queue for one address.
+
+    Args:
+        address: The node's address.
+        options: The pool's options.
+        limits: Frame size limits.
+        loop: The event loop.
+        watch: Schedules a call to ``expire`` no later than the given loop time.
+        on_event: Receives instrumentation events.
+        jitter: Randomness for connection ages.
+    """
+
+    def __init__(
+        self,
+        address: Address,
+        *,
+        options: PoolOptions,
+        limits: Limits,
+        loop: asyncio.AbstractEventLoop,
+        watch: Callable[[float], None],
+        on_event: EventCallback,
+        jitter: Random,
+    ) -> None:
+        self.address = address
+        self.name = str(address)
+        self.has_extensions = False
+        """Whether the node has ever handled an extension request."""
+        self._options = options
+        self._limits = limits
+        self._loop = loop
+        self._watch = watch
+        self._on_event = on_event
+        self._jitter = jitter
+        self._terms = PoolLimits(
+            cap=options.max_connections,
+            dials_max=options.max_concurrent_dials,
+            depth=options.pipeline_depth,
+            bytes_max=options.pipeline_bytes,
+            idle_s=options.idle_timeout_s,
+        )
+        self._dialler = Dialler(
+            address,
+            options=options,
+            limits=limits,
+            loop=loop,
+            on_settled=self._settled,
+            on_gone=self._connection_gone,
+        )
+        self._breaker = Breaker(options.breaker_cooldown_s)
+        self._waiting: dict[PendingRequest, None] = {}
+        self._connections: dict[PoolConnection, None] = {}
+        self._dials: dict[asyncio.Task[None], None] = {}
+        self._covered = 0
+        self._is_scheduled = False
+        self._is_closed = False
+        self._gone = asyncio.Event()
+        self._dials_begun = 0
+        self._reuses = 0
+        self._discards: Counter[str] = Counter()
+
+    # --- Called by the pool ---
+
+    def submit(self, exchange: PendingRequest) -> None:
+        """Queue a request, to be sent in the next event loop iteration at the earliest.
+
+        The delay lets the loop notice idle connections that the peer has already closed.
+        """
+        if self._is_closed:
+            exchange.end(RequestNotSent(PoolClosedError()))
+            return
+        self._waiting[exchange] = None
+        self._watch(exchange.due)
+        self._schedule()
+
+    def abandon(self, exchange: PendingRequest) -> None:
+        """Handle a request whose caller was cancelled."""
+        if exchange in self._waiting:
+            self._drop(exchange)
+            self._schedule()  # it may have blocked later requests
+        elif isinstance(exchange.sent_over, PoolConnection):
+            exchange.sent_over.abandon(exchange, "cancelled")
+
+    def expire(self, now: float) -> float:
+        """Fail timed-out requests and close stale connections. Return the next deadline."""
+        next_due = math.inf
+        # Computed first, because removing a request shifts the queue.
+        covered = set(islice(self._waiting, self._covered))
+        for exchange in list(self._waiting):
+            is_covered = exchange in covered
+            due = exchange.give_up_at if is_covered else exchange.due
+            if due <= now:
+                exchange.end(RequestNotSent(_waited_error(self.name, is_covered=is_covered)))
+                self._drop(exchange)
+            else:
+                next_due = min(next_due, due)
+        has_timeout = False
+        for connection in list(self._connections):
+            was_open = connection.is_open
+            next_due = min(next_due, connection.expire(now))
+            has_timeout |= was_open and not connection.is_open
+        for connection in list(self._connections):
+            if connection.is_open and not connection.pending:
+                # A firewall may have silently dropped all idle connections. Each would cost a timeout.
+                if has_timeout or is_stale(connection, now, self._terms.idle_s):
+                    connection.close("expired")
+                else:
+                    next_due = min(
+                        next_due, connection.idle_since + self._terms.idle_s, connection.ends_at
+                    )
+        self._schedule()
+        return next_due
+
+    def begin_close(self) -> None:
+        """Reject queued and new requests, cancel connection attempts and close idle connections."""
+        self._is_closed = True
+        for exchange in self._waiting:
+            exchange.end(RequestNotSent(PoolClosedError()))
+        self._waiting.clear()
+        for dial in self._dials:
+            dial.cancel()
+        for connection in list(self._connections):
+            if not connection.pending:
+                connection.close("closing")
+        self._notify_if_closed()
+
+    def cut(self) -> None:
+        """Close all connections, including those with pending requests."""
+        for connection in list(self._connections):
+            connection.abort("closing")
+
+    async def gone(self) -> None:
+        """Wait until all connections and connection attempts have ended."""
+        await self._gone.wait()
+
+    @property
+    def is_quiet(self) -> bool:
+        """Whether the node has no queued requests, connections or connection attempts."""
+        return not (self._waiting or self._dials or self._connections)
+
+    def stats(self) -> NodeStats:
+        """Return the current connection statistics."""
+        busy = sum(1 for connection in self._connections if connection.pending)
+        return NodeStats(
+            idle=len(self._connections) - busy,
+            busy=busy,
+            pending=sum(connection.pending for connection in self._connections),
+            dialling=len(self._dials),
+            waiting=len(self._waiting),
+            breaker=self._breaker.state(self._loop.time()),
+            dials=self._dials_begun,
+            reuses=self._reuses,
+            discards=dict(self._discards),
+        )
+
+    # --- Dispatch ---
+
+    def _schedule(self) -> None:
+        if self._waiting and not self._is_scheduled:
+            self._is_scheduled = True
+            self._loop.call_soon(self._turn)
+
+    def _turn(self) -> None:
+        """Assign and send queued requests without yielding to the event loop."""
+        self._is_scheduled = False
+        for connection in self._connections:
+            connection.notice_end()
+        now = self._loop.time()
+        plan = assign(
+            self._awaited(now),
+            list(self._connections),
+            dialling=len(self._dials),
+            breaker=self._breaker.state(now),
+            now=now,
+            terms=self._terms,
+        )
+        for connection in plan.closes:
+            connection.close("expired")
+        earliest = math.inf
+        for exchange, connection in plan.sends:
+            del self._waiting[exchange]
+            if connection.carried:
+                self._reuses += 1
+            connection.send(exchange, now)
+            earliest = min(earliest, exchange.due)
+        flush_all([connection for _exchange, connection in plan.sends])
+        self._watch(earliest)
+        for _ in range(plan.dials):
+            self._begin_dial()
+        if plan.covered < self._covered:
+            self._watch(now)  # a request that lost its dial may already be overdue
+        self._covered = plan.covered
+        if plan.rejects_rest:
+            for exchange in list(self._awaited(now))[plan.covered :]:
+                del self._waiting[exchange]
+                exchange.end(
+                    RequestNotSent(
+                        CircuitOpenError(
+                            f"A recent connection attempt to {self.name} failed. Retry later."
+                        )
+                    )
+                )
+
+    def _awaited(self, now: float) -> Iterator[PendingRequest]:
+        """Yield the queued requests that are neither cancelled nor past their deadline.
+
+        Sending an expired request would only turn "not sent" into an unknown outcome (rule P4).
+        """
+        return (
+            exchange
+            for exchange in self._waiting
+            if exchange.is_awaited and exchange.give_up_at > now
+        )
+
+    def _drop(self, exchange: PendingRequest) -> None:
+        """Remove a request from the queue, and cancel any connection attempt it leaves unused."""
+        position = next(at for at, waiting in enumerate(self._waiting) if waiting is exchange)
+        del self._waiting[exchange]
+        if position < self._covered:
+            self._covered -= 1
+            if len(self._dials) > len(self._waiting):
+                next(reversed(self._dials)).cancel()
+
+    # --- Connection attempts ---
+
+    def _begin_dial(self) -> None:
+        self._dials_begun += 1
+        dial = self._loop.create_task(self._dial(), name=f"dial {self.name}")
+        self._dials[dial] = None
+        dial.add_done_callback(self._dial_over)
+
+    async def _dial(self) -> None:
+        """Open one connection. Its slot passes from the dial to the connection in one step."""
+        try:
+            async with asyncio.timeout(self._options.connect_timeout_s):
+                connection = await self._dialler.connect()
+        except IdentityRejectedError as rejected:
+            text = str(rejected)
+            self._dial_failed(lambda: IdentityRejectedError(text))
+        except TimeoutError:
+            text = (
+                f"Connecting to {self.name} timed out after {self._options.connect_timeout_s:g} s."
+            )
+            self._dial_failed(lambda: ConnectTimeoutError(text))
+        except (OSError, UnicodeError) as failure:
+            text = f"{self.name}: {failure}"
+            self._dial_failed(lambda: ConnectFailedError(text))
+        else:
+            self._breaker.succeeded()
+            self._join(connection)
+
+    def _join(self, connection: PoolConnection) -> None:
+        age_s = self._options.max_connection_age_s
+        if age_s is not None:
+            spread = 1 + AGE_JITTER * (2 * self._jitter.random() - 1)
+            connection.ends_at = self._loop.time() + age_s * spread
+        self._connections[connection] = None
+        self._on_event("pool.dialled", {"node": self.name})
+        self._settled(connection)
+
+    def _dial_failed(self, error: Callable[[], NotSentError]) -> None:
+        self._breaker.failed(self._loop.time())
+        self._on_event("pool.dial_failed", {"node": self.name, "error": str(error())})
+        self._fail_waiters(error)
+
+    def _fail_waiters(self, error: Callable[[], NotSentError]) -> None:
+        """Fail one pipeline's worth of queued requests, unless another connection is open."""
+        if any(connection.is_open for connection in self._connections):
+            return
+        for exchange in list(self._waiting)[: self._terms.depth]:
+            del self._waiting[exchange]
+            exchange.end(RequestNotSent(error()))
+        self._covered = max(0, self._covered - self._terms.depth)
+
+    def _dial_over(self, dial: asyncio.Task[None]) -> None:
+        del self._dials[dial]
+        self._schedule()
+        self._notify_if_closed()
+        if not dial.cancelled() and (bug := dial.exception()) is not None:
+            raise bug
+
+    # --- Connections ---
+
+    def _settled(self, connection: PoolConnection) -> None:
+        """Handle a connection that gained capacity."""
+        if self._is_closed and connection.is_open and not connection.pending:
+            connection.close("closing")
+        elif not connection.pending:
+            self._watch(connection.idle_since + self._terms.idle_s)
+        self._schedule()
+
+    def _connection_gone(self, connection: PoolConnection) -> None:
+        """Release the slot of a closed connection."""
+        if connection not in self._connections:
+            return  # the attempt was cancelled before the connection was added
+        del self._connections[connection]
+        self._discards[connection.reason] += 1
+        self._on_event("pool.discarded", {"node": self.name, "reason": connection.reason})
+        if not connection.carried and connection.reason in _ENDED_THERE:
+            # Treat this as a failed attempt. Otherwise, the node would reconnect in a loop.
+            text = f"{self.name} closed a new connection ({connection.reason})"
+            self._fail_waiters(lambda: ConnectFailedError(text))
+        self._schedule()
+        self._notify_if_closed()
+
+    def _notify_if_closed(self) -> None:
+        if self._is_closed and not self._connections and not self._dials:
+            self._gone.set()
+
+
+def _waited_error(name: str, *, is_covered: bool) -> NotSentError:
+    if is_covered:
+        return ConnectTimeoutError(f"Could not connect to {name} before the call's deadline.")
+    return PoolExhaustedError(f"Timed out waiting for a free connection to {name}.")

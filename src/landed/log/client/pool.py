@@ -1,0 +1,746 @@
+"""The client for remote log servers."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import os
+from collections.abc import AsyncIterator, Sequence
+from dataclasses import replace
+from random import Random
+from typing import Final, NamedTuple, TypeVar
+
+from landed._internal.errors import (
+    ConfigurationError,
+    LandedError,
+    NotSentError,
+    OutcomeUnknownError,
+)
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed.log.client.base import Log, LogInfo, LogRequest, T, batches_of
+from landed.log.client.connection import (
+    PendingRequest,
+    RequestEnd,
+    RequestNotSent,
+    ResponseLost,
+    Sharing,
+)
+from landed.log.client.node import Node, NodeStats
+from landed.log.client.options import Address, Consistency, PoolOptions, parse_address
+from landed.log.errors import (
+    BusyError,
+    ConnectionLostError,
+    LeaderNotFoundError,
+    NotLeaderError,
+    PoolClosedError,
+    PoolExhaustedError,
+    PoolUnavailableError,
+    ReadTimeoutError,
+    RemoteProtocolError,
+)
+from landed.log.limits import Limits
+from landed.log.model import (
+    Appended,
+    Batch,
+    Deleted,
+    Details,
+    FeedPage,
+    FeedRead,
+    GetDetails,
+    Mutation,
+    Page,
+    Read,
+    Trimmed,
+)
+from landed.log.protocol.codes import error_of
+from landed.log.protocol.connection import ClientConnection, ResponseReceived
+from landed.log.protocol.messages import (
+    CLIENT_VERSIONS,
+    EXTENSIONS,
+    ListAggregates,
+    ListedAggregates,
+    NotUnderstood,
+    Probe,
+    ProbedLog,
+    WireRequest,
+    operation_of,
+)
+
+# --- The order in which nodes are tried.
+
+DISCOVERED_MAX: Final = 16
+"""Maximum addresses learned from redirects, in addition to the configured ones."""
+VISITS_MAX: Final = 2
+"""Maximum attempts per node in one search, which ends redirect loops (rule P19)."""
+
+
+class AddressBook:
+    """The known node addresses and the presumed leader.
+
+    Concurrent calls can report conflicting information. A report changes the presumed leader only
+    if that has not changed in the meantime (rule P20).
+    """
+
+    def __init__(self, configured: Sequence[Address]) -> None:
+        self._configured = tuple(configured)
+        self._discovered: list[Address] = []
+        self.leader = self._configured[0]
+
+    @property
+    def known(self) -> tuple[Address, ...]:
+        """The configured addresses, followed by the discovered ones from oldest to newest."""
+        return (*self._configured, *self._discovered)
+
+    def redirected(self, to: Address) -> None:
+        """Record a redirect to a new leader."""
+        if to not in self.known:
+            if len(self._discovered) == DISCOVERED_MAX:
+                self._discovered.pop(0)
+            self._discovered.append(to)
+        self.leader = to
+
+    def confirmed(self, address: Address, *, guess: Address) -> None:
+        """Record that a node accepted a write. ``guess`` is the leader presumed by the call."""
+        if self.leader == guess:
+            self.leader = address
+
+    def demote(self, address: Address) -> None:
+        """Presume the next node to be the leader, because this one is unreachable or is not."""
+        if self.leader == address:
+            known = self.known
+            self.leader = known[(known.index(address) + 1) % len(known)]
+
+    def in_order(self) -> tuple[Address, ...]:
+        """Return the presumed leader, followed by the other addresses."""
+        return (self.leader, *(address for address in self.known if address != self.leader))
+
+
+class LeaderSearch:
+    """One search for the leader. Try ``first``, then each result of ``next``."""
+
+    __slots__ = ("_book", "_count", "_named", "_visits", "first")
+
+    def __init__(self, book: AddressBook, first: Address) -> None:
+        self._book = book
+        self.first = first
+        """The presumed leader."""
+        self._visits: dict[Address, int] | None = None
+        self._count = 1
+        self._named: Address | None = None
+
+    def next(self) -> Address | None:
+        """Return the next node to try, or ``None`` if all were tried."""
+        if self._visits is None:
+            self._visits = {self.first: 1}
+        visits = self._visits
+        known = self._book.known
+        address, self._named = self._named, None
+        if self._count > VISITS_MAX * len(known):
+            return None
+        if address is None or visits.get(address, 0) == VISITS_MAX:
+            address = next((other for other in known if other not in visits), None)
+        if address is not None:
+            visits[address] = visits.get(address, 0) + 1
+            self._count += 1
+        return address
+
+    def redirected(self, to: Address) -> None:
+        """Record that the last node redirected to this address."""
+        self._named = to
+        self._book.redirected(to)
+
+
+# --- The state of one call across retries and redirects.
+
+E = TypeVar("E", bound=LandedError)
+
+
+class RequestPolicy(NamedTuple):
+    """Read consistency and retry settings for a call."""
+
+    consistency: Consistency
+    busy_retries: int
+
+
+class PoolCall:
+    """The deadline, policy and attempts of one call."""
+
+    __slots__ = ("attempts", "ends_at", "guess", "policy", "served_by", "tried")
+
+    def __init__(self, policy: RequestPolicy, *, ends_at: float, guess: Address) -> None:
+        self.policy = policy
+        self.ends_at = ends_at
+        """Deadline in loop time, or infinity."""
+        self.guess = guess
+        """The presumed leader when the call started."""
+        self.attempts = 0
+        """Number of requests passed to a connection."""
+        self.served_by: str | None = None
+        """The node that the last request was sent to."""
+        self.tried: list[tuple[str, LandedError]] = []
+        """Nodes that did not accept the write, with their errors."""
+
+    def annotate(self, error: E) -> E:
+        """Set ``attempts`` and ``served_by`` on the error and return it (rule P7)."""
+        error.attempts = self.attempts
+        error.served_by = self.served_by
+        return error
+
+
+# --- The nodes of a pool and their shared state.
+
+
+class Cluster:
+    """A pool's nodes, with their shared event loop, timer and presumed leader."""
+
+    def __init__(self, options: PoolOptions, *, on_event: EventCallback, jitter: Random) -> None:
+        self.options = options
+        self.on_event = on_event
+        self.jitter = jitter
+        self.book = AddressBook([parse_address(text) for text in options.addresses])
+        self.is_closed = False
+        self._limits = replace(
+            Limits(),
+            max_request_size=options.max_request_bytes,
+            max_frame_size=options.max_response_bytes,
+        )
+        self._encoder = ClientConnection(self._limits, CLIENT_VERSIONS[0])
+        self._nodes: dict[Address, Node] = {}
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._process = 0
+        self._timer: asyncio.TimerHandle | None = None
+        self._timer_at = math.inf
+        self._prefix = jitter.randbytes(8)
+        self._stamped = 0
+
+    # --- Calls ---
+
+    def begin(self, policy: RequestPolicy, timeout_s: float | None) -> PoolCall:
+        """Start a call and return its state.
+
+        Raises:
+            PoolClosedError: The pool is closed.
+            PoolExhaustedError: The timeout is not positive.
+            ConfigurationError: Called from another event loop or a forked child (rule P17).
+        """
+        self._check_owner()
+        if self.is_closed:
+            raise PoolClosedError
+        if timeout_s is None:
+            timeout_s = self.options.total_timeout_s
+        if timeout_s is None:
+            return PoolCall(policy, ends_at=math.inf, guess=self.book.leader)
+        if not timeout_s > 0:
+            raise PoolExhaustedError(f"The call has no time left (timeout_s={timeout_s}).")
+        return PoolCall(policy, ends_at=self.now() + timeout_s, guess=self.book.leader)
+
+    async def exchange(
+        self,
+        address: Address,
+        request: WireRequest,
+        kind: Sharing,
+        call: PoolCall,
+        *,
+        wait_s: float = 0.0,
+    ) -> RequestEnd:
+        """Send a request to one node at most once, and return the result.
+
+        Args:
+            address: The node.
+            request: The request. It is given a new correlation ID.
+            kind: The class of requests that it can share a connection with.
+            call: The call that provides the deadline and counts the attempt.
+            wait_s: Extra time that the node may wait before it responds.
+
+        Raises:
+            RequestTooLargeError, LocalProtocolError: The request cannot be encoded and was not
+            sent.
+            asyncio.CancelledError: If the request was sent, its outcome is unknown and its
+                connection is not reused.
+        """
+        self._stamped += 1
+        correlation = self._prefix + self._stamped.to_bytes(8, "big")
+        frame = self._encoder.request(request, correlation)
+        assert self._loop is not None
+        exchange = PendingRequest(
+            operation_of(request),
+            kind,
+            frame,
+            correlation,
+            self._loop.create_future(),
+            wait_until=self._loop.time() + self.options.acquire_timeout_s,
+            response_timeout_s=self.options.request_timeout_s + wait_s,
+            give_up_at=call.ends_at,
+        )
+        node = self.node(address)
+        node.submit(exchange)
+        try:
+            return await exchange.future
+        except asyncio.CancelledError:
+            if exchange.future.cancelled():
+                node.abandon(exchange)
+            raise
+        finally:
+            if exchange.sent_over is not None:
+                call.attempts += 1
+                call.served_by = node.name
+
+    def node(self, address: Address) -> Node:
+        """Return the node for an address, creating it on first use."""
+        node = self._nodes.get(address)
+        if node is None:
+            assert self._loop is not None
+            self._forget_dropped()
+            node = self._nodes[address] = Node(
+                address,
+                options=self.options,
+                limits=self._limits,
+                loop=self._loop,
+                watch=self._watch,
+                on_event=self.on_event,
+                jitter=self.jitter,
+            )
+        return node
+
+    def _forget_dropped(self) -> None:
+        """Remove unused nodes that left the address book, so that redirects cannot leak memory."""
+        known = self.book.known
+        for address, node in list(self._nodes.items()):
+            if address not in known and node.is_quiet:
+                del self._nodes[address]
+
+    def now(self) -> float:
+        """Return the event loop's time."""
+        assert self._loop is not None
+        return self._loop.time()
+
+    def stats(self) -> dict[str, NodeStats]:
+        """Return connection statistics for each node used, by address."""
+        return {node.name: node.stats() for node in self._nodes.values()}
+
+    # --- Shutdown ---
+
+    async def close(self, grace_s: float) -> None:
+        """Reject new requests, wait ``grace_s`` for pending ones, then abort them (rule P16)."""
+        if self._loop is not None:
+            self._check_owner()
+        self.is_closed = True
+        nodes = list(self._nodes.values())
+        for node in nodes:
+            node.begin_close()
+        try:
+            async with asyncio.timeout(grace_s):
+                for node in nodes:
+                    await node.gone()
+        except TimeoutError:
+            self.on_event("pool.cut_off", {"grace_s": grace_s})
+        finally:
+            for node in nodes:
+                node.cut()
+        for node in nodes:
+            await node.gone()
+        if self._timer is not None:
+            self._timer.cancel()
+
+    # --- Ownership and timer ---
+
+    def _check_owner(self) -> None:
+        loop = asyncio.get_running_loop()
+        if self._loop is None:
+            self._loop = loop
+            self._process = os.getpid()
+        elif self._loop is not loop:
+            raise ConfigurationError(
+                "This pool belongs to another event loop. Create one pool per loop."
+            )
+        elif self._process != os.getpid():
+            raise ConfigurationError(
+                "This pool belongs to the parent process. Create it after the fork."
+            )
+
+    def _watch(self, at: float) -> None:
+        """Ensure that the shared timer calls ``_expire`` no later than loop time ``at``."""
+        if at < self._timer_at and self._loop is not None:
+            if self._timer is not None:
+                self._timer.cancel()
+            self._timer_at = at
+            self._timer = self._loop.call_at(at, self._expire)
+
+    def _expire(self) -> None:
+        self._timer = None
+        self._timer_at = math.inf
+        now = self.now()
+        for node in self._nodes.values():
+            self._watch(node.expire(now))
+
+
+# --- Routing of requests to nodes, with redirects and retries.
+#
+# A write is sent to another node only if it was not sent or was definitely rejected, never after an
+# unknown outcome (rules P2, P3). A read can also be retried after a lost connection.
+
+BUSY_FIRST_S: Final = 0.025
+BUSY_LAST_S: Final = 0.5
+"""Initial and maximum backoff for a busy node. Exponential, with full jitter."""
+SEARCH_FIRST_S: Final = 0.05
+SEARCH_LAST_S: Final = 1.0
+"""Initial and maximum backoff between leader searches. Exponential, with 50% jitter."""
+
+_CHANGE: Final = Sharing.CHANGE  # enum member lookup is slow
+_NO_USE_ELSEWHERE: Final = (PoolClosedError, PoolExhaustedError)
+"""Errors caused by the pool's own limits, which another node would not fix."""
+
+MutationResponse = Appended | Trimmed | Deleted
+_LEADERLESS: Final = (NotLeaderError, NotSentError, ConnectionLostError)
+"""Errors that can indicate that there is currently no leader."""
+_DONE: Final = (Appended, Trimmed, Deleted)
+ReadResponse = Page | Details | FeedPage | ProbedLog | ListedAggregates
+_SEEN: Final = (Page, Details, FeedPage, ProbedLog, ListedAggregates)
+ReadRequest = Read | GetDetails | FeedRead | Probe | ListAggregates
+
+
+# --- Writes ---
+
+
+async def send_mutation(cluster: Cluster, request: Mutation, call: PoolCall) -> MutationResponse:
+    """Send a write, trim or delete to the leader, so that it is applied at most once.
+
+    Raises:
+        NotSentError: No node received the request, or none was the leader.
+        OutcomeUnknownError: The request was sent but got no reliable response. It is not resent.
+        LogRejectedError: A node rejected the request.
+    """
+    first = cluster.book.leader
+    ended = await cluster.exchange(first, request, _CHANGE, call)
+    if type(ended) is ResponseReceived and isinstance(ended.response, _DONE):
+        return ended.response  # fast path
+    search = LeaderSearch(cluster.book, first)
+    search_until = min(cluster.now() + cluster.options.leader_search_timeout_s, call.ends_at)
+    wait_s = SEARCH_FIRST_S
+    done = await _try_nodes(cluster, search, ended, request, call)
+    while done is None:
+        left_s = search_until - cluster.now()
+        if left_s > 0:
+            await asyncio.sleep(min(left_s, wait_s * (0.5 + 0.5 * cluster.jitter.random())))
+        if left_s <= 0 or cluster.now() >= call.ends_at:
+            raise _no_leader_error(call)
+        wait_s = min(2 * wait_s, SEARCH_LAST_S)
+        call.tried.clear()
+        search = LeaderSearch(cluster.book, cluster.book.leader)
+        ended = await cluster.exchange(search.first, request, Sharing.CHANGE, call)
+        done = await _try_nodes(cluster, search, ended, request, call)
+    return done
+
+
+async def _try_nodes(
+    cluster: Cluster, search: LeaderSearch, ended: RequestEnd, request: Mutation, call: PoolCall
+) -> MutationResponse | None:
+    """Handle the first node's result and try further nodes (rule P18).
+
+    Return ``None`` if no node accepted the request.
+    """
+    address: Address | None = search.first
+    while address is not None:
+        outcome = await _retry_while_busy(cluster, address, ended, request, call)
+        if not isinstance(outcome, LandedError):
+            cluster.book.confirmed(address, guess=call.guess)
+            return outcome
+        if isinstance(outcome, NotLeaderError):
+            _redirected(cluster, search, address, outcome)
+        elif isinstance(outcome, NotSentError) and not isinstance(outcome, _NO_USE_ELSEWHERE):
+            cluster.book.demote(address)
+        else:
+            raise outcome
+        call.tried.append((str(address), outcome))
+        if cluster.now() >= call.ends_at:
+            return None
+        address = search.next()
+        if address is not None:
+            ended = await cluster.exchange(address, request, Sharing.CHANGE, call)
+    return None
+
+
+def _redirected(
+    cluster: Cluster, search: LeaderSearch, address: Address, error: NotLeaderError
+) -> bool:
+    """Follow a redirect. Return ``False`` if it has no valid leader address."""
+    leader = _reachable(cluster, error.leader_address)
+    cluster.on_event("pool.redirected", {"from": str(address), "to": str(leader)})
+    if leader is None:
+        cluster.book.demote(address)
+        return False
+    search.redirected(leader)
+    return True
+
+
+async def _retry_while_busy(
+    cluster: Cluster, address: Address, ended: RequestEnd, request: Mutation, call: PoolCall
+) -> MutationResponse | LandedError:
+    """Return one node's response or error, retrying while the node is busy.
+
+    Another node would only redirect to this one (rule P21).
+    """
+    wait_s = BUSY_FIRST_S
+    retries = call.policy.busy_retries
+    while True:
+        outcome = _classify_result(ended, request)
+        if not isinstance(outcome, LandedError):
+            return outcome
+        call.annotate(outcome)
+        if isinstance(outcome, OutcomeUnknownError):
+            cluster.on_event("pool.unknown", {"node": str(address), "reason": outcome.reason})
+        if not isinstance(outcome, BusyError):
+            return outcome
+        delay_s = wait_s * cluster.jitter.random()
+        if not retries or cluster.now() + delay_s >= call.ends_at:
+            outcome.retry_after_s = wait_s
+            return outcome
+        retries -= 1
+        wait_s = min(2 * wait_s, BUSY_LAST_S)
+        await asyncio.sleep(delay_s)
+        ended = await cluster.exchange(address, request, Sharing.CHANGE, call)
+
+
+def _classify_result(ended: RequestEnd, request: Mutation) -> MutationResponse | LandedError:
+    """Convert the result of an attempt to a successful response or an error."""
+    if isinstance(ended, RequestNotSent):
+        return ended.error
+    if isinstance(ended, ResponseLost):
+        error = OutcomeUnknownError(ended.reason, detail=ended.detail)
+        if ended.is_malformed:
+            error.__cause__ = RemoteProtocolError(ended.detail)
+        return error
+    if isinstance(ended.response, _DONE):
+        return ended.response
+    return error_of(operation_of(request), ended.response)
+
+
+def _no_leader_error(call: PoolCall) -> NotSentError:
+    """Return the error for a search that found no leader."""
+    last = call.tried[-1][1]
+    error: NotSentError
+    if len(call.tried) == 1 and isinstance(last, NotSentError):
+        return last
+    if all(isinstance(why, PoolUnavailableError) for _address, why in call.tried):
+        names = ", ".join(address for address, _why in call.tried)
+        error = PoolUnavailableError(f"Recent connection attempts to all nodes failed: {names}")
+    else:
+        error = LeaderNotFoundError(call.tried)
+    error.__cause__ = last
+    return call.annotate(error)
+
+
+def _reachable(cluster: Cluster, advertised: str | None) -> Address | None:
+    """Translate and parse an advertised address. Return ``None`` if it is invalid."""
+    if not advertised:
+        return None
+    translate = cluster.options.address_translator
+    try:
+        return parse_address(advertised if translate is None else translate(advertised))
+    except ConfigurationError:
+        return None
+
+
+# --- Reads ---
+
+
+async def send_read(
+    cluster: Cluster, request: ReadRequest, kind: Sharing, call: PoolCall, *, wait_s: float = 0.0
+) -> ReadResponse:
+    """Send a read to the leader, or to other nodes if the policy allows (rules P22, P23).
+
+    Follows redirects, and waits up to ``leader_search_timeout_s`` for a leader.
+
+    Raises:
+        ReadTimeoutError: The response timed out. The read is not tried on another node.
+        ConnectionLostError: The connection to the last node tried was lost.
+        RemoteProtocolError: The response was invalid.
+        NotSentError: No node could be reached.
+        LogRejectedError: A node rejected the request.
+    """
+    search_until = min(cluster.now() + cluster.options.leader_search_timeout_s, call.ends_at)
+    pause_s = SEARCH_FIRST_S
+    while True:
+        found = await _try_read_nodes(cluster, request, kind, call, wait_s=wait_s)
+        if not isinstance(found, LandedError):
+            return found
+        left_s = search_until - cluster.now()
+        if (
+            left_s <= 0
+            or not isinstance(found, _LEADERLESS)
+            or isinstance(found, _NO_USE_ELSEWHERE)
+        ):
+            raise found
+        await asyncio.sleep(min(left_s, pause_s * (0.5 + 0.5 * cluster.jitter.random())))
+        pause_s = min(2 * pause_s, SEARCH_LAST_S)
+
+
+async def _try_read_nodes(
+    cluster: Cluster, request: ReadRequest, kind: Sharing, call: PoolCall, *, wait_s: float
+) -> ReadResponse | LandedError:
+    """Try each permitted node. Return the first response, or the last error."""
+    search = LeaderSearch(cluster.book, cluster.book.leader)
+    address: Address | None = search.first
+    last: LandedError | None = None
+    while address is not None and (last is None or cluster.now() < call.ends_at):
+        ended = await _send_read(cluster, address, request, kind, call, wait_s=wait_s)
+        is_named = False
+        if isinstance(ended, ResponseReceived):
+            if isinstance(ended.response, _SEEN):
+                return ended.response
+            last = call.annotate(error_of(operation_of(request), ended.response))
+            if not isinstance(last, NotLeaderError):
+                return last
+            is_named = _redirected(cluster, search, address, last)
+        elif isinstance(ended, RequestNotSent):
+            last = call.annotate(ended.error)
+            if isinstance(last, _NO_USE_ELSEWHERE):
+                return last
+            cluster.book.demote(address)
+        else:
+            last = call.annotate(_read_error(ended))
+            if not isinstance(last, ConnectionLostError):
+                return last
+        if call.policy.consistency is Consistency.LEADER_STRICT and not is_named:
+            break
+        address = search.next()
+    assert last is not None
+    return last
+
+
+async def _send_read(
+    cluster: Cluster,
+    address: Address,
+    request: ReadRequest,
+    kind: Sharing,
+    call: PoolCall,
+    *,
+    wait_s: float,
+) -> RequestEnd:
+    """Send a read to one node.
+
+    A node without extensions may disconnect instead of returning an error. Two consecutive
+    disconnects count as "not understood" if the node has never handled an extension request.
+    """
+    ended = await cluster.exchange(address, request, kind, call, wait_s=wait_s)
+    if operation_of(request) not in EXTENSIONS:
+        return ended
+    node = cluster.node(address)
+    if _is_hung_up(ended) and not node.has_extensions:
+        ended = await cluster.exchange(address, request, kind, call, wait_s=wait_s)
+        if _is_hung_up(ended):
+            return ResponseReceived(NotUnderstood(), None)
+    if isinstance(ended, ResponseReceived) and isinstance(ended.response, FeedPage | ProbedLog):
+        node.has_extensions = True
+    return ended
+
+
+def _is_hung_up(ended: RequestEnd) -> bool:
+    # Closing a socket with unread input sends a reset instead of EOF.
+    return isinstance(ended, ResponseLost) and ended.reason in ("eof", "reset")
+
+
+def _read_error(broken: ResponseLost) -> LandedError:
+    if broken.reason == "timeout":
+        return ReadTimeoutError(broken.detail)
+    if broken.is_malformed:
+        return RemoteProtocolError(broken.detail)
+    return ConnectionLostError(f"{broken.reason}: {broken.detail}")
+
+
+# --- The client for remote log servers.
+
+
+class Pool(Log):
+    """A ``Log`` backed by a pool of connections to one or more nodes.
+
+    The pool is bound to the event loop and process that first use it. It never generates client
+    IDs, sequences or event IDs, and never resends a write that may have been received.
+
+    A cancelled write has an unknown outcome. Prefer ``timeout_s`` to ``asyncio.timeout``, because
+    its error states whether the request was sent.
+
+    Args:
+        options: Node addresses, limits and timeouts.
+        jitter: Randomness for delays, connection ages and correlation IDs.
+        on_event: Receives ``pool.dialled``, ``pool.dial_failed``, ``pool.discarded``,
+            ``pool.redirected``, ``pool.unknown`` and ``pool.cut_off`` events.
+    """
+
+    def __init__(
+        self, options: PoolOptions, *, jitter: Random, on_event: EventCallback = ignore_event
+    ) -> None:
+        self._cluster = Cluster(options, on_event=on_event, jitter=jitter)
+        self._policy = RequestPolicy(options.consistency, options.busy_retries)
+
+    @property
+    def options(self) -> PoolOptions:
+        """The pool's options."""
+        return self._cluster.options
+
+    def for_decisions(self) -> Pool:
+        """Return a view of this pool that reads only from the leader and never retries when busy."""
+        strict = Pool.__new__(Pool)
+        strict._cluster = self._cluster
+        strict._policy = RequestPolicy(Consistency.LEADER_STRICT, 0)
+        return strict
+
+    async def ask(self, request: LogRequest, expected: type[T], timeout_s: float | None, /) -> T:
+        """Send a request and return its response, retrying only when that is safe."""
+        call = self._cluster.begin(self._policy, timeout_s)
+        response: object
+        if isinstance(request, Mutation):
+            response = await send_mutation(self._cluster, request, call)
+        else:
+            kind, wait_s = Sharing.READ, 0.0
+            if isinstance(request, FeedRead):
+                kind, wait_s = Sharing.ALONE, request.wait_ms / 1000
+            response = await send_read(self._cluster, request, kind, call, wait_s=wait_s)
+        assert isinstance(response, expected)
+        return response
+
+    def read_all(self, read: Read) -> AsyncIterator[Batch]:
+        """Iterate over all matching batches. See ``Log.read_all``.
+
+        Pages can be large, so each has exclusive use of a connection while it is fetched.
+        """
+        return batches_of(read, self._read_alone)
+
+    async def _read_alone(self, read: Read) -> Page:
+        call = self._cluster.begin(self._policy, None)
+        page = await send_read(self._cluster, read, Sharing.ALONE, call)
+        assert isinstance(page, Page)
+        return page
+
+    async def info(self, *, timeout_s: float | None = None) -> LogInfo:
+        """Return the log's identity and current feed position.
+
+        Raises:
+            NoFeedError: The server does not support Landed's protocol extensions.
+        """
+        call = self._cluster.begin(self._policy, timeout_s)
+        found = await send_read(self._cluster, Probe(), Sharing.ALONE, call)
+        assert isinstance(found, ProbedLog)
+        return LogInfo(*found)
+
+    async def close(self, *, grace_s: float | None = None) -> None:
+        """Reject new requests, wait for pending ones and close all connections. Idempotent.
+
+        Args:
+            grace_s: Seconds to wait. Defaults to ``close_grace_s``. Writes that are still pending
+                after that have an unknown outcome.
+        """
+        await self._cluster.close(self.options.close_grace_s if grace_s is None else grace_s)
+
+    def stats(self) -> dict[str, NodeStats]:
+        """Return connection statistics for each node used, by address."""
+        return self._cluster.stats()
+
+    def __repr__(self) -> str:
+        nodes = "; ".join(
+            f"{name}: {node.idle} idle, {node.busy} busy, {node.pending} unanswered, "
+            f"{node.dialling} dialling, {node.waiting} waiting, breaker {node.breaker.value}"
+            for name, node in self.stats().items()
+        )
+        state = "closed" if self._cluster.is_closed else f"leader {self._cluster.book.leader}"
+        return f"<Pool {state}; {nodes or 'not used yet'}>"

@@ -1,0 +1,256 @@
+"""The implementation of ``Log.watch``."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import defaultdict
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from contextlib import contextmanager, suppress
+from typing import Final
+
+from landed._internal.errors import LandedError, NotSentError
+from landed.log.errors import (
+    AggregateMissingError,
+    BusyError,
+    NodeFailedError,
+    NoFeedError,
+    NotAllowedError,
+    NotLeaderError,
+    PoolClosedError,
+    ReadFailedError,
+    TrimmedError,
+)
+from landed.log.ids import AggregateKey
+from landed.log.model import Batch, FeedEntry, FeedKind, FeedPage, FeedRead, Read, ReadFilters
+
+# --- A single feed reader shared by all watchers of a log.
+
+WAIT_MS: Final = 2_000
+PAUSE_S: Final = 0.5
+"""Delay before retrying a failed read, and the polling interval if there is no feed."""
+GATHER_S: Final = 0.05
+"""Delay between feed pages, which batches entries. A page costs as much as several writes."""
+ENTRIES_MAX: Final = 1_000
+"""Maximum buffered entries per reader. A reader that falls further behind reads the log."""
+
+
+class Reader:
+    """A buffer of feed entries for one watcher."""
+
+    def __init__(self) -> None:
+        self.arrived = asyncio.Event()
+        self._entries: list[FeedEntry] | None = None
+
+    def add(self, entry: FeedEntry) -> None:
+        """Buffer an entry and wake the watcher."""
+        if self._entries is not None:
+            self._entries.append(entry)
+            if len(self._entries) > ENTRIES_MAX:
+                self._entries = None
+        self.arrived.set()
+
+    def miss(self) -> None:
+        """Mark the buffer as incomplete and wake the watcher."""
+        self._entries = None
+        self.arrived.set()
+
+    def take(self) -> list[FeedEntry] | None:
+        """Return and clear the buffered entries, or ``None`` if some may have been missed."""
+        taken, self._entries = self._entries, []
+        self.arrived.clear()
+        return taken
+
+
+class FeedFollower:
+    """A background task that reads the feed while there are readers.
+
+    Args:
+        position: Returns the log's current feed position.
+        feed: Reads one page of the feed.
+    """
+
+    def __init__(
+        self,
+        position: Callable[[], Awaitable[int]],
+        feed: Callable[[FeedRead], Awaitable[FeedPage]],
+    ) -> None:
+        self._position = position
+        self._feed = feed
+        self._readers: defaultdict[AggregateKey, set[Reader]] = defaultdict(set)
+        self._count = 0
+        self._task: asyncio.Task[None] | None = None
+
+    @contextmanager
+    def reading(self, keys: set[AggregateKey]) -> Iterator[Reader]:
+        """Subscribe to new entries for these aggregates for the duration of the block."""
+        reader = Reader()
+        self._count += 1
+        for key in keys:
+            self._readers[key].add(reader)
+        if self._task is None:
+            self._task = asyncio.create_task(self._follow())
+        try:
+            yield reader
+        finally:
+            self._count -= 1
+            for key in keys:
+                self._readers[key].discard(reader)
+                if not self._readers[key]:
+                    del self._readers[key]
+            if not self._count:
+                self._task.cancel()
+                self._task = None
+
+    def miss(self) -> None:
+        """Make every reader read the log directly."""
+        for readers in self._readers.values():
+            for reader in readers:
+                reader.miss()
+
+    async def _follow(self) -> None:
+        after: int | None = None
+        while True:
+            try:
+                if after is None:
+                    after = await self._position()
+                    self.miss()
+                page = await self._feed(FeedRead(after, wait_ms=WAIT_MS))
+            except NotAllowedError:  # a client restricted to one organization cannot read the feed
+                break
+            except NoFeedError:
+                self.miss()
+                await asyncio.sleep(PAUSE_S)
+                continue
+            except LandedError:
+                after = None  # readers catch up directly once the log is available
+                await asyncio.sleep(PAUSE_S)
+                continue
+            after = page.next_after
+            for entry in page.entries:
+                for reader in self._readers.get(entry.key, ()):
+                    reader.add(entry)
+            if page.is_at_end:
+                await asyncio.sleep(GATHER_S)
+        while True:
+            self.miss()
+            await asyncio.sleep(PAUSE_S)
+
+
+# --- The implementation of ``Log.watch``.
+
+POLL_S: Final = 5.0
+"""Seconds without feed entries before the log is read directly, in case the feed is broken."""
+SILENT_S: Final = 15.0
+"""Seconds of failed reads before the error is raised to the caller."""
+RETRY_DELAY_S: Final = 0.5
+
+
+class _AbsentError(AggregateMissingError):
+    """A version that was already yielded is missing. It was deleted, or the node is lagging."""
+
+
+_PASSING: Final = (
+    *(NotSentError, ReadFailedError, BusyError, NotLeaderError, NodeFailedError),
+    _AbsentError,
+)
+"""Errors that indicate a temporarily unreadable log."""
+
+
+class Watch:
+    """The position of one watcher. See ``Log.watch``."""
+
+    def __init__(
+        self, read_all: Callable[[Read], AsyncIterator[Batch]], key: AggregateKey, after: int
+    ) -> None:
+        self._read_all = read_all
+        self._key = key
+        self._after = after
+        self._last: Batch | None = None
+        self._now = asyncio.get_running_loop().time
+        self._last_success_at = self._now()
+
+    async def batches(self, follower: FeedFollower) -> AsyncIterator[Batch]:
+        """Yield every batch after version ``after``, indefinitely."""
+        with follower.reading({self._key}) as reader:
+            while True:
+                entries = reader.take()
+                try:
+                    async for batch in self._new_batches(entries):
+                        self._after, self._last = batch.version, batch
+                        yield batch
+                        self._last_success_at = self._now()  # do not count the consumer's time
+                except _PASSING as error:
+                    is_over = isinstance(error, PoolClosedError)
+                    if is_over or self._now() - self._last_success_at > SILENT_S:
+                        raise
+                    reader.miss()
+                    await asyncio.sleep(RETRY_DELAY_S)
+                    continue
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(POLL_S):
+                        await reader.arrived.wait()
+                    continue
+                reader.miss()
+
+    async def _new_batches(self, entries: list[FeedEntry] | None) -> AsyncIterator[Batch]:
+        """Yield batches from the feed entries, and read the log if they have a gap."""
+        for entry in entries or ():
+            if (
+                entry.kind is FeedKind.DELETED
+                and self._after
+                and not await self._history_continues()
+            ):
+                raise AggregateMissingError(f"Aggregate {self._key} was deleted.")
+            if entry.batch is not None and entry.version == self._after + 1:
+                yield entry.batch
+            elif entry.batch is not None and entry.version > self._after:
+                entries = None
+                break
+        if entries is None:
+            async for batch in self._missed():
+                yield batch
+        self._last_success_at = self._now()
+
+    async def _history_continues(self) -> bool:
+        """Return whether the last yielded batch still exists, which means a delete entry is old."""
+        if self._last is None:
+            return False
+        only = ReadFilters(self._after, self._after)
+        try:
+            return [batch async for batch in self._read_all(Read(self._key, only))] == [self._last]
+        except (AggregateMissingError, TrimmedError):
+            return False
+
+    async def _missed(self) -> AsyncIterator[Batch]:
+        """Read from the last yielded batch, verifying that it is unchanged, and yield later ones.
+
+        Raises:
+            TrimmedError: Unread versions were trimmed.
+            AggregateMissingError: The aggregate was deleted or never had that version.
+        """
+        last_version = self._after
+        is_there, is_another = not last_version, False
+        try:
+            async for batch in self._read_all(Read(self._key, ReadFilters(max(last_version, 1)))):
+                if batch.version <= last_version:
+                    is_there = True
+                    is_another = self._last not in (None, batch)
+                elif not is_another:
+                    yield batch
+        except AggregateMissingError:
+            if not last_version:
+                return
+        except TrimmedError as trimmed:
+            if trimmed.first_version != last_version + 1:
+                raise
+            async for batch in self._read_all(Read(self._key, ReadFilters(last_version + 1))):
+                yield batch
+            return
+        if is_another:
+            raise AggregateMissingError(
+                f"The history of aggregate {self._key} was replaced while it was being watched."
+            )
+        if not is_there:
+            raise _AbsentError(
+                f"Aggregate {self._key} has no version {last_version}. It may have been deleted."
+            )

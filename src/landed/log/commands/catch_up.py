@@ -1,0 +1,381 @@
+"""Catch-up: folding an aggregate's new events while searching them for the current request.
+
+Every attempt starts with a catch-up, except a first attempt that uses the projection's state (rule
+S8). The expected version of a write is the version that its attempt read up to.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import Any, Final, Generic, NamedTuple, TypeVar
+
+from landed._internal.errors import StorageError
+from landed.log.client.base import Log, LogInfo
+from landed.log.commands.models import FaultKind
+from landed.log.errors import (
+    AggregateMissingError,
+    ReadFailedError,
+    ReadTimeoutError,
+    TrimmedError,
+    UndecodableEventError,
+)
+from landed.log.ids import AggregateKey, ClientId, EventId
+from landed.log.model import Batch, Details, Page, Read, ReadFilters
+from landed.log.projections import Folded, OwnWrites, VersionGap, fold_page, from_snapshot
+from landed.log.projections.base import Domain, Projection, View, fingerprint_in
+
+# --- Catch-up: folding an aggregate's new events while searching them for the current request.
+
+S = TypeVar("S")
+
+_RESTARTS_MAX: Final = 3
+"""Evictions allowed during one catch-up. More indicate that the projection is too small."""
+_NO_MORE_FILTERS: Final = ReadFilters()[1:]
+
+_tuple_new = tuple.__new__
+"""Builds named tuples on the hot path, at a third of the constructor's cost."""
+
+
+class CannotFold(NamedTuple):
+    """A permanent failure to build an aggregate's state."""
+
+    kind: FaultKind
+    detail: str
+    code: int = 0
+
+
+@dataclass(slots=True)
+class CatchUpReader(Generic[S]):
+    """The dependencies and deadline of one call.
+
+    Immutable, but not frozen because that is slower.
+    """
+
+    log: Log
+    projection: Projection[S]
+    domain: Domain[S]
+    own_writes: OwnWrites
+    now: Callable[[], float]
+    """Returns the event loop's time in seconds."""
+    deadline_at: float
+    attempt_timeout_s: float
+
+    def timeout_s(self) -> float:
+        """Return the timeout for the next request. It is 0 or less after the deadline."""
+        left_s = self.deadline_at - self.now()
+        return min(self.attempt_timeout_s, left_s)
+
+    # These methods are not ``async``, which saves a coroutine frame per request.
+
+    def page(self, read: Read, /) -> Awaitable[Page]:
+        """Read one page within the remaining time."""
+        return self.log.read(read, timeout_s=self._timeout_s())
+
+    def details(self, key: AggregateKey) -> Awaitable[Details]:
+        """Read an aggregate's details within the remaining time."""
+        return self.log.details(key, timeout_s=self._timeout_s())
+
+    def info(self) -> Awaitable[LogInfo]:
+        """Read the log's identity within the remaining time."""
+        return self.log.info(timeout_s=self._timeout_s())
+
+    def _timeout_s(self) -> float:
+        timeout_s = self.timeout_s()
+        if timeout_s <= 0:
+            raise ReadTimeoutError("The command's deadline passed before the read could be sent.")
+        return timeout_s
+
+
+async def catch_up(
+    reader: CatchUpReader[S], view: View[S], event_id: EventId | None, *, verify_missing: bool
+) -> View[S] | CannotFold:
+    """Fold an aggregate's new events into a view, and store the result in the projection.
+
+    Stops early if the request is found. The view's ``own_result`` is then set, regardless of the
+    event's age.
+
+    Args:
+        reader: The log, projection and deadline to use.
+        view: The state loaded from the projection.
+        event_id: The request to search for, or None.
+        verify_missing: Whether to check if "not found" at version 0 means that the aggregate was
+            deleted.
+
+    Raises:
+        LandedError: A read or the projection failed.
+    """
+    for _ in range(_RESTARTS_MAX):
+        caught_up = await _fold_to_end(reader, view, event_id, verify_missing=verify_missing)
+        if caught_up is not None:
+            return caught_up
+        (view,) = await reader.projection.load((view.key,), event_id, reader.domain)
+        if view.own_result is not None:
+            return view
+    raise ReadFailedError(
+        f"Aggregate {view.key} was evicted from the projection {_RESTARTS_MAX} times during one "
+        "catch-up. Increase the projection's capacity."
+    )
+
+
+async def _fold_to_end(
+    reader: CatchUpReader[S], view: View[S], event_id: EventId | None, *, verify_missing: bool
+) -> View[S] | CannotFold | None:
+    """Fold all remaining pages. Return None if the projection evicted the aggregate meanwhile."""
+    while True:
+        base = view.version
+        try:
+            filters = _tuple_new(ReadFilters, (base + 1, *_NO_MORE_FILTERS))
+            page = await reader.page(_tuple_new(Read, (view.key, filters)))
+        except AggregateMissingError:
+            return await _when_missing(reader, view, verify_missing=verify_missing)
+        except TrimmedError as trimmed:
+            restart = await _restart(reader, view, trimmed)
+            if isinstance(restart, CannotFold):
+                return restart
+            view, page = restart
+        if not page.batches and page.next_version is None:
+            return view
+        try:
+            folded = fold_page(
+                view,
+                page.batches,
+                domain=reader.domain,
+                own_writes=reader.own_writes,
+                event_id=event_id,
+            )
+        except UndecodableEventError as error:
+            return CannotFold(FaultKind.UNDECODABLE, f"{view.key}: {error}")
+        if isinstance(folded, VersionGap):
+            return CannotFold(
+                FaultKind.REGRESSED,
+                (
+                    f"Aggregate {view.key} has a version gap: expected version "
+                    f"{folded.expected}, but read {folded.found}."
+                ),
+            )
+        if not await _persist(reader, folded, base):
+            return None
+        view = folded.view
+        if page.next_version is None or view.own_result is not None:
+            return view
+        if page.next_version != view.version + 1:
+            raise ReadFailedError(
+                f"A page of aggregate {view.key} ends at version {view.version}, but continues "
+                f"at {page.next_version}."
+            )
+
+
+async def _persist(reader: CatchUpReader[S], folded: Folded[S], base: int) -> bool:
+    """Store a folded page and return whether to continue.
+
+    A found request is returned even if storing fails.
+    """
+    step = folded.step if folded.step.base == base else folded.step._replace(base=base)
+    try:
+        is_taken = await reader.projection.advance(step)
+    except StorageError:
+        if folded.view.own_result is None:
+            raise
+        return True
+    return is_taken or folded.view.own_result is not None
+
+
+async def _restart(
+    reader: CatchUpReader[S], view: View[S], trimmed: TrimmedError
+) -> tuple[View[S], Page] | CannotFold:
+    """Restart from a snapshot after a trim, or report that history is lost (rule S11)."""
+    lost = CannotFold(
+        FaultKind.TRIMMED,
+        (
+            f"Aggregate {view.key} cannot be loaded. Versions from {view.version + 1} were "
+            f"trimmed before they were folded, and version {trimmed.first_version} is not a "
+            "snapshot."
+        ),
+    )
+    if trimmed.first_version is None:
+        return lost
+    try:
+        page = await reader.page(Read(view.key, ReadFilters(from_version=trimmed.first_version)))
+    except TrimmedError as again:
+        raise ReadFailedError(f"Aggregate {view.key} was trimmed during the read.") from again
+    except AggregateMissingError as gone:
+        raise ReadFailedError(f"Aggregate {view.key} was deleted during the read.") from gone
+    start = from_snapshot(view, page.batches, domain=reader.domain)
+    return lost if start is None else (start, page)
+
+
+async def _when_missing(
+    reader: CatchUpReader[S], view: View[S], *, verify_missing: bool
+) -> View[S] | CannotFold:
+    """Interpret "not found".
+
+    It means a new aggregate at version 0, and a failure otherwise (rule S12).
+    """
+    if view.version == 0 and not verify_missing:
+        return view
+    try:
+        details = await reader.details(view.key)
+    except AggregateMissingError:
+        if view.version == 0:
+            return view
+        return CannotFold(
+            FaultKind.REGRESSED,
+            (f"Aggregate {view.key} was at version {view.version}, but the log no longer has it."),
+        )
+    if details.is_deleted:
+        return CannotFold(FaultKind.CLOSED, f"Aggregate {view.key} is deleted.")
+    raise ReadFailedError(
+        f"Aggregate {view.key} exists, but the read returned 'not found'. The read will be retried."
+    )
+
+
+def is_different_command(stored_fingerprint: bytes | None, fingerprint: bytes) -> bool:
+    """Return True if the stored request with this key is a different command (rule S2).
+
+    If the domain provides no fingerprint for an event, the event matches any command.
+    """
+    return stored_fingerprint is not None and stored_fingerprint != fingerprint
+
+
+# --- Lookups that determine which request holds a client sequence.
+#
+# They use only the log, so every replica gets the same result.
+
+T = TypeVar("T")
+
+ReadPage = Callable[[Read], Awaitable[Page]]
+"""Reads one page within the call's remaining time."""
+
+SCAN_SLACK_MS = 1_000
+"""Margin for a scan's time bound.
+
+It covers clock drift between leaders, and servers that treat the bound as exclusive.
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class OwnEvent:
+    """An event in the log that has this request's event id."""
+
+    version: int
+    fingerprint: bytes | None
+
+
+@dataclass(frozen=True, slots=True)
+class ForeignEvent:
+    """The client sequence belongs to another request's event."""
+
+
+@dataclass(frozen=True, slots=True)
+class Unwritten:
+    """No event with the sequence is visible. This does not prove that it is free (rule S22)."""
+
+
+Owner = OwnEvent | ForeignEvent | Unwritten
+
+
+async def find_owner(
+    read_page: ReadPage,
+    key: AggregateKey,
+    *,
+    client_seq: int,
+    client_id: ClientId,
+    event_id: EventId,
+    domain: Domain[Any],
+) -> Owner:
+    """Look up the event that holds a client sequence.
+
+    Only batches with this client id count. Another client's event with the same sequence would make
+    a committed write look lost, and it would be sent again under a new sequence (rule S21).
+
+    Raises:
+        LandedError: The read failed. Retry the call.
+    """
+    filters = ReadFilters(
+        include_client=client_id, min_client_seq=client_seq, max_client_seq=client_seq
+    )
+    is_written = False
+
+    def match_batch(batch: Batch) -> OwnEvent | None:
+        nonlocal is_written
+        if batch.client_id != client_id:
+            return None
+        for event in batch.events:
+            if event.client_seq != client_seq:
+                continue
+            is_written = True
+            if event.event_id == event_id:
+                return OwnEvent(batch.version, fingerprint_in(batch.events, event_id, key, domain))
+        return None
+
+    own_event = await _first(read_page, Read(key, filters), match_batch)
+    if own_event is not None:
+        return own_event
+    return ForeignEvent() if is_written else Unwritten()
+
+
+async def find_request(
+    read_page: ReadPage,
+    key: AggregateKey,
+    *,
+    client_ids: frozenset[ClientId],
+    event_id: EventId,
+    since_ms: int,
+    domain: Domain[Any],
+) -> OwnEvent | None:
+    """Scan the recent batches of all the service's client ids for a request whose result expired.
+
+    ``since_ms`` is server time, milliseconds since 1970, never a host's clock.
+
+    Raises:
+        LandedError: the read failed.
+    """
+    only_id = next(iter(client_ids)) if len(client_ids) == 1 else None  # a read filters by one id
+    filters = ReadFilters(include_client=only_id, min_server_ms=max(0, since_ms - SCAN_SLACK_MS))
+
+    def match_batch(batch: Batch) -> OwnEvent | None:
+        if batch.client_id in client_ids and any(
+            event.event_id == event_id for event in batch.events
+        ):
+            return OwnEvent(batch.version, fingerprint_in(batch.events, event_id, key, domain))
+        return None
+
+    return await _first(read_page, Read(key, filters), match_batch)
+
+
+async def _first(
+    read_page: ReadPage, read: Read, match_batch: Callable[[Batch], T | None]
+) -> T | None:
+    """Return the first match in the pages of a read, or None if no visible batch matches.
+
+    After a trim, the read restarts from the first remaining version. It restarts only once, so that
+    continuous trimming cannot make it loop forever.
+    """
+    has_restarted = False
+    while True:
+        try:
+            page = await read_page(read)
+        except AggregateMissingError:
+            return None
+        except TrimmedError as trimmed:
+            if has_restarted or trimmed.first_version is None:
+                return None
+            has_restarted = True
+            read = _from(read, trimmed.first_version)
+            continue
+        for batch in page.batches:
+            found = match_batch(batch)
+            if found is not None:
+                return found
+        if page.next_version is None:
+            return None
+        read = _from(read, page.next_version)
+
+
+def _from(read: Read, version: int) -> Read:
+    if version <= read.filters.from_version:
+        raise ReadFailedError(
+            f"A page of aggregate {read.key} does not advance: its next version is {version}."
+        )
+    return Read(read.key, read.filters._replace(from_version=version))

@@ -1,0 +1,89 @@
+"""In-process locks that serialize the commands on each aggregate.
+
+Correctness does not depend on them, because expected versions detect concurrent writes. Without
+them, 50 concurrent commands on one aggregate would cause 49 conflicts per round.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+from landed.log.ids import AggregateKey
+
+HeldLocks = Sequence[AggregateKey]
+"""The aggregates whose locks a command holds."""
+
+NO_LOCKS: Final[HeldLocks] = ()
+
+
+class AggregateLocks:
+    """First-in, first-out locks, one for each aggregate that is in use."""
+
+    def __init__(self) -> None:
+        self._waiting: dict[bytes, deque[asyncio.Future[None]] | None] = {}
+        """The waiters by packed key, because bytes are hashed in C.
+
+        None means locked without waiters.
+        """
+
+    def try_acquire(self, keys: Sequence[AggregateKey]) -> bool:
+        """Acquire all the locks if they are all free, and return whether they were acquired."""
+        waiting = self._waiting
+        for key in keys:
+            if key.packed in waiting:
+                return False
+        for key in keys:
+            waiting[key.packed] = None
+        return True
+
+    async def acquire(self, keys: Iterable[AggregateKey], *, timeout_s: float) -> HeldLocks | None:
+        """Acquire the locks on all aggregates, in key order to prevent deadlocks.
+
+        Returns:
+            The keys to release afterwards, or None on timeout, in which case no lock is held.
+        """
+        wanted = sorted(set(keys))
+        if self.try_acquire(wanted):
+            return wanted
+        held: list[AggregateKey] = []
+        try:
+            async with asyncio.timeout(timeout_s):
+                for key in wanted:
+                    if not self.try_acquire((key,)):
+                        await self._wait(key)
+                    held.append(key)
+        except TimeoutError:
+            self.release(held)
+            return None
+        except asyncio.CancelledError:
+            self.release(held)
+            raise
+        return held
+
+    def release(self, held_locks: HeldLocks) -> None:
+        """Release the locks and wake the next waiter of each."""
+        for key in held_locks:
+            queue = self._waiting[key.packed]
+            while queue:
+                following = queue.popleft()
+                if not following.done():
+                    following.set_result(None)  # the waiter now owns the lock
+                    break
+            else:
+                del self._waiting[key.packed]
+
+    async def _wait(self, key: AggregateKey) -> None:
+        following = asyncio.get_running_loop().create_future()
+        queue = self._waiting[key.packed]
+        if queue is None:
+            queue = self._waiting[key.packed] = deque()
+        queue.append(following)
+        try:
+            await following
+        except asyncio.CancelledError:
+            if not following.cancelled():  # the lock was granted just before the cancellation
+                self.release((key,))
+            raise

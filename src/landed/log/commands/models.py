@@ -1,0 +1,521 @@
+"""Commands, their outcomes, and the configuration of ``SafeLoop``.
+
+Every outcome has ``applied``, which states whether this call's attempts changed the log. An unknown
+outcome is never reported as not applied.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+from functools import lru_cache
+from hashlib import sha256
+from typing import Final, Generic, NamedTuple, TypeVar
+from uuid import UUID, uuid5
+
+from landed._internal.errors import ConfigurationError
+from landed.log.ids import AggregateKey, ClientId, EventId, dashed_uuid
+
+# --- Commands and the decisions that they return.
+#
+# A command's functions must have no side effects, because the loop calls ``decide`` once per attempt.
+# A decision based on stale states is never returned or committed.
+
+S = TypeVar("S")
+R = TypeVar("R")
+
+
+class NewEvent(NamedTuple):
+    """An event proposed by a decision.
+
+    The loop assigns its client sequence and event id, because a sequence that is not derived from
+    the log can cause duplicate writes.
+    """
+
+    type_major: int
+    """The event type, 1 or greater."""
+    value: bytes
+    type_minor: int = 0
+    event_ms: int = 0
+    """An optional timestamp from the writer, in milliseconds.
+
+    It is not validated or used for ordering.
+    """
+    iv: bytes | None = None
+
+
+class Accept(NamedTuple):
+    """A decision to write events. It has one tuple of events per target, in order."""
+
+    events: tuple[tuple[NewEvent, ...], ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Reject:
+    """A decision not to write. Rejections are not stored, so a retry is evaluated again."""
+
+    code: str
+    """A stable, machine-readable code, such as ``insufficient_funds``."""
+    detail: str = ""
+    """A human-readable explanation."""
+    fields: Mapping[str, object] = field(default_factory=dict)
+    """Additional data for the caller, such as the balance."""
+
+
+Decision = Accept | Reject
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Command(Generic[S, R]):
+    """A request to change one or more aggregates, which is safe to retry.
+
+    Use ``Command.on`` for a single aggregate.
+    """
+
+    event_id: UUID
+    """The idempotency key. Reuse it for every retry, and never for a different command."""
+    fingerprint: bytes
+    """The result of ``landed.log.aggregates.fingerprint`` for this command.
+
+    Reusing the key with another fingerprint returns ``KeyReused``. The domain must be able to
+    derive the same fingerprint from the events.
+    """
+    targets: tuple[AggregateKey, ...]
+    """The aggregates to change atomically. A command with duplicate targets is rejected."""
+    decide: Callable[[tuple[S, ...]], Decision]
+    """Takes the targets' states in order.
+
+    Returns a ``Reject``, or at least one event per target.
+    """
+    respond: Callable[[AggregateKey, S, int], R]
+    """Builds the result for one target from its key, and its state and version after the write."""
+    malformed: Reject | None = None
+    """A validation error that does not depend on state. If set, it is returned without a read."""
+
+    def __post_init__(self) -> None:
+        if not self.targets:
+            raise ValueError("A command needs at least one target.")
+        if not self.event_id.int:
+            raise ValueError("The event_id of a command must not be the nil UUID.")
+
+    @classmethod
+    def on(
+        cls,
+        key: AggregateKey,
+        *,
+        event_id: UUID,
+        fingerprint: bytes,
+        decide: Callable[[S], NewEvent | Iterable[NewEvent] | Reject],
+        respond: Callable[[S, int], R],
+        malformed: Reject | None = None,
+    ) -> Command[S, R]:
+        """Create a command for a single aggregate.
+
+        ``decide`` takes the state and returns one event, several events or a ``Reject``.
+        ``respond`` takes the state and the version after the write.
+        """
+
+        def decide_one(states: tuple[S, ...]) -> Decision:
+            decision = decide(states[0])
+            if isinstance(decision, Reject):
+                return decision
+            if isinstance(decision, NewEvent):
+                return Accept(((decision,),))
+            return Accept((tuple(decision),))
+
+        def respond_one(_key: AggregateKey, state: S, version: int) -> R:
+            return respond(state, version)
+
+        return cls(
+            event_id=event_id,
+            fingerprint=fingerprint,
+            targets=(key,),
+            decide=decide_one,
+            respond=respond_one,
+            malformed=malformed,
+        )
+
+
+# --- The outcomes of a command. They are returned, and only programming errors are raised.
+
+
+class Applied(StrEnum):
+    """Whether a command's events were committed to the log."""
+
+    APPLIED = "applied"
+    NOT_APPLIED = "not_applied"
+    UNKNOWN = "unknown"
+
+
+class ResponseSource(StrEnum):
+    """The origin of a result, most exact first.
+
+    With several targets, the least exact is reported.
+    """
+
+    FRESH = "fresh"
+    """This call wrote the events."""
+    ORIGINAL = "original"
+    """An earlier attempt or a duplicate request wrote the events. This is the original result."""
+    REBUILT = "rebuilt"
+    """The events are committed, but the original result expired. This uses the current state."""
+
+
+@dataclass(frozen=True, slots=True)
+class Done(Generic[R]):
+    """The command was committed exactly once. Its events are durable and readable."""
+
+    results: tuple[R, ...]
+    """The value that ``respond`` returned for each target, in order."""
+    versions: tuple[int, ...]
+    """The version of each target that the result is based on."""
+    source: ResponseSource
+    attempts: int = 1
+
+    @property
+    def result(self) -> R:
+        """The result for the first target."""
+        return self.results[0]
+
+    @property
+    def applied(self) -> Applied:
+        """Always ``APPLIED``."""
+        return Applied.APPLIED
+
+    @property
+    def is_retryable(self) -> bool:
+        """Always False."""
+        return False
+
+
+@dataclass(frozen=True, slots=True)
+class CommandRejected(Generic[S]):
+    """A business rule rejected the command, and no attempt of this call can still commit."""
+
+    reason: Reject
+    states: tuple[S, ...]
+    """The states that were evaluated, in the order of the targets. Empty if none were read."""
+    attempts: int = 1
+
+    @property
+    def applied(self) -> Applied:
+        """Always ``NOT_APPLIED``."""
+        return Applied.NOT_APPLIED
+
+    @property
+    def is_retryable(self) -> bool:
+        """Always False."""
+        return False
+
+
+@dataclass(frozen=True, slots=True)
+class KeyReused:
+    """The event id was already used for a command with a different fingerprint."""
+
+    attempts: int = 1
+
+    @property
+    def applied(self) -> Applied:
+        """Always ``NOT_APPLIED``."""
+        return Applied.NOT_APPLIED
+
+    @property
+    def is_retryable(self) -> bool:
+        """Always False."""
+        return False
+
+
+@dataclass(frozen=True, slots=True)
+class Conflicted:
+    """Concurrent writes won every attempt. The command was not applied. Retry with the same key."""
+
+    attempts: int = 1
+
+    @property
+    def applied(self) -> Applied:
+        """Always ``NOT_APPLIED``."""
+        return Applied.NOT_APPLIED
+
+    @property
+    def is_retryable(self) -> bool:
+        """Always True."""
+        return True
+
+
+@dataclass(frozen=True, slots=True)
+class Unresolved:
+    """The command may have been committed, or its result is unavailable.
+
+    Retry with the same key.
+    """
+
+    applied: Applied
+    """``UNKNOWN``, or ``APPLIED`` if only the result is missing."""
+    detail: str = ""
+    attempts: int = 1
+
+    @property
+    def is_retryable(self) -> bool:
+        """Always True."""
+        return True
+
+
+@dataclass(frozen=True, slots=True)
+class Unavailable:
+    """The log or the projection is unreachable. The command was not applied. Retry later.
+
+    Also returned if the deadline passed while waiting for other commands in this process.
+    """
+
+    detail: str = ""
+    attempts: int = 1
+
+    @property
+    def applied(self) -> Applied:
+        """Always ``NOT_APPLIED``."""
+        return Applied.NOT_APPLIED
+
+    @property
+    def is_retryable(self) -> bool:
+        """Always True."""
+        return True
+
+
+class FaultKind(StrEnum):
+    """The cause of a ``Fault``."""
+
+    CLOSED = "aggregate_closed"
+    """The aggregate is deleted. A command never recreates it."""
+    REGRESSED = "aggregate_regressed"
+    """The aggregate lost versions or has a gap, because it was recreated or the log was replaced.
+    """
+    TRIMMED = "history_trimmed"
+    """Events were trimmed before they were folded, and no snapshot replaces them."""
+    UNDECODABLE = "event_undecodable"
+    """The domain cannot decode a stored event."""
+    REJECTED = "write_rejected"
+    """The log permanently rejected the request. ``Fault.code`` gives the reason."""
+
+
+@dataclass(frozen=True, slots=True)
+class Fault:
+    """A permanent failure that requires an operator. Retrying does not help."""
+
+    kind: FaultKind
+    applied: Applied
+    detail: str = ""
+    code: int = 0
+    """The protocol error code, or 0 if the log returned none."""
+    attempts: int = 1
+
+    @property
+    def is_retryable(self) -> bool:
+        """Always False."""
+        return False
+
+
+CommandOutcome = (
+    Done[R] | CommandRejected[S] | KeyReused | Conflicted | Unresolved | Unavailable | Fault
+)
+
+
+@dataclass(frozen=True, slots=True)
+class StateAt(Generic[S]):
+    """An aggregate's state and version. Version 0 means that it was never written."""
+
+    state: S
+    version: int
+
+
+# --- Command fingerprints: 32-byte hashes that are identical on every replica.
+
+FINGERPRINT_VERSION: Final = 1
+"""The version of the canonical form. Services can report it to check that replicas agree."""
+
+
+class _ReadableDigest(bytes):
+    """A digest whose ``repr`` shows the hashed text, for error messages."""
+
+    text: str
+
+    def __repr__(self) -> str:
+        return repr(self.text)
+
+
+def fingerprint(operation: str, *parts: tuple[str, UUID | int | str]) -> bytes:
+    """Return the SHA-256 hash of an operation and its ``(name, value)`` parts, in the given order.
+
+    Example: ``fingerprint("deposit", ("account", account_id), ("cents", 50))``.
+
+    The hashed text is ``fp1``, the operation and ``name:value`` for each part, joined by newlines
+    and encoded as UTF-8. UUIDs are in lower case. JSON formatting and header order therefore do not
+    affect the result.
+
+    Raises:
+        ValueError: A string contains a newline, which could make two commands collide.
+    """
+    canonical = "\n".join(["fp1", operation, *[f"{name}:{value}" for name, value in parts]])
+    if canonical.count("\n") != len(parts) + 1:
+        raise ValueError(
+            f"The operation and parts of the fingerprint for {operation!r} must not contain a "
+            "newline."
+        )
+    return _digest(canonical)
+
+
+@lru_cache(maxsize=256)  # computed twice per command: for the request and for its event
+def _digest(canonical: str) -> _ReadableDigest:
+    digest = _ReadableDigest(sha256(canonical.encode()).digest())
+    digest.text = canonical
+    return digest
+
+
+# --- The identity of a writing service, and the mapping from idempotency keys to event ids.
+
+_EVENT_IDS: Final = UUID("0b3d9c1e-5a57-4f0e-9c35-6d8f2b7a41c8")
+"""The UUIDv5 namespace for string keys.
+
+It must never change or depend on configuration, because retries of old requests would then execute
+again.
+"""
+
+
+@dataclass(frozen=True, slots=True)
+class ServiceIdentity:
+    """The client id of a service, shared by all replicas and stable across restarts (rule S4).
+
+    Generate the id once and put it in your configuration. An id that changes on restart causes
+    duplicate writes.
+    """
+
+    client_id: ClientId
+    other_client_ids: frozenset[ClientId] = frozenset()
+    """Previous or upcoming client ids of this service.
+
+    Requests written under them are recognized, but their sequences are ignored. To change the
+    client id, add the new id here on every replica before any replica writes under it.
+    """
+
+    @classmethod
+    def from_config(
+        cls, client_id: str | UUID, *, other_client_ids: Iterable[str | UUID] = ()
+    ) -> ServiceIdentity:
+        """Create an identity from UUIDs or their string forms.
+
+        Raises:
+            ConfigurationError: An id is not a UUID, or is the nil UUID.
+        """
+        current = _client_id(client_id)
+        others = frozenset(_client_id(one) for one in other_client_ids)
+        return cls(current, others - {current})
+
+    @property
+    def own(self) -> frozenset[ClientId]:
+        """All client ids of this service."""
+        return self.other_client_ids | {self.client_id}
+
+    def event_id_of(self, key: str, *, scope: str = "") -> EventId:
+        """Return the event id for an idempotency key. It is the same on every replica.
+
+        Without a scope, a key that is a hyphenated UUID is used directly. Any other key is hashed
+        to a UUIDv5, independently of the client id. Pass the authenticated caller as ``scope`` so
+        that callers cannot read each other's results.
+
+        Raises:
+            ValueError: The key is empty or the nil UUID.
+        """
+        if not key:
+            raise ValueError("The idempotency key must not be empty.")
+        named = dashed_uuid(key)
+        if named is not None:
+            if not named.int:
+                raise ValueError("The idempotency key must not be the nil UUID.")
+            if not scope:
+                return EventId(named)
+            key = str(named)
+        return EventId(uuid5(_EVENT_IDS, f"{scope}\0{key}"))
+
+
+def _client_id(text: str | UUID) -> ClientId:
+    try:
+        parsed = text if isinstance(text, UUID) else UUID(text)
+    except ValueError:
+        raise ConfigurationError(f"The client id must be a UUID, not {text!r}.") from None
+    if not parsed.int:
+        raise ConfigurationError(
+            "The client id must not be the nil UUID. Generate one with `uuidgen`."
+        )
+    return ClientId(parsed)
+
+
+# --- Retry limits and timeouts for ``SafeLoop``.
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RetryPolicy:
+    """Retry limits and timeouts for a ``SafeLoop``. Durations are in seconds.
+
+    Use the same policy on all replicas. ``window_s`` in particular is part of your API's contract.
+
+    Raises:
+        ConfigurationError: A value is out of range, ``deadline_s + window_margin_s`` exceeds
+            ``window_s``, or ``attempt_timeout_s`` is not below ``deadline_s``.
+    """
+
+    attempts_max: int = 5
+    deadline_s: float = 20.0
+    """Time limit for the whole call.
+
+    It must fit in the window, so that results outlive all attempts.
+    """
+    attempt_timeout_s: float = 5.0
+    """Timeout for each request to the log."""
+    backoff_first_s: float = 0.05
+    """Upper bound of the first random backoff delay. It doubles after each attempt."""
+    backoff_max_s: float = 1.0
+    window_s: float = 90.0
+    """How long a retry receives the original result. It is meant for transport-level retries."""
+    window_margin_s: float = 10.0
+    """Additional time for which results are retained. Clients must not rely on it."""
+    scan_horizon_s: float | None = None
+    """How far back to scan the log for a request whose result expired.
+
+    This costs one more read per new request. None disables the scan.
+    """
+
+    def __post_init__(self) -> None:
+        if self.attempts_max < 1:
+            raise ConfigurationError(f"attempts_max must be at least 1, not {self.attempts_max}.")
+        for name in ("deadline_s", "attempt_timeout_s", "backoff_first_s", "window_s"):
+            if not getattr(self, name) > 0:
+                raise ConfigurationError(f"{name} must be above 0, not {getattr(self, name)}.")
+        for name in ("window_s", "window_margin_s", "backoff_max_s"):
+            if not math.isfinite(getattr(self, name)):
+                raise ConfigurationError(
+                    f"{name} must be a finite number of seconds, not {getattr(self, name)}."
+                )
+        if self.window_margin_s < 0 or self.backoff_max_s < self.backoff_first_s:
+            raise ConfigurationError(
+                "window_margin_s must not be negative, and backoff_max_s must be at least "
+                "backoff_first_s."
+            )
+        if self.deadline_s + self.window_margin_s > self.window_s:
+            raise ConfigurationError(
+                "deadline_s + window_margin_s must fit into window_s, or a retry could "
+                f"outlive the stored result: {self.deadline_s} + {self.window_margin_s} > "
+                f"{self.window_s}"
+            )
+        if self.attempt_timeout_s >= self.deadline_s:
+            raise ConfigurationError(
+                f"attempt_timeout_s must be below deadline_s: "
+                f"{self.attempt_timeout_s} >= {self.deadline_s}"
+            )
+        if self.scan_horizon_s is not None and not self.scan_horizon_s > 0:
+            raise ConfigurationError("scan_horizon_s must be above 0, or None")
+
+    @property
+    def life_ms(self) -> float:
+        """How long a result is retained after it is recorded, in milliseconds."""
+        return (self.window_s + self.window_margin_s) * 1000.0

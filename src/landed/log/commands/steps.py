@@ -1,0 +1,715 @@
+"""The steps of the write loop.
+
+Each returns a result, which the transition table maps to the next step.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Sequence as Seq
+from types import MappingProxyType
+from typing import Any, Final, Generic, TypeVar
+
+from landed._internal.errors import LandedError, StorageError
+from landed._internal.instrumentation import EventCallback
+from landed.log.commands.catch_up import (
+    CannotFold,
+    CatchUpReader,
+    ForeignEvent,
+    OwnEvent,
+    catch_up,
+    find_owner,
+    find_request,
+    is_different_command,
+)
+from landed.log.commands.locks import NO_LOCKS, AggregateLocks, HeldLocks
+from landed.log.commands.models import (
+    Accept,
+    Command,
+    Done,
+    FaultKind,
+    Reject,
+    ResponseSource,
+    RetryPolicy,
+    ServiceIdentity,
+)
+from landed.log.commands.transitions import (
+    Attempt,
+    AttemptStatus,
+    Step,
+    StepResult,
+    after_read,
+    after_write,
+    can_commit,
+    classify_attempt,
+    is_behind,
+    next_seq,
+    next_versions,
+    suggests_deletion,
+)
+from landed.log.errors import (
+    AggregateMissingError,
+    BusyError,
+    LogRejectedError,
+    SequenceTakenError,
+    VersionConflictError,
+)
+from landed.log.ids import AggregateKey, EventId
+from landed.log.model import Event, Part, Write
+from landed.log.projections.base import (
+    Advance,
+    Projection,
+    RecordedResult,
+    ResultEntry,
+    View,
+    fingerprint_in,
+)
+
+# --- The mutable state of one command execution.
+
+S = TypeVar("S")
+R = TypeVar("R")
+
+
+class KnownLog:
+    """Tracks whether the log is verified to be the one that the projection was built from.
+
+    The check runs once, and again after any failure, because replacing or restoring a log always
+    breaks the connection.
+    """
+
+    __slots__ = ("is_known",)
+
+    def __init__(self) -> None:
+        self.is_known = False
+
+    async def verify(self, reader: CatchUpReader[S], projection: Projection[S]) -> None:
+        """Read the log's identity, and reset the projection if it was built from another log.
+
+        A server that does not report an identity is accepted.
+
+        Raises:
+            LandedError: The request failed. Retry the call.
+        """
+        try:
+            info = await reader.info()
+        except LandedError as error:
+            if after_read(error) is StepResult.READ_FAILED:
+                raise
+        else:
+            await projection.bind_log(log_id=info.log_id, restore_epoch=info.restore_epoch)
+        self.is_known = True
+
+
+class Execution(Generic[S, R]):
+    """The state of one ``SafeLoop.execute`` call.
+
+    A successful call never sets most attributes, so their defaults are class attributes.
+    """
+
+    attempts: int = 1
+    is_final_check: bool = False
+    """No attempts remain, but one may have committed, so one more catch-up is needed."""
+    is_deriving: bool = True
+    """Whether the next sequence is derived from the views. Otherwise the last one is reused."""
+    verify_missing: bool = False
+    """Whether to check if "not found" at version 0 means that the aggregate was deleted."""
+    was_missing: bool = False
+    has_scanned: bool = False
+    may_skip_read: bool = True
+    """Whether the attempt may use the projection's states without reading the log."""
+    is_fresh: bool = False
+    """The log was read for this call."""
+
+    recorded_results: list[RecordedResult[S] | None]
+    """The results found so far, in the order of the targets."""
+    committed_at: Mapping[int, int] = MappingProxyType({})
+    """The version of this request's batch, by target index, where a lookup returned it."""
+    is_committed: bool = False
+    """Whether the request is proven to be committed, by this call or an earlier one."""
+
+    attempt: Attempt = Attempt((), ())
+    """The most recent attempt."""
+    write: Write | None = None
+    sent_at: float = 0.0
+    """When the write was last sent, in seconds on the reader's monotonic clock."""
+    next_states: tuple[S, ...] = ()
+    """The states after the write, if it commits."""
+    unknown: tuple[Attempt, ...] = ()
+    """Attempts with an unknown outcome. They are evaluated after each catch-up."""
+    rejected: tuple[Attempt, ...] = ()
+    """Attempts that lost to a write that may not be durable. If its flush fails, a delayed duplicate
+    of such an attempt can still land."""
+    versions: tuple[int, ...] = ()
+    """The committed versions in the order of the targets, or empty if the server omits them."""
+
+    last_sent: StepResult | None = None
+    last_failure: StepResult = StepResult.NOT_SENT
+    retry_after_s: float = 0.0
+    taken: SequenceTakenError | None = None
+    rejection: Reject | None = None
+    broken: CannotFold | None = None
+    detail: str = ""
+
+    held_locks: HeldLocks = NO_LOCKS
+
+    def __init__(
+        self,
+        command: Command[S, R],
+        reader: CatchUpReader[S],
+        *,
+        identity: ServiceIdentity,
+        policy: RetryPolicy,
+        known_log: KnownLog,
+        locks: AggregateLocks,
+        on_event: EventCallback,
+    ) -> None:
+        self.command = command
+        self.event_id = EventId(command.event_id)
+        self.reader = reader
+        self.identity = identity
+        self.policy = policy
+        self.known_log = known_log
+        self.locks = locks
+        self.on_event = on_event
+        self.views: tuple[View[S], ...] = ()
+        """The views from this attempt's catch-up, in the order of the targets."""
+
+    @property
+    def projection(self) -> Projection[S]:
+        """The loop's projection."""
+        return self.reader.projection
+
+    @property
+    def may_commit(self) -> bool:
+        """Whether an attempt, or a delayed duplicate of one, may still commit."""
+        return bool(self.unknown) or any(can_commit(one, self.views) for one in self.rejected)
+
+    @property
+    def is_outcome_unknown(self) -> bool:
+        """Whether an attempt may still commit, or the last write was rejected as "in flight"."""
+        return self.may_commit or self.last_sent is StepResult.IN_FLIGHT
+
+    def done(self, source: ResponseSource) -> Done[R]:
+        """Build the ``Done`` outcome from the results of all targets."""
+        respond = self.command.respond
+        results, versions = [], []
+        for key, recorded in zip(self.command.targets, self.recorded_results, strict=True):
+            assert recorded is not None
+            results.append(respond(key, recorded.state, recorded.version))
+            versions.append(recorded.version)
+        return Done(tuple(results), tuple(versions), source, self.attempts)
+
+
+# --- Classification of failed reads and writes, and their effect on the execution's state.
+
+
+def read_failed(call: Execution[S, R], error: LandedError) -> StepResult:
+    """Record a failure of a read or of the projection, and return the step result."""
+    result = after_read(error)
+    call.detail = str(error)
+    call.known_log.is_known = False
+    call.retry_after_s = _retry_after_s(error)
+    if result is StepResult.BROKEN:
+        code = error.code if isinstance(error, LogRejectedError) else 0
+        call.broken = CannotFold(FaultKind.REJECTED, str(error), code)
+    return result
+
+
+def write_failed(call: Execution[S, R], error: LandedError) -> StepResult:
+    """Record a write that failed or has an unknown outcome, and return the step result."""
+    result = after_write(error)
+    call.detail = str(error)
+    call.retry_after_s = _retry_after_s(error)
+    code = error.code if isinstance(error, LogRejectedError) else 0
+    match result:
+        case StepResult.UNKNOWN:
+            call.unknown = (*call.unknown, call.attempt)
+            call.known_log.is_known = False
+        case StepResult.NOT_SENT | StepResult.BUSY:
+            call.known_log.is_known = False
+        case StepResult.TAKEN:
+            call.taken = error if isinstance(error, SequenceTakenError) else None
+        case StepResult.CONFLICT:
+            if isinstance(error, VersionConflictError) and suggests_deletion(error, call.views):
+                call.verify_missing = True
+        case StepResult.REGRESSED:
+            call.known_log.is_known = False
+            call.broken = CannotFold(FaultKind.REGRESSED, str(error), code)
+        case StepResult.MISSING:
+            call.verify_missing = True
+            if call.was_missing:
+                call.broken = CannotFold(FaultKind.CLOSED, str(error), code)
+                return StepResult.CLOSED
+            call.was_missing = True
+        case StepResult.WRITE_REJECTED:
+            call.broken = CannotFold(FaultKind.REJECTED, str(error), code)
+        case _:
+            pass
+    return result
+
+
+def _retry_after_s(error: LandedError) -> float:
+    return error.retry_after_s or 0.0 if isinstance(error, BusyError) else 0.0
+
+
+# --- The steps of the write loop.
+
+# These aliases exist because an enum member lookup costs as much as a step.
+_WELL_FORMED: Final = StepResult.WELL_FORMED
+_NO_HIT: Final = StepResult.NO_HIT
+_CLEAR: Final = StepResult.CLEAR
+_ACCEPTED: Final = StepResult.ACCEPTED
+_COMMITTED: Final = StepResult.COMMITTED
+_RECORDED: Final = StepResult.RECORDED
+
+_MAY_BE_STALE: Final = (
+    StepResult.CONFLICT,
+    StepResult.TAKEN,
+    StepResult.MISSING,
+    StepResult.WRITE_REJECTED,
+)
+"""Rejections that a write based on stale states can cause."""
+_REVERSIBLE: Final = (StepResult.CONFLICT, StepResult.IN_FLIGHT, StepResult.MISSING)
+"""Rejections that may be caused by a write that is not durable yet (rule S18)."""
+
+_tuple_new = tuple.__new__
+"""Builds named tuples on the hot path, at a third of the constructor's cost."""
+
+
+async def enter(call: Execution[S, R]) -> StepResult:
+    """Validate the command and acquire the locks on its targets."""
+    command = call.command
+    call.rejection = command.malformed
+    targets = command.targets
+    if call.rejection is None and len(targets) > 1 and len(set(targets)) < len(targets):
+        call.rejection = Reject(
+            "same_target", "The targets of a command must be distinct aggregates."
+        )
+    if call.rejection is not None:
+        return StepResult.MALFORMED
+    if call.locks.try_acquire(targets):
+        call.held_locks = targets
+        return _WELL_FORMED
+    left_s = call.reader.deadline_at - call.reader.now()
+    held_locks = await call.locks.acquire(targets, timeout_s=left_s)
+    if held_locks is None:
+        call.detail = "The deadline passed while waiting for other commands on the same aggregates."
+        return StepResult.OUT_OF_TIME
+    call.held_locks = held_locks
+    return _WELL_FORMED
+
+
+async def catch_up_all(call: Execution[S, R]) -> StepResult:
+    """Catch up on every target, checking before and after whether the request is already committed."""
+    reader, targets = call.reader, call.command.targets
+    call.broken = None
+    try:
+        call.views = await reader.projection.load(targets, call.event_id, reader.domain)
+        result = _recognize(call)
+        if result is not _NO_HIT:
+            return result
+        if not call.known_log.is_known:
+            await call.known_log.verify(reader, reader.projection)
+            # Another call may have folded the request meanwhile, so check before reading past it.
+            call.views = await reader.projection.load(targets, call.event_id, reader.domain)
+            result = _recognize(call)
+            if result is not _NO_HIT:
+                return result
+        if call.may_skip_read:
+            # Skip the read. If a newer event exists, including this request's own, the expected
+            # version makes the log reject the write, and the next attempt reads it.
+            call.may_skip_read = False
+            if call.policy.scan_horizon_s is None and all(view.version for view in call.views):
+                return _check_other_writer(call)
+        call.is_fresh = True
+        for index, view in enumerate(call.views):
+            caught_up = await catch_up(
+                reader, view, call.event_id, verify_missing=call.verify_missing
+            )
+            if caught_up is view:
+                # There are no new events, and this view was already checked.
+                continue
+            if isinstance(caught_up, CannotFold):
+                # Another part may still prove that the whole request committed (rule S24).
+                call.broken = caught_up
+                continue
+            call.views = (*call.views[:index], caught_up, *call.views[index + 1 :])
+            if caught_up.own_result is not None:
+                return _recognize(call)
+        if call.broken is not None:
+            return StepResult.BROKEN
+        if call.policy.scan_horizon_s is not None and not call.has_scanned:
+            result = await _scan(call, call.policy.scan_horizon_s)
+            if result is not _NO_HIT:
+                return result
+    except LandedError as error:
+        return read_failed(call, error)
+    return _check_other_writer(call)
+
+
+async def evaluate(call: Execution[S, R]) -> StepResult:
+    """Determine whether each attempt with an unknown outcome can still commit."""
+    if call.rejected:
+        call.rejected = tuple([one for one in call.rejected if can_commit(one, call.views)])
+    if not call.unknown:
+        return StepResult.FINAL_CHECK if call.is_final_check else _CLEAR
+    live = []
+    for attempt in call.unknown:
+        status, parts = classify_attempt(attempt, call.views)
+        if status is AttemptStatus.LIVE:
+            live.append(attempt)
+        elif status is AttemptStatus.CONTESTED:
+            result = await _find_owners(call, attempt, parts)
+            if result is not StepResult.OTHER_REQUEST:
+                return result
+    call.unknown = tuple(live)
+    if call.is_final_check:
+        return StepResult.FINAL_CHECK
+    return StepResult.LIVE if live else StepResult.DEAD
+
+
+async def decide(call: Execution[S, R]) -> StepResult:
+    """Run the command's business rules and build the write."""
+    try:
+        return _decide(call)
+    except Exception:
+        if call.is_fresh:
+            raise
+        return StepResult.STALE  # a stale state may lack something that the request refers to
+
+
+def _decide(call: Execution[S, R]) -> StepResult:
+    command, views = call.command, call.views
+    decision = command.decide(tuple([view.state for view in views]))
+    if isinstance(decision, Reject):
+        if not call.is_fresh:
+            return StepResult.STALE
+        call.rejection = decision
+        return StepResult.REJECTED_WHILE_UNKNOWN if call.may_commit else StepResult.REJECTED
+    _check_shape(decision, len(views))
+    if call.is_deriving:
+        client_seqs = tuple([next_seq(view) for view in views])
+        call.is_deriving = False
+    else:
+        client_seqs = call.attempt.client_seqs
+    fold, event_id = call.reader.domain.fold, call.event_id
+    guards, parts, states = [], [], []
+    for view, first_seq, proposed in zip(views, client_seqs, decision.events, strict=True):
+        key, state, version = view[:3]
+        events = []
+        for client_seq, new in enumerate(proposed, first_seq):
+            major, value, minor, event_ms, iv = new
+            event = _tuple_new(Event, (client_seq, 0, event_id, event_ms, major, minor, value, iv))
+            # Fold before sending, so that a bug in the domain cannot hide a successful write.
+            state = fold(state, event, key)
+            events.append(event)
+        _check_fingerprint(call, events, key)
+        states.append(state)
+        # The expected version comes from this attempt's view. Only version 0 may create.
+        guards.append(version)
+        parts.append(_tuple_new(Part, (key, tuple(events), version, version == 0, True)))
+    call.attempt = _tuple_new(Attempt, (client_seqs, tuple(guards)))
+    call.next_states = tuple(states)
+    call.write = _tuple_new(Write, (call.identity.client_id, tuple(parts), None))
+    return _ACCEPTED
+
+
+async def send(call: Execution[S, R]) -> StepResult:
+    """Send the write once, without retrying."""
+    assert call.write is not None
+    timeout_s = call.reader.timeout_s()
+    if timeout_s <= 0:
+        return StepResult.OUT_OF_TIME
+    call.sent_at = call.reader.now()
+    try:
+        written = await call.reader.log.write(call.write, timeout_s=timeout_s)
+    except LandedError as error:
+        call.last_sent = write_failed(call, error)
+        result = call.last_sent
+        if not call.is_fresh and result in _MAY_BE_STALE:
+            result = StepResult.STALE
+        elif result is StepResult.REGRESSED:
+            result = await _classify_lower_version(call)
+        is_reversible = result is StepResult.CONFLICT or call.last_sent in _REVERSIBLE
+        if is_reversible and call.attempt not in call.rejected:
+            call.rejected = (*call.rejected, call.attempt)
+        return result
+    call.versions = written.versions
+    call.is_committed = True
+    return _COMMITTED
+
+
+async def record(call: Execution[S, R]) -> StepResult:
+    """Store the result and advance the projection, atomically for all targets.
+
+    A projection failure does not affect the caller. The event is in the log, and the next catch-up
+    folds it (rule S14).
+    """
+    assert call.write is not None
+    expected = next_versions(call.attempt)
+    versions = call.versions or expected
+    fingerprint = bytes(call.command.fingerprint)
+    # Counted from the send, so that a pause of this process does not extend the window.
+    life_ms = max(0.0, call.policy.life_ms - (call.reader.now() - call.sent_at) * 1000)
+    steps: list[Advance[S]] = []
+    for index, part in enumerate(call.write.parts):
+        state, version = call.next_states[index], versions[index]
+        recorded: RecordedResult[S] = _tuple_new(
+            RecordedResult, (state, version, fingerprint, True, None)
+        )
+        call.recorded_results[index] = recorded
+        entry = _tuple_new(ResultEntry, (call.event_id, recorded, life_ms))
+        base, newest_ms = call.attempt.guards[index], call.views[index].newest_ms
+        client_seq = part.events[-1].client_seq
+        step = (part.key, base, state, version, client_seq, newest_ms, (entry,))
+        steps.append(_tuple_new(Advance, step))
+    if len(steps) > 1:
+        steps.sort(key=lambda step: step.key)
+    try:
+        await call.projection.record(steps)
+    except StorageError as error:
+        call.on_event("loop.record_failed", {"event_id": call.event_id, "detail": str(error)})
+    if versions != expected:
+        call.broken = CannotFold(
+            FaultKind.REGRESSED,
+            (f"The write was committed at versions {versions} instead of the expected {expected}."),
+        )
+        return StepResult.WRONG_VERSION
+    return _RECORDED
+
+
+async def verify(call: Execution[S, R]) -> StepResult:
+    """Look up which events hold the client sequences of the rejected attempt (rule S20)."""
+    result = await _find_owners(call, call.attempt, tuple(range(len(call.attempt.client_seqs))))
+    if result is StepResult.UNWRITTEN:
+        await _raise_floors(call)
+    return result
+
+
+async def resolve(call: Execution[S, R]) -> StepResult:
+    """Find or rebuild the result of a request that is known to be committed.
+
+    Each target without a result is caught up again, because its view may predate the commit.
+    """
+    call.is_committed = True
+    reader = call.reader
+    try:
+        for index, key in enumerate(call.command.targets):
+            if call.recorded_results[index] is not None:
+                continue
+            (view,) = await reader.projection.load((key,), call.event_id, reader.domain)
+            if view.own_result is None:
+                # The aggregate is known to have been written, so always verify "not found".
+                caught_up = await catch_up(reader, view, call.event_id, verify_missing=True)
+                if isinstance(caught_up, CannotFold):
+                    call.broken = caught_up
+                    return StepResult.BROKEN
+                view = caught_up
+            recorded = view.own_result
+            if recorded is None:
+                version = call.committed_at.get(index, 1)
+                if is_behind(view, version):
+                    call.detail = (
+                        f"Version {version} of aggregate {key} is committed but not readable yet."
+                    )
+                    return StepResult.BEHIND
+                recorded = RecordedResult(view.state, view.version, None, is_exact=False)
+            elif is_different_command(recorded.fingerprint, call.command.fingerprint):
+                return StepResult.OTHER_FINGERPRINT
+            call.recorded_results[index] = recorded
+    except LandedError as error:
+        result = read_failed(call, error)
+        return StepResult.BEHIND if result is StepResult.READ_FAILED else result
+    return StepResult.RESOLVED
+
+
+STEPS: Final[dict[Step, Callable[[Execution[Any, Any]], Awaitable[StepResult]]]] = {
+    Step.ENTER: enter,
+    Step.CATCH_UP: catch_up_all,
+    Step.EVALUATE: evaluate,
+    Step.DECIDE: decide,
+    Step.SEND: send,
+    Step.RECORD: record,
+    Step.VERIFY: verify,
+    Step.RESOLVE: resolve,
+}
+
+
+def _recognize(call: Execution[S, R]) -> StepResult:
+    """Check whether the views hold this request's result, for all targets or for some."""
+    call.recorded_results = [view.own_result for view in call.views]
+    if call.recorded_results.count(None) == len(call.recorded_results):
+        return _NO_HIT
+    known = [recorded for recorded in call.recorded_results if recorded is not None]
+    if any(
+        is_different_command(recorded.fingerprint, call.command.fingerprint) for recorded in known
+    ):
+        return StepResult.OTHER_FINGERPRINT
+    return StepResult.HIT if len(known) == len(call.recorded_results) else StepResult.PARTIAL_HIT
+
+
+def _check_other_writer(call: Execution[S, R]) -> StepResult:
+    """Check whether this request was written under a client id that is not configured.
+
+    Another service may use the same key for a different command. An identical command was more
+    likely written by a replica of this service that already has a new client id.
+    """
+    for view in call.views:
+        recorded = view.recorded
+        if recorded is None or recorded.other_writer is None:
+            continue
+        if not is_different_command(recorded.fingerprint, call.command.fingerprint):
+            call.detail = (
+                "This request is in the log under the unknown client id "
+                f"{recorded.other_writer}. If the id belongs to this service, add it to "
+                "other_client_ids on every replica before any replica writes under it. If "
+                "it belongs to another service, use a new idempotency key."
+            )
+            return StepResult.OTHER_WRITER
+    return _NO_HIT
+
+
+async def _scan(call: Execution[S, R], horizon_s: float) -> StepResult:
+    """Scan the log for a request whose stored result has expired."""
+    reader = call.reader
+    views = list(call.views)
+    for index, view in enumerate(views):
+        if not view.version:
+            continue
+        found = await find_request(
+            reader.page,
+            view.key,
+            client_ids=call.identity.own,
+            event_id=call.event_id,
+            since_ms=view.newest_ms - int(horizon_s * 1000),
+            domain=reader.domain,
+        )
+        if found is None:
+            continue
+        if is_behind(view, found.version):
+            # It was committed after this attempt's catch-up, so the view is too old.
+            call.has_scanned = True
+            call.committed_at = {**call.committed_at, index: found.version}
+            is_other = is_different_command(found.fingerprint, call.command.fingerprint)
+            return StepResult.OTHER_FINGERPRINT if is_other else StepResult.PARTIAL_HIT
+        recorded = RecordedResult(view.state, view.version, found.fingerprint, is_exact=False)
+        entry = ResultEntry(call.event_id, recorded, call.policy.life_ms)
+        await reader.projection.advance(
+            Advance(
+                view.key,
+                view.version,
+                view.state,
+                view.version,
+                view.client_seq,
+                view.newest_ms,
+                (entry,),
+            )
+        )
+        views[index] = view._replace(recorded=recorded)
+    call.has_scanned = True
+    call.views = tuple(views)
+    return _recognize(call)
+
+
+async def _find_owners(
+    call: Execution[S, R], attempt: Attempt, parts: tuple[int, ...]
+) -> StepResult:
+    """Look up the owner of each part's sequence.
+
+    One event of this request proves that the whole write committed. One event of another request
+    proves that it did not.
+    """
+    is_sibling = False
+    try:
+        for index in parts:
+            owner = await find_owner(
+                call.reader.page,
+                call.command.targets[index],
+                client_seq=attempt.client_seqs[index],
+                client_id=call.identity.client_id,
+                event_id=call.event_id,
+                domain=call.reader.domain,
+            )
+            if isinstance(owner, OwnEvent):
+                call.on_event(
+                    "loop.owner_checked",
+                    {"event_id": call.event_id, "owner": StepResult.OWN_EVENT.value},
+                )
+                call.committed_at = {**call.committed_at, index: owner.version}
+                if is_different_command(owner.fingerprint, call.command.fingerprint):
+                    return StepResult.OTHER_FINGERPRINT
+                return StepResult.OWN_EVENT
+            is_sibling = is_sibling or isinstance(owner, ForeignEvent)
+    except LandedError as error:
+        return read_failed(call, error)
+    result = StepResult.OTHER_REQUEST if is_sibling else StepResult.UNWRITTEN
+    call.on_event("loop.owner_checked", {"event_id": call.event_id, "owner": result.value})
+    return result
+
+
+async def _classify_lower_version(call: Execution[S, R]) -> StepResult:
+    """Classify a conflict whose actual version is below the expected one.
+
+    Some servers report a deleted aggregate as version 0.
+    """
+    for view in call.views:
+        if not view.version:
+            continue
+        try:
+            details = await call.reader.details(view.key)
+        except AggregateMissingError:
+            return StepResult.REGRESSED
+        except LandedError:
+            return (
+                StepResult.CONFLICT
+            )  # nothing was written, and the next catch-up reports the cause
+        if details.is_deleted:
+            call.broken = CannotFold(FaultKind.CLOSED, f"Aggregate {view.key} is deleted.")
+            return StepResult.CLOSED
+        if details.version < view.version:
+            return StepResult.REGRESSED
+    return StepResult.CONFLICT  # a delete that was accepted and is not visible yet
+
+
+async def _raise_floors(call: Execution[S, R]) -> None:
+    """Store the highest client sequence that the log reported, for later calls.
+
+    This call must not use it, because the sequence may belong to its own event, not yet visible.
+    """
+    taken = call.taken
+    if taken is None or taken.highest_seq is None:
+        return
+    for key, client_seq in zip(call.command.targets, call.attempt.client_seqs, strict=True):
+        is_named = taken.key == key if taken.key is not None else True
+        if is_named and taken.attempted_seq in (None, client_seq):
+            try:
+                await call.projection.raise_floor(key, taken.highest_seq)
+            except StorageError as error:
+                call.on_event(
+                    "loop.record_failed", {"event_id": call.event_id, "detail": str(error)}
+                )
+
+
+def _check_shape(decision: Accept, targets: int) -> None:
+    if len(decision.events) != targets or not all(decision.events):
+        raise ValueError(
+            f"A decision must contain at least one event for each of the {targets} targets, "
+            f"but the event counts are {[len(events) for events in decision.events]}."
+        )
+
+
+def _check_fingerprint(call: Execution[S, R], events: Seq[Event], key: AggregateKey) -> None:
+    """Check that the domain derives the command's fingerprint from the events.
+
+    Otherwise this process would recognize a retry, but replicas that read the events from the log
+    would reject it as a reused key.
+    """
+    domain, expected = call.reader.domain, call.command.fingerprint
+    derived = fingerprint_in(events, call.event_id, key, domain)
+    if derived is not None and derived != expected:
+        raise ValueError(
+            f"The write was not sent. The command's fingerprint is {expected!r}, but "
+            f"{type(domain).__name__}.fingerprint_of returns {derived!r} for its event. Build "
+            "both from the same operation and parts, in the same order."
+        )

@@ -1,0 +1,312 @@
+"""The transition table of the safe write loop.
+
+``SafeLoop`` only follows ``TRANSITIONS``, and ``docs/reference/moves.md`` is generated from it. The
+functions here classify responses into step results. Outside the log itself, only they compare
+versions and sequences.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence as Seq
+from enum import StrEnum
+from typing import Any, Final, NamedTuple
+
+from landed._internal.errors import LandedError, Outcome, RetryAction, StorageError
+from landed.log.errors import (
+    AggregateClosedError,
+    AggregateMissingError,
+    NotLeaderError,
+    PoolUnavailableError,
+    SequenceInFlightError,
+    SequenceTakenError,
+    VersionConflictError,
+)
+from landed.log.projections.base import View
+
+
+class Step(StrEnum):
+    """A step of the write loop."""
+
+    ENTER = "enter"
+    CATCH_UP = "catch up"
+    """Fold the new events of every target, and search them for the request."""
+    EVALUATE = "evaluate"
+    """Determine whether attempts with an unknown outcome can still commit."""
+    DECIDE = "decide"
+    """Run the business rules."""
+    SEND = "send"
+    RECORD = "record"
+    """Store the result and advance the projection atomically."""
+    VERIFY = "verify"
+    """Look up which event holds the contested client sequence."""
+    RESOLVE = "resolve"
+    """Find or rebuild the result of a committed request."""
+    BACK_OFF = "back off"
+
+
+class StepResult(StrEnum):
+    """The result of a step."""
+
+    WELL_FORMED = "well formed"
+    MALFORMED = "malformed"
+    HIT = "hit on every target"
+    PARTIAL_HIT = "hit on some targets"
+    OTHER_FINGERPRINT = "hit, other fingerprint"
+    OTHER_WRITER = "hit, unknown client id"
+    NO_HIT = "no hit"
+    READ_FAILED = "read or projection failed"
+    BROKEN = "closed, regressed, trimmed, undecodable or rejected"
+    CLEAR = "nothing unknown"
+    LIVE = "an attempt may still commit"
+    DEAD = "no attempt can still commit"
+    FINAL_CHECK = "no attempts remain"
+    OWN_EVENT = "held by this request"
+    OTHER_REQUEST = "held by another request"
+    UNWRITTEN = "unwritten on every part"
+    ACCEPTED = "accepted"
+    REJECTED = "rejected"
+    REJECTED_WHILE_UNKNOWN = "rejected, an attempt may still commit"
+    COMMITTED = "committed"
+    CONFLICT = "conflict"
+    REGRESSED = "conflict, version below the expected one"
+    UNKNOWN = "unknown"
+    IN_FLIGHT = "in flight"
+    TAKEN = "taken"
+    NOT_SENT = "not sent"
+    BUSY = "busy, or failed before accepting"
+    MISSING = "missing or closed, for the first time"
+    CLOSED = "missing or closed again"
+    WRITE_REJECTED = "permanently rejected"
+    OUT_OF_TIME = "deadline passed"
+    RECORDED = "recorded, or the projection failed"
+    WRONG_VERSION = "not at the next version"
+    RESOLVED = "every result found or rebuilt"
+    BEHIND = "not readable yet, or the projection failed"
+    STALE = "rejected on possibly stale states"
+
+
+class NextSequence(StrEnum):
+    """How the client sequence of the next attempt is chosen."""
+
+    DERIVE = "derive"
+    """Use the service's highest sequence after the next catch-up, plus one."""
+    HOLD = "hold"
+    """Reuse the sequence, because an attempt with it may have committed."""
+    KEEP = "-"
+    """Leave the current choice unchanged."""
+
+
+class End(StrEnum):
+    """A terminal state of the write loop."""
+
+    DONE = "Done"
+    REJECTED = "CommandRejected"
+    KEY_REUSED = "KeyReused"
+    FAULT = "Fault"
+    UNRESOLVED = "Unresolved, applied: unknown"
+    UNRESOLVED_APPLIED = "Unresolved, applied: yes"
+    CONFLICTED = "Conflicted"
+    UNAVAILABLE = "Unavailable"
+    GIVE_UP = "give up"
+    """Unresolved, Conflicted or Unavailable, as chosen by ``choose_final_state``."""
+
+
+class Transition(NamedTuple):
+    """One row of the table: how to choose the sequence, and the next step."""
+
+    sequence: NextSequence
+    then: Step | End
+    back_to: Step | None = None
+    """The step that follows the backoff. None unless ``then`` is BACK_OFF."""
+    otherwise: End | None = None
+    """The terminal state if no attempts or no time remain for a backoff."""
+
+
+def _back_off(
+    sequence: NextSequence, *, back_to: Step = Step.CATCH_UP, otherwise: End = End.GIVE_UP
+) -> Transition:
+    return Transition(sequence, Step.BACK_OFF, back_to, otherwise)
+
+
+_KEEP, _HOLD, _DERIVE = NextSequence.KEEP, NextSequence.HOLD, NextSequence.DERIVE
+
+TRANSITIONS: Final[dict[tuple[Step, StepResult], Transition]] = {
+    (Step.ENTER, StepResult.WELL_FORMED): Transition(_DERIVE, Step.CATCH_UP),
+    (Step.ENTER, StepResult.MALFORMED): Transition(_KEEP, End.REJECTED),
+    (Step.ENTER, StepResult.OUT_OF_TIME): Transition(_KEEP, End.UNAVAILABLE),
+    # A hit takes precedence. The retry of a committed withdrawal that emptied the account must get
+    # its original result instead of "insufficient funds".
+    (Step.CATCH_UP, StepResult.HIT): Transition(_KEEP, End.DONE),
+    (Step.CATCH_UP, StepResult.PARTIAL_HIT): Transition(_KEEP, Step.RESOLVE),
+    (Step.CATCH_UP, StepResult.OTHER_FINGERPRINT): Transition(_KEEP, End.KEY_REUSED),
+    (Step.CATCH_UP, StepResult.OTHER_WRITER): Transition(_KEEP, End.UNRESOLVED),
+    (Step.CATCH_UP, StepResult.NO_HIT): Transition(_KEEP, Step.EVALUATE),
+    (Step.CATCH_UP, StepResult.READ_FAILED): _back_off(_KEEP),
+    (Step.CATCH_UP, StepResult.BROKEN): Transition(_KEEP, End.FAULT),
+    # Never derive a new sequence before the unknown attempts are evaluated (rule S16).
+    (Step.EVALUATE, StepResult.CLEAR): Transition(_KEEP, Step.DECIDE),
+    (Step.EVALUATE, StepResult.LIVE): Transition(_KEEP, Step.DECIDE),
+    (Step.EVALUATE, StepResult.DEAD): Transition(_DERIVE, Step.DECIDE),
+    (Step.EVALUATE, StepResult.OWN_EVENT): Transition(_KEEP, Step.RESOLVE),
+    (Step.EVALUATE, StepResult.OTHER_FINGERPRINT): Transition(_KEEP, End.KEY_REUSED),
+    (Step.EVALUATE, StepResult.UNWRITTEN): Transition(_KEEP, End.UNRESOLVED),
+    (Step.EVALUATE, StepResult.READ_FAILED): _back_off(_KEEP),
+    (Step.EVALUATE, StepResult.BROKEN): Transition(_KEEP, End.FAULT),
+    (Step.EVALUATE, StepResult.FINAL_CHECK): Transition(_KEEP, End.GIVE_UP),
+    (Step.DECIDE, StepResult.ACCEPTED): Transition(_KEEP, Step.SEND),
+    (Step.DECIDE, StepResult.REJECTED): Transition(_KEEP, End.REJECTED),
+    (Step.DECIDE, StepResult.REJECTED_WHILE_UNKNOWN): Transition(_KEEP, End.UNRESOLVED),
+    (Step.DECIDE, StepResult.STALE): Transition(_DERIVE, Step.CATCH_UP),
+    (Step.SEND, StepResult.COMMITTED): Transition(_KEEP, Step.RECORD),
+    (Step.SEND, StepResult.CONFLICT): _back_off(_DERIVE),
+    (Step.SEND, StepResult.STALE): Transition(_DERIVE, Step.CATCH_UP),
+    (Step.SEND, StepResult.REGRESSED): Transition(_KEEP, End.FAULT),
+    (Step.SEND, StepResult.UNKNOWN): _back_off(_HOLD),
+    (Step.SEND, StepResult.IN_FLIGHT): _back_off(_HOLD),
+    (Step.SEND, StepResult.TAKEN): Transition(_HOLD, Step.VERIFY),
+    (Step.SEND, StepResult.NOT_SENT): _back_off(_HOLD),
+    (Step.SEND, StepResult.BUSY): _back_off(_HOLD),
+    (Step.SEND, StepResult.MISSING): Transition(_HOLD, Step.CATCH_UP),
+    (Step.SEND, StepResult.CLOSED): Transition(_KEEP, End.FAULT),
+    (Step.SEND, StepResult.WRITE_REJECTED): Transition(_KEEP, End.FAULT),
+    (Step.SEND, StepResult.OUT_OF_TIME): Transition(_KEEP, End.GIVE_UP),
+    (Step.RECORD, StepResult.RECORDED): Transition(_KEEP, End.DONE),
+    (Step.RECORD, StepResult.WRONG_VERSION): Transition(_KEEP, End.FAULT),
+    (Step.VERIFY, StepResult.OWN_EVENT): Transition(_KEEP, Step.RESOLVE),
+    (Step.VERIFY, StepResult.OTHER_FINGERPRINT): Transition(_KEEP, End.KEY_REUSED),
+    (Step.VERIFY, StepResult.OTHER_REQUEST): _back_off(_DERIVE),
+    (Step.VERIFY, StepResult.UNWRITTEN): Transition(_KEEP, End.UNRESOLVED),
+    (Step.VERIFY, StepResult.READ_FAILED): _back_off(
+        _HOLD, back_to=Step.VERIFY, otherwise=End.UNRESOLVED
+    ),
+    (Step.VERIFY, StepResult.BROKEN): Transition(_KEEP, End.FAULT),
+    (Step.RESOLVE, StepResult.RESOLVED): Transition(_KEEP, End.DONE),
+    (Step.RESOLVE, StepResult.OTHER_FINGERPRINT): Transition(_KEEP, End.KEY_REUSED),
+    (Step.RESOLVE, StepResult.BROKEN): Transition(_KEEP, End.FAULT),
+    (Step.RESOLVE, StepResult.BEHIND): _back_off(
+        _KEEP, back_to=Step.RESOLVE, otherwise=End.UNRESOLVED_APPLIED
+    ),
+}
+"""The transition for every possible result of every step."""
+
+
+def choose_final_state(last_failure: StepResult, *, is_outcome_unknown: bool) -> End:
+    """Return the terminal state for a call that has no attempts or no time left (rule S18).
+
+    Args:
+        last_failure: The result of the last failed read or write.
+        is_outcome_unknown: Whether an attempt, or a delayed duplicate of one, may still commit.
+    """
+    if is_outcome_unknown:
+        return End.UNRESOLVED
+    if last_failure in (StepResult.NOT_SENT, StepResult.BUSY, StepResult.READ_FAILED):
+        return End.UNAVAILABLE
+    return End.CONFLICTED
+
+
+class Attempt(NamedTuple):
+    """The preconditions of one write attempt, in the order of the targets."""
+
+    client_seqs: tuple[int, ...]
+    """The lowest sequence of each part."""
+    guards: tuple[int, ...]
+    """The expected version of each part, from that attempt's own catch-up (rule S9)."""
+
+
+class AttemptStatus(StrEnum):
+    """What the visible events prove about an attempt with an unknown outcome."""
+
+    LIVE = "live"
+    DEAD = "dead"
+    CONTESTED = "contested"
+
+
+def classify_attempt(
+    attempt: Attempt, views: Seq[View[Any]]
+) -> tuple[AttemptStatus, tuple[int, ...]]:
+    """Classify an attempt with an unknown outcome, after a catch-up that did not find it.
+
+    The attempt can only commit at its expected version plus one. If the service's visible sequence
+    has reached the attempt's, the owner of that sequence must be looked up. Otherwise, any event
+    beyond the expected version proves that another write took the position.
+
+    Returns:
+        The status and, for CONTESTED, the indexes of the parts to look up.
+    """
+    contested = tuple(
+        index for index, view in enumerate(views) if view.client_seq >= attempt.client_seqs[index]
+    )
+    if contested:
+        return AttemptStatus.CONTESTED, contested
+    return (AttemptStatus.LIVE if can_commit(attempt, views) else AttemptStatus.DEAD), ()
+
+
+def can_commit(attempt: Attempt, views: Seq[View[Any]]) -> bool:
+    """Return True unless a read has shown a version above one of the attempt's expected versions."""
+    return all(view.version <= guard for view, guard in zip(views, attempt.guards, strict=True))
+
+
+def next_seq(view: View[Any]) -> int:
+    """Return a client sequence above all that were folded or are known to be taken."""
+    return max(view.client_seq, view.client_seq_floor) + 1
+
+
+def next_versions(attempt: Attempt) -> tuple[int, ...]:
+    """Return the versions that an attempt creates if it commits.
+
+    A success with other versions means that the aggregate was deleted and recreated (rule S19).
+    """
+    return tuple([guard + 1 for guard in attempt.guards])
+
+
+def is_behind(view: View[Any], version: int) -> bool:
+    """Return True if the view does not include the given version yet."""
+    return view.version < version
+
+
+def suggests_deletion(error: VersionConflictError, views: Seq[View[Any]]) -> bool:
+    """Return True if a conflict reports a version above 0 although a target appeared not to exist.
+
+    The aggregate was then either written since the read, or deleted.
+    """
+    return error.actual != 0 and any(view.version == 0 for view in views)
+
+
+def after_write(error: LandedError) -> StepResult:
+    """Classify the error of a write.
+
+    An error with an unknown outcome is never treated as a rejection.
+    """
+    match error:
+        case VersionConflictError():
+            is_below = (
+                error.actual is not None
+                and error.expected is not None
+                and error.actual < error.expected
+            )
+            return StepResult.REGRESSED if is_below else StepResult.CONFLICT
+        case SequenceTakenError():
+            return StepResult.TAKEN
+        case SequenceInFlightError():
+            return StepResult.IN_FLIGHT
+        case AggregateMissingError() | AggregateClosedError():
+            return StepResult.MISSING
+        case StorageError():
+            return StepResult.BUSY if error.is_outcome_known else StepResult.UNKNOWN
+        case NotLeaderError() | PoolUnavailableError():
+            return StepResult.NOT_SENT
+        case _:
+            pass
+    if error.outcome is Outcome.UNKNOWN:
+        return StepResult.UNKNOWN
+    if error.move is RetryAction.GIVE_UP:
+        return StepResult.WRITE_REJECTED
+    return StepResult.NOT_SENT if error.outcome is Outcome.NOT_SENT else StepResult.BUSY
+
+
+def after_read(error: LandedError) -> StepResult:
+    """Classify the error of a read as transient (READ_FAILED) or permanent (BROKEN)."""
+    is_transient = error.outcome is Outcome.UNKNOWN or error.move is not RetryAction.GIVE_UP
+    if is_transient or isinstance(error, StorageError | PoolUnavailableError):
+        return StepResult.READ_FAILED
+    return StepResult.BROKEN

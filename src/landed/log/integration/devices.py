@@ -1,0 +1,72 @@
+"""Incidents for blocked events in device queues on this machine."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+from landed._internal.task_errors import ActionRejectedError
+from landed.log.offline.store import BlockedEvent, list_blocked_events, open_unlocked
+from landed.ops.incident_text import Told, plain_values
+from landed.ops.incidents import OtherEntry
+
+_NO_ID: Final = re.compile(r"[^\w.-]+")
+
+
+class DeviceQueues:
+    """The device queues on this machine. The applications that own them need not be running.
+
+    Args:
+        paths: The queue files. Files that do not exist yet are ignored.
+    """
+
+    def __init__(self, paths: Sequence[str | Path]) -> None:
+        self._paths = [Path(path) for path in paths]
+
+    def entries(self) -> list[OtherEntry]:
+        """Return one incident for each blocked event."""
+        return [_entry(path, one) for path, one in self._blocked()]
+
+    def decide(self, id: str, do: str, why: str) -> None:
+        """Resume or abandon a blocked event. The device applies the change on its next sync.
+
+        Raises:
+            ActionRejectedError: The event is no longer blocked.
+        """
+        for path, one in self._blocked():
+            if _id(path, one) == id:
+                with open_unlocked(path) as queue:
+                    if do == "resume":
+                        queue.unblock(one.key)
+                    else:
+                        queue.abandon(one.event.client_seq, why)
+                return
+        raise ActionRejectedError("The event is no longer blocked, so your action was not applied.")
+
+    def _blocked(self) -> list[tuple[Path, BlockedEvent]]:
+        there = [path for path in self._paths if path.is_file()]
+        return [(path, one) for path in there for one in list_blocked_events(path)]
+
+
+def _id(path: Path, one: BlockedEvent) -> str:
+    return f"device.{_NO_ID.sub('-', path.stem)}.{one.event.client_seq}"
+
+
+def _entry(path: Path, one: BlockedEvent) -> OtherEntry:
+    behind = one.queued - 1
+    waiting = {0: "No later events are waiting", 1: "One later event is waiting"}.get(
+        behind, f"{behind:,} later events of the same aggregate are waiting"
+    )
+    told = Told(
+        "device",
+        f"{path.stem}/{one.event.client_seq}",
+        {
+            "detail": f"The log rejected the event. {waiting} on the device",
+            "options": f"--queue {path}",
+        },
+        {"text": one.reason, "where": None},
+        plain_values(one.event.value),
+    )
+    return OtherEntry(_id(path, one), one.event.event_ms * 1000, 1, told)

@@ -1,0 +1,443 @@
+"""``@landed.on``: handlers for the events of aggregates.
+
+A worker copies events from the log's feed into the inbox, which runs the handlers once and in order.
+The cursor moves in the transaction that stores the receipts, so any number of workers can follow.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import typing
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, fields, replace
+from functools import partial
+from typing import Any, ClassVar, Final, NamedTuple, TypeVar
+from uuid import UUID, uuid5
+
+import msgspec
+from sqlalchemy import Connection
+
+from landed._internal.clock import SystemClock
+from landed._internal.errors import ConfigurationError
+from landed.db.connection import AppConnection, transact
+from landed.db.database import WorkerDatabase
+from landed.effects.context import WorkerContext
+from landed.inbox import receipts
+from landed.inbox.classification import AcceptedEvent, EventType, Invalid, Producer, SchemaCheck
+from landed.inbox.events import DeliveredEvent, IdentityRule, Verified
+from landed.inbox.receipts import NewReceipt, keep, new_receipt
+from landed.inbox.source import check_of, check_strings
+from landed.log.aggregates.base import (
+    Aggregate,
+    ClassEvent,
+    decode_arguments,
+    encode_arguments,
+    split_event,
+)
+from landed.log.aggregates.records import Names
+from landed.log.aggregates.store import ApplicationLog
+from landed.log.client.base import Log, LogInfo
+from landed.log.errors import NoFeedError, UndecodableEventError
+from landed.log.model import FeedEntry, FeedPage, FeedRead
+from landed.worker.functions import Taken, taken
+from landed.worker.registry import Handler, ReceivedEvent, Registry, T
+from landed.worker.runtime import Runtime
+from landed.worker.tasks import Subscription, event_topic, handlers_by_type
+from landed.worker.transactions import in_transaction
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+SOURCE: Final = "aggregates"
+"""The name of the source, of its cursor and of its worker queue."""
+PAGE: Final = 200
+"""Feed entries per transaction."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AggregateEvent(ReceivedEvent[T]):
+    """An event of an aggregate, as a handler of ``@landed.on`` receives it.
+
+    Attributes:
+        aggregate_id: The aggregate's id. A UUID is in lower case.
+        version: The aggregate's version after the write. Events of one request share it.
+        type: The stored names of the class and the event, such as ``Card.redeemed``.
+        id: A UUID string that is unique to the event, and suitable as the key of an effect.
+        data: The event method's arguments as typed attributes, such as ``event.data.cents``. With the
+            annotation ``AggregateEvent[Model]``, an instance of the model.
+        object: The arguments as a dict of JSON values.
+    """
+
+    is_unique_occurrence: ClassVar[bool] = True
+
+    aggregate_id: str
+    version: int
+
+
+class _Body(msgspec.Struct):
+    """The payload of a receipt."""
+
+    aggregate_id: str
+    version: int
+    arguments: msgspec.Raw
+
+
+class _Cursor(msgspec.Struct):
+    """The progress in the feed, which all processes share."""
+
+    log: tuple[UUID, int] | None = None
+    """The log's id and restore epoch. None until a process has opened the log."""
+    after: int = 0
+    newest_ms: int = 0
+    """No entry up to ``after`` is newer. A restore can reuse positions, but not times."""
+    handlers: dict[str, bool] = {}
+    """Every handler that was ever registered, and its ``from_start``."""
+    backfills: dict[str, int] = {}
+    """The positions of the ``from_start`` handlers that have not reached ``after`` yet."""
+
+    def has_passed(self, entry: FeedEntry) -> bool:
+        is_newer = entry.batch is not None and entry.batch.server_ms > self.newest_ms
+        return entry.position <= self.after and not is_newer
+
+
+class _Handler(NamedTuple):
+    """One function's registration for one event."""
+
+    function: Taken
+    kind: type[Aggregate]
+    event: str
+    check: SchemaCheck | None
+    from_start: bool
+    aliases: tuple[str, ...]
+
+    @property
+    def event_type(self) -> str:
+        return f"{self.kind._name}.{self.event}"
+
+    @property
+    def name(self) -> str:
+        return f"{SOURCE}.{self.function.name}/{self.event_type}"
+
+    @property
+    def former_names(self) -> tuple[str, ...]:
+        return tuple(f"{SOURCE}.{alias}/{self.event_type}" for alias in self.aliases)
+
+    def convert(self, payload: bytes) -> dict[str, Any]:
+        """Return the attributes of an ``AggregateEvent`` that depend on the payload."""
+        body = msgspec.json.decode(payload, type=_Body)
+        arguments = decode_arguments(self.kind, self.event, body.arguments)
+        document = msgspec.json.decode(encode_arguments(arguments))
+        return {
+            "aggregate_id": body.aggregate_id,
+            "version": body.version,
+            "object": document,
+            "body": document,
+            "data": arguments if self.check is None else self.check(document),
+        }
+
+    def decode(self, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
+        try:
+            converted = self.convert(event.data)
+        except UndecodableEventError as e:
+            raise Invalid(str(e)) from None
+        common = {field.name: getattr(event, field.name) for field in fields(event)}
+        return AggregateEvent(**common | converted)
+
+
+class AggregateHandlers:
+    """The handlers that one application registered with ``@landed.on``."""
+
+    def __init__(self, runtime: Runtime, log: ApplicationLog) -> None:
+        self._names = Names(runtime.name)
+        self._runtime = runtime
+        self._log = log
+        self._handlers: list[_Handler] = []
+        log.on_first_use = self._open_cursor
+        runtime.declarations.append(self._declare)
+        runtime.on_prepare.append(lambda db, _: self._schedule_backfills(db))
+
+    def on(
+        self,
+        events: Sequence[object],
+        *,
+        name: str | None,
+        aliases: Iterable[str],
+        from_start: bool,
+        limits: Mapping[str, object],
+    ) -> Callable[[F], F]:
+        """Return the decorator of ``Landed.on``."""
+        found = [one for one in events if isinstance(one, ClassEvent)]
+        if not found or len(found) < len(events):
+            raise ConfigurationError(
+                f"landed.on() takes methods decorated with @event, not {events!r}. Write "
+                "@landed.on(Card.redeemed)."
+            )
+        former = check_strings("landed.on", "aliases", aliases)
+
+        def register(function: F) -> F:
+            spec = taken(function, name=name, limits=limits)
+            self._runtime.check_not_started(spec.name)
+            check = _find_model_check(spec)
+            for one in found:
+                one.kind.check()
+                self._handlers.append(
+                    _Handler(spec, one.kind, one.method.name, check, from_start, former)
+                )
+            return function
+
+        return register
+
+    def _declare(self, registry: Registry) -> None:
+        """Add the source, its handlers and the feed follower to a registry."""
+        types = {one.event_type for one in self._handlers}
+        registry.add_producer(
+            Producer(
+                namespace=SOURCE,
+                types={name: EventType(name=name, validate=self._validate) for name in types},
+                order_by=lambda event: event.subject,
+            )
+        )
+        for one in self._handlers:
+            call = in_transaction(one.function, self._runtime.sessions, one.function.call)
+            registry.add_handler(
+                Handler(
+                    name=one.name,
+                    function=call,
+                    namespace=SOURCE,
+                    event_type=one.event_type,
+                    decode=one.decode,
+                    aliases=one.former_names,
+                )
+            )
+        registry.agent_factories.append(partial(_FeedFollower, self._names, self._log, registry))
+        registry.subscriptions += [
+            Subscription(
+                event_topic(SOURCE, one.event_type),
+                one.name,
+                one.name.partition("/")[0],
+                tuple(f"{SOURCE}.{alias}" for alias in one.aliases),
+            )
+            for one in self._handlers
+        ]
+
+    def _schedule_backfills(self, db: AppConnection) -> None:
+        """Schedule the backfills of new handlers, in the transaction that subscribes them."""
+        cursor = _decode_cursor(receipts.lock(db, SOURCE))
+        for one in self._handlers:
+            names = (one.name, *one.former_names)
+            deployed = [cursor.handlers[name] for name in names if name in cursor.handlers]
+            if one.from_start and not all(deployed):
+                raise ConfigurationError(
+                    f"{one.function.name} was deployed without from_start=True, so it cannot receive "
+                    "older events in order. Register the function under a new name=, without aliases=."
+                )
+            if one.from_start and not deployed:
+                cursor.backfills[one.name] = 0
+            cursor.handlers.setdefault(one.name, all(deployed) if deployed else one.from_start)
+        receipts.save(db, SOURCE, _encode(cursor))
+
+    async def start(self) -> None:
+        """Open the log, so that a log that cannot be followed is reported at startup."""
+        await self._log.run_on_log(lambda log: log.info())
+
+    async def is_behind(self) -> bool:
+        """Return whether the log has events that are not in the inbox yet."""
+        info = await self._log.run_on_log(lambda log: log.info())
+        cursor = _decode_cursor(
+            await self._runtime.query(lambda db: receipts.load(db.conn, SOURCE))
+        )
+        return bool(cursor.backfills) or cursor.after < info.position
+
+    async def _open_cursor(self, log: Log) -> None:
+        """Fix the point from which events are handled, before this process can write one."""
+        runtime = self._runtime
+        if runtime.borrowed is not None:
+            return
+        try:
+            info = await log.info()
+        except NoFeedError:
+            raise ConfigurationError(
+                "@landed.on needs the log's feed, which this server does not have. Use `landed log serve`, "
+                "PostgreSQL or SQLite as the log."
+            ) from None
+
+        def start_here(conn: Connection) -> None:
+            _start_cursor(info, runtime.app_context.on(conn))
+
+        await asyncio.to_thread(runtime.prepare)
+        await asyncio.to_thread(transact, runtime.engine, start_here)
+
+    async def start_in_test(self, database: WorkerDatabase) -> None:
+        """Skip the events of earlier tests, since the log is not rolled back with the test's transaction."""
+        info = await self._log.run_on_log(lambda log: log.info())
+        await database.transact(self._schedule_backfills)
+        await database.transact(partial(_start_cursor, info))
+
+    def _validate(self, event: DeliveredEvent) -> None:
+        for one in self._handlers:
+            if one.event_type == event.type and one.check is not None:
+                try:
+                    one.convert(event.data)
+                except UndecodableEventError:
+                    return  # a newer release wrote it, and that release's worker can handle it
+
+
+class _FeedFollower:
+    """The worker loop that copies events from the feed into the inbox."""
+
+    name = SOURCE
+
+    def __init__(
+        self, names: Names, log: ApplicationLog, registry: Registry, context: WorkerContext
+    ) -> None:
+        self._names = names
+        self._log = log
+        self._registry = registry
+        self._context = context
+
+    async def run_once(self) -> int:
+        """Process one page of the feed. Return 0 if there was nothing new."""
+        info = await self._log.run_on_log(lambda log: log.info())
+        stored = await self._context.database.read(lambda conn: receipts.load(conn, SOURCE))
+        cursor = _decode_cursor(stored)
+        _check_same_log(cursor, info)
+        entries: Sequence[FeedEntry] = ()
+        backfills, cursor.backfills = cursor.backfills, {}
+        if cursor.log not in (None, (info.log_id, info.restore_epoch)):
+            cursor.after, cursor.backfills = await self._find_fork(cursor), backfills
+        elif backfills:  # new events wait, so that these handlers receive all events in order
+            page = await self._read_page(min(backfills.values()))
+            entries = [one for one in page.entries if one.position <= cursor.after]
+            if page.next_after < cursor.after:
+                if not entries and page.next_after == min(backfills.values()):
+                    return 0  # PostgreSQL shows entries once all older transactions have ended
+                cursor.backfills = {
+                    name: max(at, page.next_after) for name, at in backfills.items()
+                }
+        else:
+            page = await self._read_page(cursor.after)
+            if page.next_after <= cursor.after:
+                return 0
+            entries, cursor.after = page.entries, page.next_after
+            times = [one.batch.server_ms for one in entries if one.batch is not None]
+            cursor.newest_ms = max([cursor.newest_ms, *times])
+        cursor.log = (info.log_id, info.restore_epoch)
+
+        def store(db: AppConnection) -> None:
+            if receipts.lock(db, SOURCE) == (stored or ""):  # otherwise another worker was first
+                keep(db, list(self._build_receipts(db.conn, info, entries, backfills)))
+                receipts.save(db, SOURCE, _encode(cursor))
+                self._context.note("crash_point", {"point": "crash-1"})
+
+        await self._context.transact(store)
+        return max(1, len(entries))
+
+    async def _read_page(self, after: int) -> FeedPage:
+        return await self._log.run_on_log(lambda log: log.feed(FeedRead(after, PAGE)))
+
+    async def _find_fork(self, cursor: _Cursor) -> int:
+        """Return the last position of a restored log that the cursor passed before the restore."""
+        after = 0
+        while True:
+            page = await self._read_page(after)
+            for entry in page.entries:
+                if not cursor.has_passed(entry):
+                    return after
+                after = entry.position
+            if page.is_at_end or page.next_after > cursor.after:
+                return after
+            after = page.next_after
+
+    def _build_receipts(
+        self,
+        conn: Connection,
+        info: LogInfo,
+        entries: Sequence[FeedEntry],
+        backfills: Mapping[str, int],
+    ) -> Iterator[NewReceipt]:
+        subscribed = handlers_by_type(conn, SOURCE)  # of all releases
+        prefixes = {name[:at] for name in subscribed for at, one in enumerate(name) if one == "."}
+        kinds = {self._names.aggregate(kind, "").type: kind for kind in prefixes}
+        build = partial(
+            new_receipt,
+            producer=self._registry.producers[SOURCE],
+            verified=Verified(namespace=SOURCE, key_id=f"log:{info.log_id}", method="log"),
+            routes=self._registry.routes(SOURCE),
+        )
+        for entry in entries:
+            for event in _read_events(entry, kinds.get(entry.key.type)):
+                origin: Any = {"transport": "log", "transport_ref": str(entry.position)}
+                if event.type in subscribed and not backfills:
+                    yield replace(build(event), **origin)
+                for name in subscribed.get(event.type, ()):
+                    if backfills.get(name, entry.position) < entry.position:
+                        # A receipt of its own, because other handlers may already have had the event.
+                        receipt = build(replace(event, source=f"{event.source}#{name}"))
+                        accepted = AcceptedEvent(event.data)
+                        yield replace(
+                            receipt,
+                            disposition=accepted,
+                            handlers=(name,),
+                            is_routed=True,
+                            **origin,
+                        )
+
+
+def _read_events(entry: FeedEntry, kind: str | None) -> Iterator[DeliveredEvent]:
+    if kind is None or (batch := entry.batch) is None:
+        return
+    for index, event in enumerate(batch.events):
+        try:
+            name, arguments, stored_id = split_event(event.value)
+        except ValueError:
+            continue  # not written through an Aggregate class, so it is none of its events
+        id = str(entry.key.id) if stored_id is None else stored_id
+        # A version number recurs after a restore, or when a deleted aggregate is created again.
+        identity = f"{entry.key}/{batch.version}.{index}@{batch.server_ms}/{event.event_id}"
+        yield DeliveredEvent(
+            source=SOURCE,
+            id=str(uuid5(entry.key.id, identity)),
+            identity_rule=IdentityRule.FIELD,
+            type=f"{kind}.{name}",
+            subject=f"{kind}/{id}",
+            occurred_us=batch.server_ms * 1000,
+            content_type="application/json",
+            data=msgspec.json.encode(_Body(id, batch.version, arguments)),
+        )
+
+
+def _find_model_check(spec: Taken) -> SchemaCheck | None:
+    annotation = spec.parameters[0].annotation if len(spec.parameters) == 1 else None
+    if (typing.get_origin(annotation) or annotation) not in (Any, AggregateEvent, ReceivedEvent):
+        raise ConfigurationError(
+            f"{spec.name} handles an aggregate's event. Write `{spec.name}(event: AggregateEvent, "
+            f"db: {'AsyncSession' if spec.is_async else 'Session'})`."
+        )
+    (model,) = typing.get_args(annotation) or (Any,)
+    return None if model is Any else check_of(model)
+
+
+def _start_cursor(info: LogInfo, db: AppConnection) -> None:
+    """Set the cursor to the end of the log, unless it is already set."""
+    cursor = _decode_cursor(receipts.lock(db, SOURCE))
+    _check_same_log(cursor, info)
+    if cursor.log is None:
+        cursor.log, cursor.after = (info.log_id, info.restore_epoch), info.position
+        cursor.newest_ms = SystemClock().wall_ms()
+        receipts.save(db, SOURCE, _encode(cursor))
+
+
+def _check_same_log(cursor: _Cursor, info: LogInfo) -> None:
+    if cursor.log is not None and cursor.log[0] != info.log_id:
+        raise ConfigurationError(
+            f"The handlers of @landed.on follow log {cursor.log[0]}, but this is another log, "
+            f"{info.log_id}. Point log= at the original. If you replaced it on purpose, delete the row "
+            f"{SOURCE!r} from the table landed_feed_cursors."
+        )
+
+
+def _decode_cursor(stored: str | None) -> _Cursor:
+    return msgspec.json.decode(stored or "{}", type=_Cursor)
+
+
+def _encode(cursor: _Cursor) -> str:
+    return msgspec.json.encode(cursor).decode()

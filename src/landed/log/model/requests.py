@@ -1,0 +1,252 @@
+"""Read requests and the evaluation of their filters."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final, NamedTuple
+from uuid import UUID
+
+from msgspec import Struct
+
+from landed.log.ids import AggregateKey, ClientId, EventId, UserId
+from landed.log.model.types import U64, AggregateMissing, Batch, Details, Event, Head, Lifecycle
+
+# --- Read requests and the evaluation of their filters.
+
+
+class ReadFilters(NamedTuple):
+    """Filters for a read. All must match, and all bounds are inclusive (rule R5).
+
+    Version, client, user and server time filter whole batches. Type, event time, ``event_seq`` and
+    ``client_seq`` filter individual events. Fields are in protocol order.
+    """
+
+    from_version: U64 = 1
+    to_version: U64 | None = None
+    include_types: tuple[U64, ...] | None = None
+    """Major types to include. ``None`` or empty includes all types."""
+    exclude_client: ClientId | None = None
+    include_client: ClientId | None = None
+    exclude_user: UserId | None = None
+    include_user: UserId | None = None
+    min_server_ms: U64 | None = None
+    max_server_ms: U64 | None = None
+    min_client_seq: U64 | None = None
+    max_client_seq: U64 | None = None
+    min_event_ms: U64 | None = None
+    max_event_ms: U64 | None = None
+    min_event_seq: U64 | None = None
+    max_event_seq: U64 | None = None
+
+
+class Read(NamedTuple):
+    """Request for one page of an aggregate's batches, in version order."""
+
+    key: AggregateKey
+    filters: ReadFilters = ReadFilters()
+
+
+class GetDetails(NamedTuple):
+    """Request for an aggregate's metadata."""
+
+    key: AggregateKey
+
+
+class FeedRead(NamedTuple):
+    """Request for the changes to all aggregates after a feed position, in a stable order."""
+
+    after: U64
+    """Position of the last entry seen, or 0 to read from the start."""
+    limit: U64 = 1_000
+    """Maximum number of entries. The page size limit in bytes also applies."""
+    wait_ms: U64 = 0
+    """Milliseconds to wait if there is no new entry, capped by the server."""
+
+
+def selects_batch(filters: ReadFilters, batch: Batch) -> bool:
+    """Return whether a batch matches the batch filters, ignoring the version range."""
+    if filters.include_client is not None and batch.client_id != filters.include_client:
+        return False
+    if filters.exclude_client is not None and batch.client_id == filters.exclude_client:
+        return False
+    if filters.include_user is not None and batch.user_id != filters.include_user:
+        return False
+    if filters.exclude_user is not None and batch.user_id == filters.exclude_user:
+        return False
+    return _within(batch.server_ms, filters.min_server_ms, filters.max_server_ms)
+
+
+def has_event_conditions(filters: ReadFilters) -> bool:
+    """Return whether any filter applies to individual events."""
+    return bool(filters.include_types) or any(bound is not None for bound in filters[9:])
+
+
+def selects_event(filters: ReadFilters, event: Event) -> bool:
+    """Return whether an event matches the event filters (rule R6)."""
+    if filters.include_types and event.type_major not in filters.include_types:
+        return False
+    return (
+        _within(event.client_seq, filters.min_client_seq, filters.max_client_seq)
+        and _within(event.event_ms, filters.min_event_ms, filters.max_event_ms)
+        and _within(event.event_seq, filters.min_event_seq, filters.max_event_seq)
+    )
+
+
+def select(filters: ReadFilters, batch: Batch) -> Batch | None:
+    """Return the batch with only its matching events, or ``None`` if nothing matches."""
+    if not selects_batch(filters, batch):
+        return None
+    if not has_event_conditions(filters):
+        return batch
+    kept = tuple(event for event in batch.events if selects_event(filters, event))
+    return batch._replace(events=kept) if kept else None
+
+
+def _within(value: int, low: int | None, high: int | None) -> bool:
+    return (low is None or value >= low) and (high is None or value <= high)
+
+
+def build_details(key: AggregateKey, head: Head) -> Details | AggregateMissing:
+    """Build the response to ``GetDetails`` from a committed head (rules N1, N3)."""
+    if head.lifecycle is Lifecycle.NEVER:
+        return AggregateMissing(key)
+    is_deleted = head.lifecycle is Lifecycle.DELETED
+    return Details(
+        first_version=0 if is_deleted else head.first_version,
+        version=head.version,
+        event_seq=head.event_seq,
+        is_deleted=is_deleted,
+        allow_recreate=is_deleted and head.allow_recreate,
+        allow_continuation=is_deleted and head.allow_continuation,
+        last_server_ms=head.last_ms,
+        last_client_id=head.last_client,
+        last_user_id=head.last_user,
+    )
+
+
+# --- Write, trim and delete requests.
+
+ANY: Final = None
+"""Expected version that disables the version check. It must be passed explicitly."""
+
+
+class Part(NamedTuple):
+    """The part of a write that targets one aggregate. It is stored as one batch.
+
+    A part with an expected version, no events and both flags false is a guard. It appends nothing,
+    but the whole write is rejected if the aggregate has a different version.
+    """
+
+    key: AggregateKey
+    events: tuple[Event, ...]
+    expected_version: U64 | None
+    """The version the aggregate must have.
+
+    Use 0 for a new aggregate and ``ANY`` to skip the check.
+    """
+    allow_create: bool
+    enforce_sequence: bool
+    """Reject the write unless its lowest ``client_seq`` is above this client's highest."""
+
+    @property
+    def only_expects(self) -> bool:
+        """Whether the part is a guard that only checks the version."""
+        is_guard = self.expected_version is not None
+        return is_guard and not (self.events or self.allow_create or self.enforce_sequence)
+
+
+class Write(NamedTuple):
+    """An atomic write request. Either all parts are appended or none (rule M1)."""
+
+    client_id: ClientId
+    parts: tuple[Part, ...]
+    """One or more parts with distinct keys."""
+    user_id: UserId | None = None
+
+    @classmethod
+    def to(
+        cls,
+        key: AggregateKey,
+        events: Iterable[Event],
+        *,
+        client_id: UUID,
+        expected_version: int | None,
+        allow_create: bool = True,
+        enforce_sequence: bool = True,
+        user_id: UUID | None = None,
+    ) -> Write:
+        """Build a write to a single aggregate."""
+        part = Part(key, tuple(events), expected_version, allow_create, enforce_sequence)
+        return cls(ClientId(client_id), (part,), None if user_id is None else UserId(user_id))
+
+
+PlainEvent = tuple[int, int, EventId | bytes | None, int, int, int, bytes, bytes | None]
+"""The fields of an ``Event``. The ID may be in its 16-byte encoded form."""
+
+
+class PlainWrite(Struct, frozen=True, gc=False):
+    """A compact form of the most common write: one event with an enforced sequence.
+
+    It is equivalent to ``as_write()``, which takes longer to build than to validate.
+    """
+
+    packed_key: bytes
+    client_id: ClientId
+    user_id: UserId | None
+    expected_version: int | None
+    allow_create: bool
+    event: PlainEvent
+
+    @property
+    def key(self) -> AggregateKey:
+        """The aggregate's key."""
+        return AggregateKey.from_packed(self.packed_key)
+
+    def as_write(self) -> Write:
+        """Return the equivalent ``Write``."""
+        client_seq, event_seq, event_id = self.event[:3]
+        if isinstance(event_id, bytes):
+            event_id = EventId(UUID(bytes=event_id))
+        event = Event(client_seq, event_seq, event_id, *self.event[3:])
+        part = Part(self.key, (event,), self.expected_version, self.allow_create, True)
+        return Write(self.client_id, (part,), self.user_id)
+
+
+class Trim(NamedTuple):
+    """Request to make an aggregate's versions below ``keep_from`` unreadable (rule T1)."""
+
+    key: AggregateKey
+    keep_from: U64
+    client_id: ClientId
+    user_id: UserId | None = None
+
+
+class DeletePart(NamedTuple):
+    """The part of a delete that targets one aggregate."""
+
+    key: AggregateKey
+    expected_version: U64 | None
+    allow_recreate: bool
+    allow_continuation: bool
+    """If the aggregate is recreated, continue its version numbers instead of restarting at 1."""
+
+
+class Delete(NamedTuple):
+    """Request to delete one or more aggregates atomically."""
+
+    client_id: ClientId
+    parts: tuple[DeletePart, ...]
+    user_id: UserId | None = None
+
+
+Mutation = Write | Trim | Delete
+Request = Mutation | Read | GetDetails | FeedRead
+
+
+def keys_of(change: Mutation | PlainWrite) -> list[AggregateKey]:
+    """Return the keys of the aggregates in a request."""
+    return (
+        [change.key]
+        if isinstance(change, (Trim, PlainWrite))
+        else [part.key for part in change.parts]
+    )

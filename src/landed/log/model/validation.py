@@ -1,0 +1,324 @@
+"""Validation of writes, trims and deletes.
+
+Each function takes a request and the state produced by all accepted changes, durable or not. It
+returns the new head of each aggregate, or a rejection. The functions have no side effects. The
+engine stores the result.
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache
+from typing import Final, NamedTuple, Protocol
+from uuid import UUID, uuid5
+
+from msgspec.structs import replace
+
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.limits import AGGREGATES_MAX, ROUTING_RULES, Limits
+from landed.log.model.requests import Delete, DeletePart, Part, Trim, Write
+from landed.log.model.types import (
+    AggregateClosed,
+    AggregateMissing,
+    Event,
+    Head,
+    Lifecycle,
+    Misrouted,
+    NoEvents,
+    Rejection,
+    ReservedType,
+    SequenceInFlight,
+    SequenceJump,
+    SequenceTaken,
+    TrimBeyondEnd,
+    VersionConflict,
+)
+
+# --- Validation of writes, trims and deletes.
+
+
+class KnownState(Protocol):
+    """The state produced by all accepted changes, durable or not (rule W9)."""
+
+    def head(self, key: AggregateKey) -> Head:
+        """Return the aggregate's head, or ``NEVER`` if it was never written."""
+
+    def highest_seq(self, key: AggregateKey, client_id: ClientId) -> int:
+        """Return the client's highest committed sequence for the aggregate, or 0."""
+
+    def in_flight(self, key: AggregateKey, client_id: ClientId) -> int | None:
+        """Return the client's highest accepted sequence that is not yet durable, or ``None``."""
+
+
+class AggregateChange(NamedTuple):
+    """The effect of an accepted request on one aggregate."""
+
+    key: AggregateKey
+    head: Head
+    highest_seq: int
+    """The highest client_seq of the new batch; 0 for trims and deletes, which have none (rule I16)."""
+
+
+AdmittedChanges = tuple[AggregateChange, ...]
+"""One item per changed aggregate. Empty if the request is accepted but changes nothing."""
+
+
+def validate_write(
+    write: Write, state: KnownState, *, now_ms: int, seq_jump_max: int
+) -> AdmittedChanges | Rejection:
+    """Validate a write and return its changes, or the rejection of the first invalid part.
+
+    All parts are validated before any is appended (rules M1, M3).
+
+    Args:
+        write: One or more parts, each for a different aggregate.
+        state: The accepted state of every aggregate and client in the write.
+        now_ms: The server timestamp, in milliseconds since the Unix epoch.
+        seq_jump_max: Maximum distance above the highest sequence, or 0 for no limit.
+    """
+    rejection = _check_form(write)
+    if rejection is not None:
+        return rejection
+    changes = []
+    for part in write.parts:
+        head = state.head(part.key)
+        lowest, highest = _sequences(part.events)
+        rejection = _check_existence(part, head)
+        if rejection is None:
+            key, taken, in_flight = part.key, None, None
+            if part.enforce_sequence:
+                taken = state.highest_seq(key, write.client_id)
+                in_flight = state.in_flight(key, write.client_id)
+            rejection = check_version_and_sequence(
+                key,
+                part.expected_version,
+                head.version,
+                lowest,
+                highest,
+                taken,
+                in_flight,
+                seq_jump_max,
+            )
+        if rejection is not None:
+            return _with_others(rejection, write.parts, state)
+        if part.events:
+            changes.append(AggregateChange(part.key, _appended(head, part, write, now_ms), highest))
+    return tuple(changes)
+
+
+def check_version_and_sequence(
+    key: AggregateKey,
+    expected_version: int | None,
+    version: int,
+    lowest: int,
+    highest: int,
+    taken: int | None,
+    in_flight: int | None,
+    seq_jump_max: int,
+) -> Rejection | None:
+    """Check a part's expected version and client sequence. Return a rejection or ``None``.
+
+    The arguments are plain integers so that single-event writes can call this directly.
+
+    Args:
+        key: The aggregate, reported in the rejection.
+        expected_version: The version the writer expects, or ``None`` for any (rule W5).
+        version: The current version, or the version at deletion (rule W6).
+        lowest: The part's lowest client sequence.
+        highest: The part's highest client sequence.
+        taken: The writer's highest durable sequence (0 if none). ``None`` skips the check.
+        in_flight: The writer's highest accepted sequence that is not yet durable, if any.
+        seq_jump_max: See ``validate_write``.
+    """
+    # Check the version first. A writer with a stale view must get a conflict, because handling a
+    # duplicate-sequence error instead would apply the write twice (rules W3, I13).
+    if expected_version is not None and expected_version != version:
+        return VersionConflict(key, expected_version, version)
+    if taken is None:
+        return None
+    known = taken if in_flight is None or in_flight < taken else in_flight
+    # "Already written" would be untrue if the flush fails (rules I3, I9).
+    if in_flight is not None and in_flight >= lowest:
+        return SequenceInFlight(key, known, lowest)
+    if taken and lowest <= taken:  # 0 is not a sequence (rule I8)
+        return SequenceTaken(key, taken, lowest)
+    # The highest sequence never decreases, so one huge value would lock the client out.
+    if seq_jump_max and highest > known + seq_jump_max:
+        return SequenceJump(key, known, highest)
+    return None
+
+
+def validate_delete(
+    delete: Delete, state: KnownState, *, now_ms: int
+) -> AdmittedChanges | Rejection:
+    """Validate an atomic delete and return its changes or a rejection.
+
+    A missing aggregate takes precedence over a version conflict in any part (rule D2).
+    """
+    for part in delete.parts:
+        if state.head(part.key).lifecycle is not Lifecycle.LIVE:
+            return AggregateMissing(part.key)
+    changes = []
+    for part in delete.parts:
+        head = state.head(part.key)
+        if part.expected_version not in (None, head.version):
+            conflict = VersionConflict(part.key, part.expected_version, head.version)
+            return _with_others(conflict, delete.parts, state)
+        # Version and event_seq stay as they are: a later recreate may continue them (rule D4).
+        deleted = replace(
+            head,
+            lifecycle=Lifecycle.DELETED,
+            allow_recreate=part.allow_recreate,
+            allow_continuation=part.allow_continuation,
+            last_ms=now_ms,
+            last_client=delete.client_id,
+            last_user=delete.user_id,
+        )
+        changes.append(AggregateChange(part.key, deleted, 0))
+    return tuple(changes)
+
+
+def validate_trim(trim: Trim, state: KnownState, *, now_ms: int) -> AdmittedChanges | Rejection:
+    """Validate a trim and return its change or a rejection (rules T1, T3)."""
+    head = state.head(trim.key)
+    if head.lifecycle is not Lifecycle.LIVE:
+        return AggregateMissing(trim.key)
+    if trim.keep_from <= head.first_version:
+        return ()
+    if trim.keep_from > head.version:
+        return TrimBeyondEnd(trim.keep_from, head.version)
+    trimmed = replace(
+        head,
+        first_version=trim.keep_from,
+        last_ms=now_ms,
+        last_client=trim.client_id,
+        last_user=trim.user_id,
+    )
+    return (AggregateChange(trim.key, trimmed, 0),)
+
+
+def _with_others(
+    rejection: Rejection, parts: tuple[Part, ...] | tuple[DeletePart, ...], state: KnownState
+) -> Rejection:
+    """Add the conflicts of all other parts, so the writer catches up in one step (rule M10)."""
+    if not isinstance(rejection, VersionConflict) or len(parts) == 1:
+        return rejection
+    others = [
+        (part.key, part.expected_version, state.head(part.key).version)
+        for part in parts
+        if part.expected_version is not None and part.key != rejection.key
+    ]
+    return rejection._replace(others=tuple(other for other in others if other[1] != other[2]))
+
+
+def _check_form(write: Write) -> Rejection | None:
+    """Run the checks that do not depend on stored state (rule W2)."""
+    is_empty = True
+    for part in write.parts:
+        if part.events:
+            is_empty = False
+        elif not part.only_expects:
+            return NoEvents(part.key)
+        for event in part.events:
+            if event.type_major == 0:
+                return ReservedType(part.key, event.client_seq)
+    return NoEvents(write.parts[0].key) if is_empty else None
+
+
+def _check_existence(part: Part, head: Head) -> Rejection | None:
+    """Reject a write to a missing or deleted aggregate unless it may be created (rule W4)."""
+    if head.lifecycle is Lifecycle.LIVE:
+        return None
+    if not part.events:
+        # A guard creates nothing. An aggregate that was never written has version 0 (rule W22).
+        return AggregateMissing(part.key) if head.lifecycle is Lifecycle.DELETED else None
+    if head.lifecycle is Lifecycle.DELETED and not head.allow_recreate:
+        return AggregateClosed(part.key)
+    return None if part.allow_create else AggregateMissing(part.key)
+
+
+def _sequences(events: tuple[Event, ...]) -> tuple[int, int]:
+    """Return the lowest and highest client sequence of the events (rule I6)."""
+    if len(events) == 1:  # fast path for most writes, saves 2 microseconds
+        return events[0].client_seq, events[0].client_seq
+    seqs = [event.client_seq for event in events]
+    return min(seqs, default=0), max(seqs, default=0)
+
+
+def _appended(head: Head, part: Part, write: Write, now_ms: int) -> Head:
+    """Return the head after appending one batch (rule W10)."""
+    version, event_seq = head.version + 1, head.event_seq + len(part.events)
+    generation, first_version = head.generation, head.first_version
+    if head.lifecycle is not Lifecycle.LIVE:
+        generation += 1
+        if not head.allow_continuation:
+            version, event_seq = 1, len(part.events)  # rule D9
+        first_version = version  # versions before the delete stay unreadable (rule D11)
+    last = (now_ms, write.client_id, write.user_id)
+    return Head(Lifecycle.LIVE, generation, version, event_seq, first_version, False, False, *last)
+
+
+# --- Mapping of aggregate keys to shards.
+
+_ID_BYTES: Final = 16
+
+
+def shard_of(key: AggregateKey, limits: Limits) -> int:
+    """Return the key's 0-based shard, which is its routing ID modulo the shard count (rule G2).
+
+    The ID is not hashed, so clients can co-locate aggregates by choosing their IDs.
+    """
+    start = _ID_BYTES * ROUTING_RULES.index(limits.routing_rule)
+    return int.from_bytes(key.packed[start : start + _ID_BYTES]) % limits.num_shards
+
+
+def check_routing(request: Write | Delete, limits: Limits) -> Misrouted | None:
+    """Return a rejection if the request cannot be routed to one shard (rules M2, G6).
+
+    A duplicate key is also rejected (rule M9). A server detects that while decoding, but in-process
+    callers rely on this check.
+    """
+    parts = request.parts
+    if len(parts) == 1:
+        return None
+    if not parts:
+        return Misrouted(True, limits.num_shards, "the request contains no aggregates")
+    if len(parts) > AGGREGATES_MAX:
+        text = f"a request can contain at most {AGGREGATES_MAX} aggregates"
+        return Misrouted(False, limits.num_shards, text)
+    keys = {part.key for part in parts}
+    if len(keys) != len(parts):
+        return Misrouted(True, limits.num_shards, "the request contains the same aggregate twice")
+    if limits.num_shards > 1 and len({shard_of(key, limits) for key in keys}) > 1:
+        return Misrouted(False, limits.num_shards, "the aggregates are on different shards")
+    return None
+
+
+# --- Epoch guards, which restrict a write to one restore epoch of one log.
+#
+# After a restore, the same version number can stand for different events, so an expected version does
+# not prove that a cached state is current. A client cannot check the epoch before it writes either,
+# because the write itself may open the first connection to the restored log.
+
+WRONG_EPOCH: Final = 2**63 - 1
+"""The actual version reported by the conflict of an epoch guard."""
+_GUARD_TYPE: Final = UUID("6c616e64-6564-4000-8000-000000000065")
+
+
+def build_epoch_guard(org: UUID, log_id: UUID, restore_epoch: int) -> Part:
+    """Return a part that rejects its write in any other log or epoch. It must be the last part."""
+    key = AggregateKey(org, _GUARD_TYPE, _guard_id(log_id, restore_epoch))
+    return Part(key, (), 0, False, False)
+
+
+def check_epoch_guard(write: Write, log_id: UUID, restore_epoch: int) -> Write | VersionConflict:
+    """Return the write without its epoch guard, or a conflict if it names another epoch (rule W23)."""
+    if len(write.parts) < 2 or (key := write.parts[-1].key).type != _GUARD_TYPE:
+        return write
+    if key.id != _guard_id(log_id, restore_epoch):
+        return VersionConflict(key, 0, WRONG_EPOCH)
+    return write._replace(parts=write.parts[:-1])
+
+
+@lru_cache(16)
+def _guard_id(log_id: UUID, restore_epoch: int) -> UUID:
+    return uuid5(log_id, str(restore_epoch))

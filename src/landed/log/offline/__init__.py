@@ -1,0 +1,45 @@
+"""A durable on-device queue that saves events offline and syncs them in order, exactly once.
+
+Use ``DeviceQueue`` or ``AsyncQueue``. The guarantees are listed in docs/rules/offline.md.
+"""
+
+from landed.log.offline.models import Blocked, QueuedEvent, QueueLimits, Recovered, Saved, Status
+from landed.log.offline.queue import AsyncQueue, DeviceQueue
+from landed.log.offline.schema import status_of
+from landed.log.offline.sender import SendingPolicy, Synced
+from landed.log.offline.sequences import (
+    Sequence,
+    SequencedWriter,
+    WorkerFunction,
+    Written,
+    allocate_sequence,
+    assert_restart_stable,
+    from_row,
+    from_stream,
+    from_upstream,
+)
+from landed.log.offline.store import QueueTransaction
+
+__all__ = [
+    "AsyncQueue",
+    "Blocked",
+    "DeviceQueue",
+    "QueueLimits",
+    "QueueTransaction",
+    "QueuedEvent",
+    "Recovered",
+    "Saved",
+    "SendingPolicy",
+    "Sequence",
+    "SequencedWriter",
+    "Status",
+    "Synced",
+    "WorkerFunction",
+    "Written",
+    "allocate_sequence",
+    "assert_restart_stable",
+    "from_row",
+    "from_stream",
+    "from_upstream",
+    "status_of",
+]

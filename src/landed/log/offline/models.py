@@ -1,0 +1,279 @@
+"""The errors and value types of the device queue, and the planning of repairs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from landed._internal.errors import ConfigurationError, LandedError, Outcome
+from landed.log.ids import AggregateKey, ClientId, EventId
+from landed.log.limits import MIB
+from landed.log.model import Event
+
+# --- Exceptions specific to the device queue.
+
+
+class QueueError(LandedError):
+    """Base class for the errors of a device queue."""
+
+
+class QueueFullError(QueueError):
+    """The queue reached its size limit, or its disk is full. The transaction was rolled back.
+
+    At the size limit, sync and save again. If ``is_disk_full`` is true, free disk space first,
+    because syncing also writes to the queue file.
+    """
+
+    def __init__(self, *, used_bytes: int, limit_bytes: int, full_disk: str | None = None) -> None:
+        if full_disk is None:
+            message = (
+                f"The queue is full, so nothing was saved. Unsynced events use {used_bytes} of "
+                f"{limit_bytes} bytes. Sync the queue or raise QueueLimits.disk_bytes_max."
+            )
+        else:
+            message = (
+                f"The disk that holds {full_disk} is full, so the queue can neither save nor sync. "
+                "Queued events are intact. Free some disk space and try again."
+            )
+        super().__init__(message)
+        self.is_disk_full = full_disk is not None
+        self.used_bytes = used_bytes
+        self.limit_bytes = limit_bytes
+
+
+class EventIdReusedError(QueueError):
+    """An event id is already queued with different content. Nothing was saved."""
+
+
+class SequenceOrderError(QueueError):
+    """Another event used or skipped this client sequence, so events were sent out of order."""
+
+    outcome = Outcome.REJECTED
+
+    def __init__(self, *, key: AggregateKey, client_seq: int) -> None:
+        super().__init__(
+            f"Sequence {client_seq} on aggregate {key} was used or skipped by another event. "
+            "Send events in increasing sequence order, from one writer at a time."
+        )
+        self.key = key
+        self.client_seq = client_seq
+
+
+class SendingFaultError(QueueError):
+    """The log returned an impossible response, which indicates a bug.
+
+    Nothing was marked as synced.
+    """
+
+    outcome = Outcome.REJECTED
+
+
+# --- Value types of the device queue.
+
+UNKNOWN_OUTCOME_REASON: Final = (
+    "The event was sent, but the log does not show whether it was committed. Abandon it, "
+    "and save it again if it is missing."
+)
+"""The reason given for an aggregate that is blocked until an operator reviews it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class QueueLimits:
+    """Size limits of a device queue."""
+
+    disk_bytes_max: int = 256 * MIB
+    """Maximum file size. At the limit, saving fails, but syncing still works and frees space."""
+    event_bytes_max: int = 8 * MIB
+    """Maximum event size.
+
+    The default is half of the server's limit, so any saved event can be sent.
+    """
+    run_events_max: int = 256
+    """Maximum number of events per request. They share one disk flush on each side."""
+    run_bytes_max: int = 1 * MIB
+    """Maximum payload bytes per request. A larger event is sent alone."""
+    synced_events_max: int = 1_000
+    """Number of synced events to retain. When it is exceeded, all synced events are deleted."""
+
+    def __post_init__(self) -> None:
+        if self.disk_bytes_max < MIB // 4:
+            raise ConfigurationError(
+                f"disk_bytes_max must be at least 262144, not {self.disk_bytes_max}."
+            )
+        if min(self.event_bytes_max, self.run_events_max, self.run_bytes_max) < 1:
+            raise ConfigurationError(
+                "event_bytes_max, run_events_max and run_bytes_max must be at least 1."
+            )
+
+
+class Saved(NamedTuple):
+    """The identifiers of an event that was durably saved."""
+
+    client_seq: int
+    event_id: EventId
+    key: AggregateKey
+
+
+class QueuedEvent(NamedTuple):
+    """A queued event."""
+
+    client_seq: int
+    event_id: EventId
+    event_ms: int
+    type_major: int
+    type_minor: int
+    value: bytes
+    iv: bytes | None
+    is_attempted: bool
+    """Whether the event may have been sent, and may therefore be in the log."""
+
+    def event(self) -> Event:
+        """Return the event in the form that the log accepts."""
+        return Event.new(
+            self.type_major,
+            self.value,
+            client_seq=self.client_seq,
+            event_id=self.event_id,
+            type_minor=self.type_minor,
+            event_ms=self.event_ms,
+            iv=self.iv,
+        )
+
+
+class Run(NamedTuple):
+    """Consecutive queued events of one aggregate, sent as one request."""
+
+    aggregate: int
+    """The aggregate's row id in the queue file."""
+    key: AggregateKey
+    entries: tuple[QueuedEvent, ...]
+    attempted_seq: int
+    """The highest sequence sent for this aggregate before this request, or 0."""
+
+    @property
+    def first(self) -> int:
+        """The lowest sequence, which the log uses to detect duplicates."""
+        return self.entries[0].client_seq
+
+    @property
+    def last(self) -> int:
+        """The highest sequence."""
+        return self.entries[-1].client_seq
+
+
+class ConfirmedRun(NamedTuple):
+    """The leading events of a run that are confirmed to be in the log, up to sequence ``upto``."""
+
+    run: Run
+    upto: int
+
+
+class Blocked(NamedTuple):
+    """An aggregate whose sync is suspended, because the log permanently rejected its next event."""
+
+    key: AggregateKey
+    client_seq: int
+    """The sequence of the rejected event."""
+    code: int
+    """The protocol error code, or 0 if there is none."""
+    reason: str
+    queued: int
+    """The number of queued events, including the rejected one."""
+
+
+class Status(NamedTuple):
+    """A summary of a device queue."""
+
+    client_id: ClientId
+    next_seq: int
+    queued: int
+    attempted: int
+    """The number of queued events that may already be in the log."""
+    synced: int
+    """The number of synced events that are still in the file."""
+    abandoned: int
+    pruned_seq: int
+    """Synced events up to this sequence may have been deleted. 0 if none were."""
+    blocked: tuple[Blocked, ...]
+    used_bytes: int
+    limit_bytes: int | None
+    """None if the status was read with ``status_of``."""
+
+
+# --- Planning the repair of a queue that was restored from a backup or copied.
+
+
+class Recovered(NamedTuple):
+    """The changes made to a queue that was restored or copied. Show them to the user."""
+
+    synced: tuple[int, ...]
+    """The sequences of events that were already in the log."""
+    renumbered: tuple[tuple[int, int], ...]
+    """The old and new sequence of each event that had not been committed."""
+    stuck: tuple[int, ...]
+    """The sequences of events with an unknown outcome. Their aggregates are blocked."""
+
+
+class AggregateRepair(NamedTuple):
+    """The repair plan for one aggregate."""
+
+    aggregate: int
+    key: AggregateKey
+    entries: tuple[QueuedEvent, ...]
+    highest_seq: int
+    """The highest sequence that the log is known to have seen for this client id."""
+    synced: tuple[int, ...]
+    """Events that are in the log, possibly under a sequence assigned by an earlier recovery."""
+    renumber: tuple[int, ...]
+    """Events that were not committed, and whose sequences can no longer be used."""
+    stuck_at: int | None
+    """The first event with an unknown outcome."""
+
+
+def plan_repair(
+    aggregate: int,
+    key: AggregateKey,
+    entries: tuple[QueuedEvent, ...],
+    *,
+    owners: Mapping[int, EventId | None],
+    reported: int,
+) -> AggregateRepair:
+    """Compare an aggregate's queued events with the log, and return a repair plan (rule Q18).
+
+    Events are matched by id, because an earlier recovery may have renumbered them.
+
+    If another event holds an event's sequence, that event was not committed, and neither was any
+    later one. Events are sent in order and the log checks a request's lowest sequence, so no later
+    event could have been accepted. The same applies after an event that was never sent. All these
+    events are renumbered to preserve their order.
+
+    An event that was sent but is not visible may be in trimmed history, so it needs manual review.
+
+    Args:
+        aggregate: The aggregate's row id in the queue file.
+        key: The aggregate's key.
+        entries: The queued events, in order.
+        owners: The event id for each sequence that is visible in the log.
+        reported: The highest sequence in the log's rejection, or 0 if it had none.
+    """
+    highest_seq = max(reported, *owners) if owners else reported
+    there = set(owners.values())
+    synced: list[int] = []
+    renumber: list[int] = []
+    stuck_at: int | None = None
+    is_moving = False
+    for entry in entries:
+        seq = entry.client_seq
+        if entry.event_id in there:
+            synced.append(seq)
+        elif is_moving or seq in owners or (seq <= highest_seq and not entry.is_attempted):
+            is_moving = True
+            renumber.append(seq)
+        elif seq > highest_seq:
+            break
+        elif stuck_at is None:
+            stuck_at = seq
+    return AggregateRepair(
+        aggregate, key, entries, highest_seq, tuple(synced), tuple(renumber), stuck_at
+    )

@@ -1,0 +1,328 @@
+"""``DeviceQueue`` for synchronous code, and ``AsyncQueue`` for asyncio."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections.abc import Awaitable, Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from random import Random
+from types import TracebackType
+from typing import Any, Self, TypeVar
+
+from landed._internal.clock import Clock, SystemClock
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed.log.client.base import Log, for_decisions
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.offline.models import QueuedEvent, QueueLimits, Saved, Status
+from landed.log.offline.sender import Sender, SendingPolicy, Synced
+from landed.log.offline.store import QueueStore, QueueTransaction
+
+T = TypeVar("T")
+
+
+class AsyncQueue:
+    """A device queue for asyncio. File access runs in a dedicated thread.
+
+    Tasks can save and sync concurrently. Saves are serialized, and so are syncs.
+    """
+
+    def __init__(
+        self,
+        store: QueueStore,
+        *,
+        policy: SendingPolicy | None = None,
+        rng: Random | None = None,
+        on_event: EventCallback = ignore_event,
+    ) -> None:
+        """Wrap an open store. Use ``open`` to create a queue from a path."""
+        self._store = store
+        self._policy = policy or SendingPolicy()
+        self._rng = rng or Random()  # noqa: S311  # jitter is not security-sensitive
+        self._on_event = on_event
+        self._thread = ThreadPoolExecutor(1, thread_name_prefix="landed-queue")
+        self._is_closed = False
+        self._one_sender = asyncio.Lock()
+        self._connected = asyncio.Event()
+        self._has_work = asyncio.Event()
+
+    @classmethod
+    async def open(
+        cls,
+        path: str | Path,
+        *,
+        limits: QueueLimits | None = None,
+        policy: SendingPolicy | None = None,
+        clock: Clock | None = None,
+        rng: Random | None = None,
+        on_event: EventCallback = ignore_event,
+    ) -> AsyncQueue:
+        """Open or create a queue file, and lock it until ``close``.
+
+        Raises:
+            StorageInUseError: Another process has the queue open.
+            IncompatibleStorageError: The file is not a queue.
+            ConfigurationError: The file cannot be created.
+        """
+        clock = clock or SystemClock()
+        store = await asyncio.get_running_loop().run_in_executor(
+            None, lambda: QueueStore.open(path, clock=clock, limits=limits)
+        )
+        return cls(store, policy=policy, rng=rng, on_event=on_event)
+
+    @property
+    def client_id(self) -> ClientId:
+        """The device's client id. It changes after a restore or a copy of the queue is detected."""
+        return self._store.client_id
+
+    async def enqueue(
+        self, key: AggregateKey, type_major: int, value: bytes, **options: Any
+    ) -> Saved:
+        """Save one event. See ``DeviceQueue.enqueue``."""
+        return await self.save(lambda tx: tx.enqueue(key, type_major, value, **options))
+
+    async def save(self, work: Callable[[QueueTransaction], T]) -> T:
+        """Run ``work`` in one transaction and return its result. See ``DeviceQueue.save``."""
+        result = await self._in_thread(lambda: self._store.save(work))
+        self._has_work.set()
+        return result
+
+    async def sync(self, log: Log, *, timeout_s: float | None = None) -> Synced:
+        """Send all queued events that are not blocked, and return a summary.
+
+        It is safe to cancel at any point. Without ``timeout_s``, network failures are retried
+        indefinitely. A queue that was restored from a backup or copied is repaired automatically,
+        and the result's ``recovered`` lists the changes.
+
+        Raises:
+            SendingFaultError: The log's response indicates a bug. Nothing was marked as synced.
+            PoolClosedError: The log was closed.
+        """
+        timeout = asyncio.timeout(timeout_s)
+        drain = self._sender(log)
+        try:
+            async with timeout, self._one_sender:
+                await drain.run()
+        except TimeoutError:
+            if not timeout.expired():
+                raise
+        status = await self.status()
+        return Synced(
+            landed=drain.landed,
+            left=status.queued,
+            blocked=status.blocked,
+            is_in_time=not timeout.expired(),
+            last_error=drain.last_error,
+            recovered=drain.recovered,
+        )
+
+    async def sync_forever(self, log: Log) -> None:
+        """Sync now and after every save, until cancelled. Raises the same errors as ``sync``."""
+        while True:
+            self._has_work.clear()
+            await self.sync(log)
+            await self._has_work.wait()
+
+    def connected(self) -> None:
+        """Signal that the network is back, so that a sync in backoff retries immediately."""
+        self._connected.set()
+        self._has_work.set()
+
+    async def pending(
+        self, key: AggregateKey | None = None
+    ) -> tuple[tuple[AggregateKey, QueuedEvent], ...]:
+        """Return the queued events in order, for example to display them after the log's events."""
+        return await self._in_thread(lambda: self._store.pending(key))
+
+    async def status(self) -> Status:
+        """Return the counts of queued, synced and abandoned events, and the blocked aggregates."""
+        return await self._in_thread(self._store.status)
+
+    async def abandon(self, client_seq: int, reason: str) -> None:
+        """Permanently skip a queued event. See ``DeviceQueue.abandon``."""
+        await self._in_thread(lambda: self._store.abandon(client_seq, reason))
+        self._has_work.set()
+
+    async def unblock(self, key: AggregateKey) -> bool:
+        """Resume sending a blocked aggregate. Return False if it was not blocked."""
+        is_free = await self._in_thread(lambda: self._store.unblock(key))
+        self._has_work.set()
+        return is_free
+
+    async def prune(self) -> int:
+        """Delete synced events from the file and return their number."""
+        return await self._in_thread(self._store.prune)
+
+    async def close(self) -> None:
+        """Close the file. Does nothing if it is already closed."""
+        if not self._is_closed and not self._store.is_inherited:
+            self._is_closed = True
+            await self._in_thread(self._store.close)
+            self.stop_thread()
+
+    def stop_thread(self) -> None:
+        """Stop the worker thread without closing the store, which another queue object owns."""
+        self._thread.shutdown(wait=False)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        await self.close()
+
+    def _in_thread(self, work: Callable[[], T]) -> Awaitable[T]:
+        self._store.raise_if_inherited("this queue")  # the thread does not survive a fork
+        return asyncio.get_running_loop().run_in_executor(self._thread, work)
+
+    def _sender(self, log: Log) -> Sender:
+        return Sender(
+            self._store,
+            for_decisions(log),
+            in_thread=self._in_thread,
+            policy=self._policy,
+            rng=self._rng,
+            on_event=self._on_event,
+            connected=self._connected,
+        )
+
+
+class DeviceQueue:
+    """A durable queue of events on a device, for synchronous code. It is thread-safe.
+
+    ``sync`` runs its own event loop, so use ``AsyncQueue`` in async code.
+    """
+
+    def __init__(
+        self,
+        store: QueueStore,
+        *,
+        policy: SendingPolicy | None = None,
+        on_event: EventCallback = ignore_event,
+    ) -> None:
+        """Wrap an open store. Use ``open`` to create a queue from a path."""
+        self._store = store
+        self._policy = policy
+        self._on_event = on_event
+        self._one_sender = threading.Lock()
+
+    @classmethod
+    def open(
+        cls,
+        path: str | Path,
+        *,
+        limits: QueueLimits | None = None,
+        policy: SendingPolicy | None = None,
+        clock: Clock | None = None,
+        on_event: EventCallback = ignore_event,
+    ) -> DeviceQueue:
+        """Open or create a queue file, and lock it until ``close``. See ``AsyncQueue.open``."""
+        store = QueueStore.open(path, clock=clock or SystemClock(), limits=limits)
+        return cls(store, policy=policy, on_event=on_event)
+
+    @property
+    def client_id(self) -> ClientId:
+        """The device's client id. It changes after a restore or a copy of the queue is detected."""
+        return self._store.client_id
+
+    def enqueue(self, key: AggregateKey, type_major: int, value: bytes, **options: Any) -> Saved:
+        """Durably save one event, and return its sequence and event id.
+
+        The options are ``event_id``, ``type_minor``, ``event_ms`` and ``iv``. ``event_id`` defaults
+        to a random UUID, and saving the same id again has no effect. ``event_ms`` defaults to the
+        device's current time.
+
+        Raises:
+            QueueFullError: The queue is at its limit, or the disk is full. Nothing was saved.
+            EventIdReusedError: The event id is already queued with different content.
+            RequestTooLargeError, MalformedWriteError: The event is invalid. Nothing was saved.
+            StorageError: The file could not be written.
+        """
+        return self.save(lambda tx: tx.enqueue(key, type_major, value, **options))
+
+    def save(self, work: Callable[[QueueTransaction], T]) -> T:
+        """Run ``work`` in one transaction and return its result.
+
+        Use it to save several events, or to update your own tables with them. ``work`` must be
+        synchronous. If it raises, the transaction is rolled back.
+
+        Raises:
+            QueueFullError, StorageError: See ``enqueue``.
+        """
+        return self._store.save(work)
+
+    def sync(
+        self, open_log: Callable[[], Awaitable[Log]], *, timeout_s: float | None = None
+    ) -> Synced:
+        """Open a log, send the queued events, and close the log. See ``AsyncQueue.sync``.
+
+        Example: ``queue.sync(lambda: landed.connect("landed://log.example:10000"), timeout_s=60)``
+        """
+
+        async def run(queue: AsyncQueue, log: Log) -> Synced:
+            return await queue.sync(log, timeout_s=timeout_s)
+
+        return self._with_log(open_log, run)
+
+    def _with_log(
+        self,
+        open_log: Callable[[], Awaitable[Log]],
+        run: Callable[[AsyncQueue, Log], Awaitable[T]],
+    ) -> T:
+        async def opened() -> T:
+            queue = AsyncQueue(self._store, policy=self._policy, on_event=self._on_event)
+            try:
+                async with await open_log() as log:
+                    return await run(queue, log)
+            finally:
+                queue.stop_thread()
+
+        self._store.raise_if_inherited("this queue")
+        with self._one_sender:
+            return asyncio.run(opened())
+
+    def pending(
+        self, key: AggregateKey | None = None
+    ) -> tuple[tuple[AggregateKey, QueuedEvent], ...]:
+        """Return the queued events in order, for example to display them after the log's events."""
+        return self._store.pending(key)
+
+    def status(self) -> Status:
+        """Return the counts of queued, synced and abandoned events, and the blocked aggregates."""
+        return self._store.status()
+
+    def abandon(self, client_seq: int, reason: str) -> None:
+        """Permanently skip a queued event. Its sequence is not reused, and later events are sent.
+
+        Raises:
+            QueueError: No queued event has this sequence.
+        """
+        self._store.abandon(client_seq, reason)
+
+    def unblock(self, key: AggregateKey) -> bool:
+        """Resume sending a blocked aggregate. Return False if it was not blocked."""
+        return self._store.unblock(key)
+
+    def prune(self) -> int:
+        """Delete synced events from the file and return their number."""
+        return self._store.prune()
+
+    def close(self) -> None:
+        """Close the file. Does nothing if it is already closed."""
+        self._store.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        self.close()

@@ -1,0 +1,486 @@
+"""The loop that sends queued events in order, with their stored sequences and no expected version."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
+from enum import StrEnum
+from random import Random
+from typing import Final, NamedTuple, Protocol, TypeVar
+
+from landed._internal.errors import (
+    ConfigurationError,
+    LandedError,
+    Outcome,
+    OutcomeUnknownError,
+    RetryAction,
+    StorageError,
+)
+from landed._internal.instrumentation import EventCallback
+from landed.log.client.base import Log
+from landed.log.errors import (
+    AggregateMissingError,
+    BusyError,
+    IdentityRejectedError,
+    LocalProtocolError,
+    LogRejectedError,
+    NotAllowedError,
+    PoolClosedError,
+    RequestTooLargeError,
+    SequenceTakenError,
+    TrimmedError,
+    VersionConflictError,
+)
+from landed.log.ids import AggregateKey, ClientId, EventId, UserId
+from landed.log.model import ANY, Read, ReadFilters, Write
+from landed.log.offline.models import (
+    UNKNOWN_OUTCOME_REASON,
+    Blocked,
+    ConfirmedRun,
+    Recovered,
+    Run,
+    SendingFaultError,
+    plan_repair,
+)
+from landed.log.offline.store import QueueStore
+
+# --- Classification of write errors for the queue's sender.
+#
+# A queue sends no expected version, so a version conflict indicates a bug (rule Q12).
+
+_AGGREGATE_FORBIDDEN: Final = 10007
+"""The error code for a known device that may not write to this aggregate."""
+
+
+class SendAction(StrEnum):
+    """The sender's next action after a failed write."""
+
+    CHECK = "the sequence is taken: check which events were committed"
+    REPEAT = "back off, then resend the same events with the same sequences"
+    BLOCK = "block the aggregate and report it"
+    FAULT = "stop: a bug in Landed"
+    RAISE = "the log is closed or misconfigured: raise the error"
+
+
+def choose_action(error: LandedError) -> SendAction:
+    """Return the action for a failed write.
+
+    Errors with an unknown outcome are retried (rule Q11).
+    """
+    match error:
+        case SequenceTakenError():
+            return SendAction.CHECK
+        case VersionConflictError():
+            return SendAction.FAULT
+        case PoolClosedError() | ConfigurationError():
+            return SendAction.RAISE
+        case StorageError() | IdentityRejectedError():
+            return SendAction.REPEAT
+        case NotAllowedError() if error.code != _AGGREGATE_FORBIDDEN:
+            # The server did not accept the device's identity. The event itself is valid.
+            return SendAction.REPEAT
+        case LocalProtocolError():
+            return SendAction.BLOCK
+        case _:
+            pass
+    if error.outcome is Outcome.UNKNOWN or error.move is not RetryAction.GIVE_UP:
+        return SendAction.REPEAT
+    return SendAction.BLOCK
+
+
+# --- Interpreting a "sequence taken" rejection (code 2002) by comparing sent events with the log.
+
+
+class Regressed(NamedTuple):
+    """The log has events under this client id that this queue did not send."""
+
+    highest_seq: int
+    detail: str
+
+
+class NotVisible(NamedTuple):
+    """The event at the first sequence is not visible, because it was trimmed or deleted."""
+
+
+class Contradiction(NamedTuple):
+    """The log reported a sequence as taken, but also reported a lower highest sequence."""
+
+    highest_seq: int
+
+
+def classify_taken(
+    run: Run, highest_seq: int, owners: Mapping[int, EventId | None]
+) -> ConfirmedRun | Regressed | NotVisible | Contradiction:
+    """Determine how much of a rejected run is already in the log (rules Q13 and Q15).
+
+    Another copy of this queue must have written any sequence above those ever sent, or any sequence
+    that holds a different event. An event counts as committed only if it or a later event of the
+    run is visible in ``owners``. Absence from ``owners`` proves nothing.
+    """
+    if highest_seq < run.first:
+        return Contradiction(highest_seq)
+    if highest_seq > run.attempted_seq:
+        return Regressed(highest_seq, "")
+    for entry in run.entries:
+        if entry.client_seq > highest_seq:
+            break
+        if owners.get(entry.client_seq, entry.event_id) != entry.event_id:
+            return Regressed(
+                highest_seq, f", and sequence {entry.client_seq} belongs to another event"
+            )
+    visible = [e.client_seq for e in run.entries if owners.get(e.client_seq) == e.event_id]
+    return ConfirmedRun(run, max(visible)) if visible else NotVisible()
+
+
+async def owners_of(
+    log: Log,
+    key: AggregateKey,
+    *,
+    client_id: ClientId,
+    first: int,
+    last: int | None = None,
+    is_all_needed: bool = False,
+) -> dict[int, EventId | None]:
+    """Return the event id for each of a client's sequences from ``first`` to ``last``.
+
+    A trimmed aggregate is read from its first remaining version, unless ``is_all_needed`` is set. A
+    missing aggregate yields an empty result, which does not prove that the sequences are unused.
+
+    Raises:
+        LandedError: The read failed. Retry the call.
+    """
+    filters = ReadFilters(include_client=client_id, min_client_seq=first, max_client_seq=last)
+    try:
+        return await _owners(log, Read(key, filters))
+    except AggregateMissingError:
+        return {}
+    except TrimmedError as trimmed:
+        if is_all_needed:
+            raise
+        if trimmed.first_version is None:
+            return {}
+        filters = filters._replace(from_version=trimmed.first_version)
+    try:
+        return await _owners(log, Read(key, filters))
+    except (AggregateMissingError, TrimmedError):
+        return {}
+
+
+async def _owners(log: Log, read: Read) -> dict[int, EventId | None]:
+    owners: dict[int, EventId | None] = {}
+    async for batch in log.read_all(read):
+        if batch.client_id == read.filters.include_client:
+            owners.update((event.client_seq, event.event_id) for event in batch.events)
+    return owners
+
+
+# --- Appending a run of events and determining its outcome, for both SQLite and browser queues.
+
+
+class Committed(NamedTuple):
+    """The run is committed up to sequence ``upto``."""
+
+    upto: int
+    version: int | None
+    """The aggregate's new version, or None if an earlier attempt had already written the events."""
+
+
+class RunRejected(NamedTuple):
+    """The log permanently rejected the first event of the run."""
+
+    code: int
+    """The protocol error code, or 0 if there is none."""
+    reason: str
+
+
+async def append_run(
+    log: Log,
+    run: Run,
+    *,
+    client_id: ClientId,
+    user_id: UserId | None = None,
+    timeout_s: float,
+    expected_version: int | None = ANY,
+) -> Committed | RunRejected | Regressed | NotVisible:
+    """Append a run, or determine how much of it is already in the log.
+
+    A rejected run is halved repeatedly, until its valid prefix is committed or the invalid event is
+    isolated.
+
+    Raises:
+        SendingFaultError: The log returned an impossible response, which indicates a bug.
+        VersionConflictError: The aggregate is not at ``expected_version``.
+        LandedError: The failure is transient or the outcome is unknown. Resend the same events.
+    """
+    write = Write.to(
+        run.key,
+        [entry.event() for entry in run.entries],
+        client_id=client_id,
+        expected_version=expected_version,
+        user_id=user_id,
+    )
+    fewer = run.entries[: len(run.entries) // 2]
+    try:
+        appended = await log.write(write, timeout_s=timeout_s)
+    except SequenceTakenError as taken:
+        if taken.highest_seq is not None or not fewer:
+            return await _resolve_taken(log, run, client_id, taken)
+        # the server omitted the highest sequence, so check one event at a time
+        fewer = run.entries[:1]
+    except LandedError as error:
+        if isinstance(error, VersionConflictError) and expected_version is not ANY:
+            raise
+        following = choose_action(error)
+        if following is SendAction.FAULT:
+            raise SendingFaultError(
+                "The log reported a version conflict for a write without an expected "
+                f"version: {error}. Nothing was marked as synced."
+            ) from error
+        if following is not SendAction.BLOCK:
+            raise
+        if not fewer:
+            code = error.code if isinstance(error, LogRejectedError) else 0
+            is_large = isinstance(error, RequestTooLargeError)
+            return RunRejected(code, "too large" if is_large else str(error))
+    else:
+        return Committed(run.last, appended.versions[0])
+    rest = run._replace(entries=fewer)
+    return await append_run(
+        log,
+        rest,
+        client_id=client_id,
+        user_id=user_id,
+        timeout_s=timeout_s,
+        expected_version=expected_version,
+    )
+
+
+async def _resolve_taken(
+    log: Log, run: Run, client_id: ClientId, error: SequenceTakenError
+) -> Committed | Regressed | NotVisible:
+    highest = error.highest_seq or run.first
+    owners = await owners_of(log, run.key, client_id=client_id, first=run.first, last=run.last)
+    match classify_taken(run, highest, owners):
+        case ConfirmedRun(upto=upto):
+            return Committed(upto, None)
+        case Contradiction():
+            raise SendingFaultError(
+                f"The log reported sequence {run.first} as taken, but its highest sequence "
+                f"is {highest}. Nothing was marked as synced."
+            ) from error
+        case verdict:
+            return verdict
+
+
+# --- The loop that sends queued events in order, with their stored sequences and no expected version.
+
+T = TypeVar("T")
+
+_HUNG_UP: Final = frozenset({"eof", "reset"})
+
+
+class InThread(Protocol):
+    """A callable that runs a function in the thread that accesses the queue file."""
+
+    def __call__(self, work: Callable[[], T], /) -> Awaitable[T]:
+        """Run ``work`` and return its result."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SendingPolicy:
+    """Timeouts and backoff for syncing, in seconds. The number of retries is unlimited."""
+
+    attempt_timeout_s: float = 30.0
+    backoff_first_s: float = 0.5
+    """Upper bound of the first delay, doubled after each failure.
+
+    A delay is 50 to 100% of the bound.
+    """
+    backoff_max_s: float = 60.0
+
+    def __post_init__(self) -> None:
+        if not 0 < self.backoff_first_s <= self.backoff_max_s or not self.attempt_timeout_s > 0:
+            raise ConfigurationError(
+                "attempt_timeout_s and backoff_first_s must be above 0, and backoff_max_s "
+                "must be at least backoff_first_s."
+            )
+
+    def pause_s(self, failures: int, rng: Random) -> float:
+        """Return the delay in seconds after the given number of consecutive failures."""
+        most = min(self.backoff_max_s, self.backoff_first_s * 2.0 ** min(failures - 1, 30))
+        return most * (0.5 + 0.5 * rng.random())
+
+
+class Synced(NamedTuple):
+    """The result of a sync."""
+
+    landed: int
+    """The number of events that this sync confirmed to be in the log."""
+    left: int
+    """The number of events still queued, including blocked ones."""
+    blocked: tuple[Blocked, ...]
+    is_in_time: bool
+    """False if the sync timed out before all unblocked events were sent."""
+    last_error: str | None
+    """The error that caused the last backoff, or None."""
+    recovered: Recovered
+    """The repairs made because the queue was restored from a backup or copied."""
+
+
+class Sender:
+    """Sends a store's events to a log. The queue runs only one sender at a time."""
+
+    def __init__(
+        self,
+        store: QueueStore,
+        log: Log,
+        *,
+        in_thread: InThread,
+        policy: SendingPolicy,
+        rng: Random,
+        on_event: EventCallback,
+        connected: asyncio.Event,
+    ) -> None:
+        self._store = store
+        self._log = log
+        self._in_thread = in_thread
+        self._policy = policy
+        self._rng = rng
+        self._on_event = on_event
+        self._connected = connected
+        self._failures = 0
+        self._singly: dict[int, int] = {}
+        """Aggregates that are sent one event at a time up to a sequence, to isolate a failing
+        event.
+        """
+        self._hung_up: tuple[int, int] | None = None
+        """The aggregate and first sequence of the last request, if its connection closed without a
+        response.
+        """
+        self.landed = 0
+        self.last_error: str | None = None
+        self.recovered = Recovered((), (), ())
+
+    async def run(self) -> None:
+        """Send until no unblocked events remain.
+
+        Raises:
+            SendingFaultError: The log's response indicates a bug.
+            PoolClosedError: The log was closed.
+        """
+        confirmed: ConfirmedRun | None = None
+        after = 0
+        while True:
+            run = await self._take(confirmed, after)
+            if run is None:
+                await self._in_thread(self._store.renew_identity)
+                return
+            after = run.aggregate
+            confirmed = await self._send(run)
+
+    async def _take(self, confirmed: ConfirmedRun | None, after: int) -> Run | None:
+        store, most = self._store, self._store.limits.run_events_max
+        # If one aggregate is sent event by event, all are. This is rare and brief.
+        events_max = 1 if self._singly else most
+        return await self._in_thread(
+            lambda: store.take(confirmed, after=after, events_max=events_max)
+        )
+
+    async def _send(self, run: Run) -> ConfirmedRun | None:
+        timeout_s = self._policy.attempt_timeout_s
+        try:
+            found = await append_run(
+                self._log, run, client_id=self._store.client_id, timeout_s=timeout_s
+            )
+        except LandedError as error:
+            if isinstance(error, SendingFaultError) or choose_action(error) is SendAction.RAISE:
+                raise
+            await self._pause(error, self._isolate_failing_event(run, error))
+            return None
+        match found:
+            case Committed(upto, version):
+                return self._confirm(run, upto, "taken" if version is None else "fresh")
+            case RunRejected(code, reason):
+                await self._block(run, code=code, reason=reason)
+            case NotVisible():
+                await self._block(run, code=0, reason=UNKNOWN_OUTCOME_REASON)
+            case Regressed():
+                await self._recover(run, found)
+        return None
+
+    def _confirm(self, run: Run, upto: int, how: str) -> ConfirmedRun:
+        count = sum(entry.client_seq <= upto for entry in run.entries)
+        self._failures = 0
+        self.landed += count
+        if upto >= self._singly.get(run.aggregate, upto + 1):
+            del self._singly[run.aggregate]
+        fields = {"key": str(run.key), "first": run.first, "last": upto, "events": count}
+        self._on_event("offline.landed", {**fields, "how": how})
+        return ConfirmedRun(run, upto)
+
+    def _isolate_failing_event(self, run: Run, error: LandedError) -> str:
+        """Isolate an event that keeps closing the connection, for example due to its size.
+
+        After two disconnects, the run is sent one event at a time. Returns a description of the
+        event once it is identified, and otherwise an empty string.
+        """
+        is_hung_up = isinstance(error, OutcomeUnknownError) and error.reason in _HUNG_UP
+        sent = (run.aggregate, run.first) if is_hung_up else None
+        before, self._hung_up = self._hung_up, sent
+        if sent is None or sent != before:
+            return ""
+        self._singly.setdefault(run.aggregate, run.last)
+        if len(run.entries) > 1:
+            return ""
+        size = len(run.entries[0].value)
+        return f" (repeatedly for event {run.first} of {run.key}, sent alone with {size} bytes)"
+
+    async def _block(self, run: Run, *, code: int, reason: str) -> None:
+        await self._in_thread(lambda: self._store.block(run, code=code, reason=reason))
+        self._singly.pop(run.aggregate, None)
+        fields = {"key": str(run.key), "client_seq": run.first, "code": code, "reason": reason}
+        self._on_event("offline.blocked", fields)
+
+    # --- retries and recovery ---
+
+    async def _pause(self, error: LandedError, about: str = "") -> None:
+        """Back off after a failure. ``connected`` ends the delay early."""
+        self._failures += 1
+        self.last_error = f"{error}{about}"
+        pause_s = self._policy.pause_s(self._failures, self._rng)
+        if isinstance(error, BusyError):
+            pause_s = max(pause_s, min(error.retry_after_s or 0.0, self._policy.backoff_max_s))
+        self._on_event("offline.held", {"reason": self.last_error, "pause_s": round(pause_s, 3)})
+        try:
+            async with asyncio.timeout(pause_s):
+                await self._connected.wait()
+        except TimeoutError:
+            return
+        self._connected.clear()
+        self._failures = 0
+
+    async def _recover(self, run: Run, found: Regressed) -> None:
+        """Repair an aggregate's queue after the file was restored or copied."""
+        store, key = self._store, run.key
+        fields = {"key": str(key), "sent": run.attempted_seq, "seen": found.highest_seq}
+        self._on_event("offline.regressed", fields)
+        await self._in_thread(lambda: store.record_rejection(run))
+        pending = await self._in_thread(lambda: store.pending(key))
+        entries = tuple([entry for _, entry in pending])
+        first = entries[0].client_seq
+        try:
+            owners = await owners_of(self._log, key, client_id=store.client_id, first=first)
+        except LandedError as failed:
+            await self._pause(failed)
+            return
+        repair = plan_repair(run.aggregate, key, entries, owners=owners, reported=found.highest_seq)
+        recovered = await self._in_thread(lambda: store.repair(repair))
+        before = self.recovered
+        self.recovered = Recovered(
+            before.synced + recovered.synced,
+            before.renumbered + recovered.renumbered,
+            before.stuck + recovered.stuck,
+        )
+        for old, new in recovered.renumbered:
+            self._on_event("offline.renumbered", {"old": old, "new": new})

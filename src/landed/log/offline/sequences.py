@@ -1,0 +1,307 @@
+"""Writing events with client sequences that are stable across restarts (rule Q21).
+
+After a crash, an in-memory counter would give a committed event a second sequence, and the log
+would store it twice. ``SequencedWriter`` therefore accepts only a ``Sequence``, which comes from
+``from_stream``, ``from_upstream`` or ``from_row``.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import Any, Final, NamedTuple, Protocol
+from uuid import UUID
+
+from landed._internal.clock import SystemClock
+from landed._internal.errors import ConfigurationError, OutcomeUnknownError
+from landed.log.client.base import Log, for_decisions
+from landed.log.client.embedded import EmbeddedLog
+from landed.log.errors import SequenceTakenError
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.limits import Limits
+from landed.log.model import ANY, Event, FeedRead, Write
+from landed.log.offline.models import SequenceOrderError
+from landed.log.offline.sender import owners_of
+from landed.log.storage.memory import open_memory
+
+# --- Writing events with client sequences that are stable across restarts (rule Q21).
+
+_FACTORY_TOKEN: Final = object()
+
+
+class Sequence:
+    """A client sequence from a durable source.
+
+    Create one with ``from_stream``, ``from_upstream`` or ``from_row``.
+    """
+
+    __slots__ = ("number", "origin")
+
+    def __init__(self, number: Any, origin: str, token: object = None) -> None:
+        if token is not _FACTORY_TOKEN:
+            raise TypeError(
+                "Sequence cannot be created directly. Use from_stream, from_upstream or "
+                "from_row, whose values survive a restart."
+            )
+        if isinstance(number, bool) or not isinstance(number, int) or number < 1:
+            raise ConfigurationError(
+                f"A sequence must be an integer of 1 or greater, not {number!r} (from {origin})."
+            )
+        self.number: int = number
+        self.origin = origin
+
+    def __repr__(self) -> str:
+        return f"<Sequence {self.number} from {self.origin}>"
+
+
+class DatabaseRow(Protocol):
+    """A database row indexed by column name, such as ``sqlite3.Row`` or a mapping."""
+
+    def __getitem__(self, column: str, /) -> Any: ...
+
+
+async def from_stream(log: Log, key: AggregateKey, *, client_id: UUID, event_id: UUID) -> Sequence:
+    """Return the event's sequence if it is in the log, and otherwise the client's next sequence.
+
+    Use this with one writer at a time. A service with several replicas needs ``SafeLoop``, which
+    also checks the aggregate's version.
+
+    Raises:
+        TrimmedError: The event may be in the trimmed history. Use another source of sequences.
+        LandedError: The read failed.
+    """
+    owners = await owners_of(
+        for_decisions(log), key, client_id=ClientId(client_id), first=1, is_all_needed=True
+    )
+    for number, owner in owners.items():
+        if owner == event_id:
+            return Sequence(number, "stream", _FACTORY_TOKEN)
+    return Sequence(max(owners, default=0) + 1, "stream", _FACTORY_TOKEN)
+
+
+def from_upstream(upstream_id: int) -> Sequence:
+    """Use a durable upstream number as the sequence, such as an outbox row id or a message offset.
+
+    For each aggregate, the numbers must increase in sending order and must never be reused. With
+    SQLite, use AUTOINCREMENT, because the ids of deleted rows are otherwise reused.
+
+    Raises:
+        ConfigurationError: The value is not an integer of 1 or greater.
+    """
+    return Sequence(upstream_id, "upstream", _FACTORY_TOKEN)
+
+
+def allocate_sequence(sql: sqlite3.Connection, writer: str = "log") -> int:
+    """Allocate the next sequence in the transaction that saves your data.
+
+    Store the returned number in the data's row, and read it with ``from_row``. The counter is in
+    the table ``landed_sequence`` in your database.
+
+    Raises:
+        ConfigurationError: No transaction is open.
+    """
+    if not sql.in_transaction:
+        raise ConfigurationError(
+            "number_with_data must run in the transaction that saves the data. Begin the "
+            "transaction first."
+        )
+    sql.execute(
+        "CREATE TABLE IF NOT EXISTS landed_sequence "
+        "(writer TEXT PRIMARY KEY, next_seq INTEGER NOT NULL)"
+    )
+    (number,) = sql.execute(
+        "INSERT INTO landed_sequence VALUES (?, 2) "
+        "ON CONFLICT (writer) DO UPDATE SET next_seq = next_seq + 1 RETURNING next_seq - 1",
+        (writer,),
+    ).fetchone()
+    return int(number)
+
+
+def from_row(row: DatabaseRow, column: str = "client_seq") -> Sequence:
+    """Return the sequence that ``allocate_sequence`` allocated, from the row that stores it.
+
+    Raises:
+        ConfigurationError: The column does not hold an integer of 1 or greater.
+    """
+    return Sequence(row[column], f"row column {column}", _FACTORY_TOKEN)
+
+
+class Written(NamedTuple):
+    """Confirmation that an event is in the log exactly once."""
+
+    sequence: Sequence
+    version: int | None
+    """The aggregate's new version, or None if an earlier attempt had already written the event."""
+
+
+class SequencedWriter:
+    """A writer for outbox workers and consumers, whose sequences come from a durable source.
+
+    Resending an event with the same sequence never duplicates it. Use one writer at a time.
+    """
+
+    def __init__(self, log: Log, *, client_id: UUID) -> None:
+        """Create a writer. ``client_id`` must come from configuration and must not change."""
+        if not client_id.int:
+            raise ConfigurationError("The client id must not be the nil UUID.")
+        self._log = for_decisions(log)
+        self._client_id = ClientId(client_id)
+
+    async def write(
+        self,
+        key: AggregateKey,
+        type_major: int,
+        value: bytes,
+        *,
+        sequence: Sequence,
+        event_id: UUID,
+        event_ms: int = 0,
+        timeout_s: float | None = None,
+    ) -> Written:
+        """Write one event, or confirm that it is already in the log.
+
+        Raises:
+            SequenceOrderError: Another event used or skipped the sequence, because events were sent
+                out of order or by two workers. The event was not written.
+            SequenceInFlightError, OutcomeUnknownError, NotSentError, BusyError: Wait, then retry
+            with the same sequence.
+        """
+        if not isinstance(sequence, Sequence):
+            raise TypeError(
+                f"sequence must be a Sequence, not {sequence!r}. Create one with "
+                "from_stream, from_upstream or from_row."
+            )
+        event = Event.new(
+            type_major, value, client_seq=sequence.number, event_id=event_id, event_ms=event_ms
+        )
+        write = Write.to(key, [event], client_id=self._client_id, expected_version=ANY)
+        try:
+            landed = await self._log.write(write, timeout_s=timeout_s)
+        except SequenceTakenError as taken:
+            await self._check_owner(key, sequence.number, event_id, taken)
+            return Written(sequence, None)
+        return Written(sequence, landed.versions[0] if landed.versions else None)
+
+    async def _check_owner(
+        self, key: AggregateKey, number: int, event_id: UUID, taken: SequenceTakenError
+    ) -> None:
+        owners = await owners_of(self._log, key, client_id=self._client_id, first=1)
+        if owners.get(number) == event_id:
+            return
+        # Sequences increase along the history. If a lower and a higher one are visible, this one
+        # was skipped.
+        is_skipped = any(one < number for one in owners) and any(one > number for one in owners)
+        if number in owners or is_skipped:
+            raise SequenceOrderError(key=key, client_seq=number) from taken
+        raise OutcomeUnknownError(
+            "server", detail=f"sequence {number} is taken, but its event is not visible"
+        ) from taken
+
+
+# --- A test helper that checks whether a worker's sequences are stable across crashes.
+
+WorkerFunction = Callable[[Log], Awaitable[None]]
+"""One complete run of a worker. It sends all pending events, then returns."""
+
+_STEPS_MAX: Final = 10_000
+_FEED_LIMIT: Final = 1_000
+
+
+class Killed(BaseException):
+    """A simulated process crash."""
+
+
+class _KillingLog:
+    """A log wrapper that simulates a crash before a chosen request or before its response."""
+
+    def __init__(self, log: Log, steps_left: int) -> None:
+        self._log = log
+        self._left = steps_left
+        self.has_killed = False
+
+    def _step(self) -> None:
+        if self._left == 0:
+            self.has_killed = True
+            raise Killed
+        self._left -= 1
+
+    def __getattr__(self, name: str) -> Any:
+        method = getattr(self._log, name)
+        if name not in {"write", "read", "details", "feed"}:
+            return method
+
+        async def call(*arguments: Any, **options: Any) -> Any:
+            self._step()
+            response = await method(*arguments, **options)
+            self._step()
+            return response
+
+        return call
+
+
+async def assert_restart_stable(
+    make_state: Callable[[], Callable[[], WorkerFunction]],
+    *,
+    identify: Callable[[Event], object] | None = None,
+) -> int:
+    """Check that a worker gives each event exactly one sequence, wherever it crashes.
+
+    A crash is simulated before and after each call to the log, each time on fresh state. The worker
+    is then restarted, and the log's events are compared with those of an uninterrupted run.
+
+    Args:
+        make_state: Creates fresh durable state with a few pending events. It returns a function
+            that creates a new worker on that state, as a restart would.
+        identify: Returns the logical identity of an event. Defaults to the payload.
+
+    Returns:
+        The number of crash points that were tested.
+
+    Raises:
+        AssertionError: An event was written twice or not at all.
+    """
+    identify = identify or (lambda event: event.value)
+    expected = await _run_and_audit(make_state, identify, None)
+    assert expected is not None
+    assert expected, "The worker sent nothing. Add pending events to its initial state."
+    for steps in range(_STEPS_MAX):
+        found = await _run_and_audit(make_state, identify, steps)
+        if found is None:
+            return steps
+        doubled = {name: numbers for name, numbers in found.items() if len(numbers) > 1}
+        assert not doubled, (
+            f"After a crash at step {steps}, events were written with several sequences: {doubled}"
+        )
+        missing = expected.keys() - found.keys()
+        assert not missing, f"After a crash at step {steps}, events are missing: {missing}"
+    raise AssertionError(f"The worker did not finish within {_STEPS_MAX} steps.")
+
+
+async def _run_and_audit(
+    make_state: Callable[[], Callable[[], WorkerFunction]],
+    identify: Callable[[Event], object],
+    steps: int | None,
+) -> dict[object, list[int]] | None:
+    """Return each event's sequences after a crash and restart, or None if no crash occurred."""
+    log = EmbeddedLog(await open_memory(limits=Limits(), clock=SystemClock()))
+    async with log:
+        start = make_state()
+        if steps is not None:
+            killing: Any = _KillingLog(log, steps)
+            with suppress(Killed):
+                await start()(killing)
+            if not killing.has_killed:
+                return None
+        await start()(log)
+        found: dict[object, list[int]] = defaultdict(list)
+        after = 0
+        while True:
+            page = await log.feed(FeedRead(after, _FEED_LIMIT))
+            for entry in page.entries:
+                for event in entry.batch.events if entry.batch else ():
+                    found[identify(event)].append(event.client_seq)
+            if page.is_at_end:
+                return dict(found)
+            after = page.next_after

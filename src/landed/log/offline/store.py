@@ -1,0 +1,572 @@
+"""The SQLite storage of a device queue. Each public method is one transaction."""
+
+from __future__ import annotations
+
+import inspect
+import sqlite3
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import Any, Final, NamedTuple, TypeVar
+from uuid import UUID, uuid4
+
+from landed._internal.clock import Clock, SystemClock
+from landed._internal.errors import ConfigurationError
+from landed._internal.sqlite_files import OpenFiles
+from landed.log.errors import MalformedWriteError, RequestTooLargeError
+from landed.log.ids import AggregateKey, ClientId, EventId
+from landed.log.offline.models import (
+    UNKNOWN_OUTCOME_REASON,
+    AggregateRepair,
+    ConfirmedRun,
+    EventIdReusedError,
+    QueuedEvent,
+    QueueError,
+    QueueFullError,
+    QueueLimits,
+    Recovered,
+    Run,
+    Saved,
+    Status,
+)
+from landed.log.offline.schema import (
+    ABANDONED,
+    COLUMNS,
+    QUEUED,
+    SYNCED,
+    QueueFile,
+    configured,
+    connect_file,
+    entry_of,
+    open_to_read,
+    prepare,
+    status_in,
+)
+from landed.log.storage.sqlite.file import FileLock, resolve
+
+# --- The transaction object that ``DeviceQueue.save`` passes to your function.
+
+Put = Callable[[sqlite3.Connection, AggregateKey, QueuedEvent, bool], Saved]
+"""Assigns a sequence to an event and stores it.
+
+The flag is true if its id may already be queued.
+"""
+
+
+class QueueTransaction:
+    """A transaction that queues events and updates your own tables atomically."""
+
+    def __init__(self, sql: sqlite3.Connection, clock: Clock, put: Put) -> None:
+        self._sql: sqlite3.Connection | None = sql
+        self._clock = clock
+        self._put = put
+
+    def enqueue(
+        self,
+        key: AggregateKey,
+        type_major: int,
+        value: bytes,
+        *,
+        event_id: UUID | None = None,
+        type_minor: int = 0,
+        event_ms: int | None = None,
+        iv: bytes | None = None,
+    ) -> Saved:
+        """Assign the next sequence to an event and queue it. See ``DeviceQueue.enqueue``."""
+        entry = QueuedEvent(
+            client_seq=0,
+            event_id=EventId(event_id or uuid4()),
+            event_ms=self._clock.wall_ms() if event_ms is None else event_ms,
+            type_major=type_major,
+            type_minor=type_minor,
+            value=bytes(value),
+            iv=iv,
+            is_attempted=False,
+        )
+        return self._put(self._open(), key, entry, event_id is not None)
+
+    def execute(self, statement: str, parameters: Iterable[Any] = ()) -> sqlite3.Cursor:
+        """Execute a statement on your own tables in the queue's file.
+
+        The table names device, counter, aggregates and events are reserved.
+        """
+        return self._open().execute(statement, tuple(parameters))
+
+    def _open(self) -> sqlite3.Connection:
+        if self._sql is None:
+            raise QueueError(
+                "The transaction has ended. Use it only inside the function passed to save()."
+            )
+        return self._sql
+
+    def end(self) -> None:
+        """Invalidate this object, so that any further use raises ``QueueError``."""
+        self._sql = None
+
+
+# --- Applying a repair plan to a queue file.
+
+Block = Callable[[sqlite3.Connection, int, int, int, str], None]
+
+
+def apply_repair(sql: sqlite3.Connection, repair: AggregateRepair, *, block: Block) -> Recovered:
+    """Mark committed events as synced, advance the counter, and renumber the others."""
+    sql.execute("UPDATE counter SET next_seq = max(next_seq, ?)", (repair.highest_seq + 1,))
+    sql.executemany(
+        "UPDATE events SET state = ? WHERE client_seq = ?", [(SYNCED, n) for n in repair.synced]
+    )
+    count = len(repair.synced)
+    sql.execute("UPDATE aggregates SET queued = queued - ? WHERE id = ?", (count, repair.aggregate))
+    sql.execute("UPDATE device SET synced = synced + ?, copy_detected = 1", (count,))
+    if repair.stuck_at is not None:
+        block(sql, repair.aggregate, repair.stuck_at, 0, UNKNOWN_OUTCOME_REASON)
+    moved = tuple([(old, _renumber(sql, old)) for old in repair.renumber])
+    stuck = () if repair.stuck_at is None else (repair.stuck_at,)
+    return Recovered(repair.synced, moved, stuck)
+
+
+def _renumber(sql: sqlite3.Connection, old: int) -> int:
+    (new,) = sql.execute(
+        "UPDATE counter SET next_seq = next_seq + 1 RETURNING next_seq - 1"
+    ).fetchone()
+    sql.execute(
+        "UPDATE events SET client_seq = ?, attempted = 0, note = ? WHERE client_seq = ?",
+        (new, f"had sequence {old} before a recovery", old),
+    )
+    return int(new)
+
+
+# --- The SQLite storage of a device queue. Each public method is one transaction.
+
+T = TypeVar("T")
+
+_RESERVE_BYTES: Final = 128 * 1024
+"""Space reserved beyond the limit, so that marking and pruning still work in a full queue."""
+_ROW_BYTES: Final = 160
+"""The estimated size of an event's other columns and index entries."""
+
+
+class QueueStore(QueueFile):
+    """The durable state of a device queue: its events, their sequences and the client id.
+
+    It is thread-safe, and transactions are serialized.
+    """
+
+    def __init__(
+        self,
+        connection: sqlite3.Connection,
+        *,
+        clock: Clock,
+        limits: QueueLimits | None = None,
+        client_id: UUID | None = None,
+        name: str = "the queue",
+    ) -> None:
+        """Take ownership of a connection. Use ``open`` to create a store from a path."""
+        self.clock = clock
+        super().__init__(connection, limits or QueueLimits(), name)
+        self._room = 0
+        """Bytes that can be saved before the file size is measured again."""
+        prepare(connection, name, client_id)
+        self._page_bytes = connection.execute("PRAGMA page_size").fetchone()[0]
+        most = (self.limits.disk_bytes_max + _RESERVE_BYTES) // self._page_bytes
+        connection.execute(f"PRAGMA max_page_count = {most}")
+        own = connection.execute("SELECT client_id FROM device").fetchone()[0]
+        self.client_id = ClientId(UUID(bytes=own))
+
+    @classmethod
+    def open(
+        cls,
+        path: str | Path,
+        *,
+        clock: Clock,
+        limits: QueueLimits | None = None,
+        client_id: UUID | None = None,
+    ) -> QueueStore:
+        """Open or create a queue file, and lock it until ``close``.
+
+        Raises:
+            StorageInUseError: Another process has the queue open (rule Q4).
+            IncompatibleStorageError: The file is not a queue.
+            ConfigurationError: The file cannot be created.
+        """
+        path = resolve(path)  # one file must have one lock, whichever name opens it
+        lock = FileLock(path, advice="only one process can open a queue at a time")
+        lock.acquire()
+        try:
+            connection = connect_file(path)
+            try:
+                store = cls(
+                    connection, clock=clock, limits=limits, client_id=client_id, name=str(path)
+                )
+            except BaseException:
+                connection.close()
+                raise
+        except BaseException:
+            lock.release()
+            raise
+        store._lock = lock
+        store._files = OpenFiles(path, is_sole=True)
+        return store
+
+    @classmethod
+    def over(cls, connection: sqlite3.Connection, *, clock: Clock, **options: Any) -> QueueStore:
+        """Create a store on an existing connection, rolling back any transaction left open."""
+        if connection.in_transaction:
+            connection.execute("ROLLBACK")
+        return cls(configured(connection), clock=clock, **options)
+
+    # --- saving -------------------------------------------------------------------------------
+
+    def save(self, work: Callable[[QueueTransaction], T]) -> T:
+        """Run ``work`` in a transaction, and return its result once the commit is durable.
+
+        Raises:
+            QueueFullError: The queue is at its limit, or the disk is full. Nothing was saved.
+            StorageError: The file failed. If ``is_outcome_known`` is false, reopen the queue and
+                save again with the same event ids. Events that were already saved are not
+                duplicated.
+        """
+        if inspect.iscoroutinefunction(work):
+            raise ConfigurationError(
+                "save() needs a synchronous function. Define it without `async`."
+            )
+        with self._transaction() as sql:
+            tx = QueueTransaction(sql, self.clock, self._put)
+            try:
+                result = work(tx)
+            finally:
+                tx.end()
+            if not sql.in_transaction:
+                raise QueueError(
+                    "The function passed to save() executed COMMIT or ROLLBACK. Return to "
+                    "commit, or raise an exception to roll back."
+                )
+            return result
+
+    def _put(
+        self,
+        sql: sqlite3.Connection,
+        key: AggregateKey,
+        entry: QueuedEvent,
+        may_be_known: bool,  # positional, because Saving calls it that way
+    ) -> Saved:
+        """Queue one event in an open transaction. Repeating an event id has no effect."""
+        self._check(entry)
+        known = self._known(sql, key, entry) if may_be_known else None
+        if known is not None:
+            return known
+        self._make_room(sql, len(entry.value) + _ROW_BYTES)
+        (seq,) = sql.execute(
+            "UPDATE counter SET next_seq = next_seq + 1 RETURNING next_seq - 1"
+        ).fetchone()
+        (aggregate,) = sql.execute(
+            "INSERT INTO aggregates (key, queued) VALUES (?, 1) "
+            "ON CONFLICT (key) DO UPDATE SET queued = queued + 1 RETURNING id",
+            (key.packed,),
+        ).fetchone()
+        sql.execute(
+            "INSERT INTO events (client_seq, aggregate, event_id, event_ms, type_major, type_minor,"
+            " iv, value) VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
+            (
+                *(seq, aggregate, entry.event_id.bytes, entry.event_ms, entry.type_major),
+                *(entry.type_minor, entry.iv, entry.value),
+            ),
+        )
+        return Saved(seq, entry.event_id, key)
+
+    def _known(
+        self, sql: sqlite3.Connection, key: AggregateKey, entry: QueuedEvent
+    ) -> Saved | None:
+        """Return the event that was already saved under this id, or None."""
+        known = sql.execute(
+            "SELECT e.client_seq, a.key, e.type_major, e.type_minor, e.value FROM events e "
+            "JOIN aggregates a ON a.id = e.aggregate WHERE e.event_id = ?",
+            (entry.event_id.bytes,),
+        ).fetchone()
+        if known is None:
+            return None
+        if known[1:] != (key.packed, entry.type_major, entry.type_minor, entry.value):
+            raise EventIdReusedError(
+                f"Event id {entry.event_id} is already queued with different content. Use a new id."
+            )
+        return Saved(known[0], entry.event_id, key)
+
+    def _check(self, entry: QueuedEvent) -> None:
+        if entry.type_major < 1:
+            raise MalformedWriteError(
+                f"The event type must be 1 or greater, not {entry.type_major}.", code=2001
+            )
+        if not entry.event_id.int:
+            raise MalformedWriteError("The event id must not be the nil UUID.", code=2004)
+        if len(entry.value) > self.limits.event_bytes_max:
+            raise RequestTooLargeError(
+                f"The event has {len(entry.value)} bytes, but QueueLimits.event_bytes_max is "
+                f"{self.limits.event_bytes_max}."
+            )
+
+    def _make_room(self, sql: sqlite3.Connection, needed: int) -> None:
+        """Reserve space or raise ``QueueFullError``.
+
+        The file is measured only when the estimate runs out.
+        """
+        limit = self.limits.disk_bytes_max
+        if self._room < needed:
+            used = self._used(sql)
+            if used + needed > limit:
+                self._prune(sql)
+                used = self._used(sql)
+                if used + needed > limit:
+                    raise QueueFullError(used_bytes=used, limit_bytes=limit)
+            # Assume half of the free space, because pages fill unevenly and the application has
+            # tables here.
+            self._room = max(needed, (limit - used) // 2)
+        self._room -= needed
+
+    # --- sending ------------------------------------------------------------------------------
+
+    def take(self, confirmed: ConfirmedRun | None, *, after: int, events_max: int) -> Run | None:
+        """Mark confirmed events as synced, and return the next run after marking it as attempted.
+
+        Both changes share one disk flush. Aggregates are served round-robin, starting after the row
+        id ``after``.
+        """
+        with self._transaction() as sql:
+            if confirmed is not None:
+                self._mark_synced(sql, confirmed)
+            row = None
+            for start in (after, 0):
+                row = (
+                    row
+                    or sql.execute(
+                        "SELECT id, key, attempted_seq FROM aggregates WHERE queued > 0 "
+                        "AND blocked_seq IS NULL AND id > ? ORDER BY id LIMIT 1",
+                        (start,),
+                    ).fetchone()
+                )
+            if row is None:
+                return None
+            aggregate, packed, attempted_seq = row
+            entries = self._first_of(sql, aggregate, events_max)
+            last = entries[-1].client_seq
+            # This must be durable before sending (rule Q9). A taken sequence that was never sent
+            # then proves that the queue was restored or copied.
+            if last > attempted_seq:
+                sql.execute(
+                    "UPDATE events SET attempted = 1 WHERE aggregate = ? AND state = 0 "
+                    "AND attempted = 0 AND client_seq <= ?",
+                    (aggregate, last),
+                )
+                self._set_attempted(sql, aggregate, last)
+            return Run(aggregate, AggregateKey.from_packed(packed), entries, attempted_seq)
+
+    def _first_of(
+        self, sql: sqlite3.Connection, aggregate: int, most: int
+    ) -> tuple[QueuedEvent, ...]:
+        entries: list[QueuedEvent] = []
+        size = 0
+        rows = sql.execute(
+            f"SELECT {COLUMNS} FROM events WHERE aggregate = ? AND state = 0 "  # noqa: S608
+            "ORDER BY client_seq LIMIT ?",
+            (aggregate, most),
+        )
+        for row in rows:
+            entry = entry_of(row)
+            size += len(entry.value)
+            if entries and size > self.limits.run_bytes_max:
+                break
+            entries.append(entry)
+        return tuple(entries)
+
+    def mark_synced(self, confirmed: ConfirmedRun) -> None:
+        """Mark the confirmed events of a run as synced."""
+        with self._transaction() as sql:
+            self._mark_synced(sql, confirmed)
+
+    def _mark_synced(self, sql: sqlite3.Connection, confirmed: ConfirmedRun) -> None:
+        run = confirmed.run
+        count = sql.execute(
+            "UPDATE events SET state = ? WHERE aggregate = ? AND state = 0 AND client_seq <= ?",
+            (SYNCED, run.aggregate, confirmed.upto),
+        ).rowcount
+        sql.execute(
+            "UPDATE aggregates SET queued = queued - ? WHERE id = ?", (count, run.aggregate)
+        )
+        if confirmed.upto < run.last:
+            self._restore_attempted(sql, run)
+        (kept,) = sql.execute(
+            "UPDATE device SET synced = synced + ? RETURNING synced", (count,)
+        ).fetchone()
+        if kept > self.limits.synced_events_max:
+            self._prune(sql)
+
+    def record_rejection(self, run: Run) -> None:
+        """Record that the log rejected a run. Events on their first attempt count as never sent."""
+        with self._transaction() as sql:
+            self._restore_attempted(sql, run)
+
+    def _restore_attempted(self, sql: sqlite3.Connection, run: Run) -> None:
+        sql.execute(
+            "UPDATE events SET attempted = 0 WHERE aggregate = ? AND state = 0 AND client_seq > ?",
+            (run.aggregate, run.attempted_seq),
+        )
+        self._set_attempted(sql, run.aggregate, run.attempted_seq)
+
+    def _set_attempted(self, sql: sqlite3.Connection, aggregate: int, seq: int) -> None:
+        sql.execute("UPDATE aggregates SET attempted_seq = ? WHERE id = ?", (seq, aggregate))
+
+    # --- blocked events -----------------------------------------------------------------------
+
+    def block(self, run: Run, *, code: int, reason: str) -> None:
+        """Block an aggregate because the log permanently rejected the run's first event (rule Q16)."""
+        with self._transaction() as sql:
+            self._restore_attempted(sql, run)
+            self._block(sql, run.aggregate, run.first, code, reason)
+
+    def _block(
+        self, sql: sqlite3.Connection, aggregate: int, seq: int, code: int, reason: str
+    ) -> None:
+        sql.execute(
+            "UPDATE aggregates SET blocked_seq = ?, blocked_code = ?, blocked_reason = ? "
+            "WHERE id = ?",
+            (seq, code, reason, aggregate),
+        )
+
+    def unblock(self, key: AggregateKey) -> bool:
+        """Resume sending a blocked aggregate. Return False if it was not blocked."""
+        with self._transaction() as sql:
+            return bool(
+                sql.execute(
+                    "UPDATE aggregates SET blocked_seq = NULL, blocked_code = NULL, "
+                    "blocked_reason = NULL WHERE key = ? AND blocked_seq IS NOT NULL",
+                    (key.packed,),
+                ).rowcount
+            )
+
+    def abandon(self, client_seq: int, reason: str) -> None:
+        """Permanently skip a queued event. Its sequence is not reused, and later events are sent.
+
+        Raises:
+            QueueError: No queued event has this sequence.
+        """
+        with self._transaction() as sql:
+            row = sql.execute(
+                "UPDATE events SET state = ?, note = ? WHERE client_seq = ? AND state = ? "
+                "RETURNING aggregate",
+                (ABANDONED, reason, client_seq, QUEUED),
+            ).fetchone()
+            if row is None:
+                raise QueueError(f"No queued event has the sequence {client_seq}.")
+            sql.execute(
+                "UPDATE aggregates SET queued = queued - 1, "
+                "blocked_code = CASE WHEN blocked_seq = ?1 THEN NULL ELSE blocked_code END, "
+                "blocked_reason = CASE WHEN blocked_seq = ?1 THEN NULL ELSE blocked_reason END, "
+                "blocked_seq = CASE WHEN blocked_seq = ?1 THEN NULL ELSE blocked_seq END "
+                "WHERE id = ?2",
+                (client_seq, row[0]),
+            )
+
+    def repair(self, repair: AggregateRepair) -> Recovered:
+        """Apply a repair plan after the queue was restored or copied.
+
+        The counter moves above every known sequence. Only events that cannot have been committed
+        are renumbered. They keep their order, and each records its previous sequence.
+        """
+        with self._transaction() as sql:
+            return apply_repair(sql, repair, block=self._block)
+
+    def renew_identity(self) -> None:
+        """Generate a new client id if a copy of this queue was detected and all events are synced.
+
+        The id cannot change earlier. The copy may hold the same events, and the log deduplicates
+        them only under the same client id.
+        """
+        own = ClientId(uuid4())
+        with self._transaction() as sql:
+            is_new = sql.execute(
+                "UPDATE device SET client_id = ?, copy_detected = 0 WHERE copy_detected "
+                "AND NOT EXISTS (SELECT 1 FROM aggregates WHERE queued > 0)",
+                (own.bytes,),
+            ).rowcount
+        if is_new:
+            self.client_id = own
+
+    # --- reading ------------------------------------------------------------------------------
+
+    def pending(
+        self, key: AggregateKey | None = None
+    ) -> tuple[tuple[AggregateKey, QueuedEvent], ...]:
+        """Return the queued events in order, for one aggregate or for all."""
+        where, values = ("", ()) if key is None else ("AND a.key = ?", (key.packed,))
+        with self._transaction() as sql:
+            rows = sql.execute(
+                f"SELECT a.key, {COLUMNS} FROM events e "  # noqa: S608
+                f"JOIN aggregates a ON a.id = e.aggregate WHERE e.state = 0 {where} "
+                "ORDER BY e.client_seq",
+                values,
+            ).fetchall()
+        return tuple([(AggregateKey.from_packed(row[0]), entry_of(row[1:])) for row in rows])
+
+    def status(self) -> Status:
+        """Return the counts of queued, synced and abandoned events, and the blocked aggregates."""
+        with self._transaction() as sql:
+            return status_in(sql, self._page_bytes, self.limits.disk_bytes_max)
+
+    def prune(self) -> int:
+        """Delete synced events and return their number.
+
+        All sequence state is retained (rule Q6).
+        """
+        with self._transaction() as sql:
+            return self._prune(sql)
+
+    def _prune(self, sql: sqlite3.Connection) -> int:
+        (upto,) = sql.execute(
+            "SELECT max(client_seq) FROM events WHERE state = ?", (SYNCED,)
+        ).fetchone()
+        if upto is None:
+            return 0
+        count = sql.execute(
+            "DELETE FROM events WHERE state = ? AND client_seq <= ?", (SYNCED, upto)
+        ).rowcount
+        sql.execute("UPDATE device SET synced = 0, pruned_seq = max(pruned_seq, ?)", (upto,))
+        return count
+
+
+# --- Operator access to a queue that another process owns: listing and resolving blocked events.
+
+
+class BlockedEvent(NamedTuple):
+    """The event that blocks one aggregate's queue."""
+
+    key: AggregateKey
+    reason: str
+    queued: int
+    """The number of queued events of the aggregate, including this one."""
+    event: QueuedEvent
+
+
+def list_blocked_events(path: Path) -> list[BlockedEvent]:
+    """Return the blocked events of a queue that another process may own.
+
+    Raises:
+        ConfigurationError: The file does not exist.
+        IncompatibleStorageError: The file is not a queue.
+    """
+    with closing(open_to_read(path)) as sql:
+        rows = sql.execute(
+            f"SELECT a.key, a.blocked_reason, a.queued, {COLUMNS} FROM aggregates a "  # noqa: S608
+            "JOIN events e ON e.client_seq = a.blocked_seq ORDER BY e.client_seq"
+        ).fetchall()
+    return [BlockedEvent(AggregateKey.from_packed(r[0]), r[1], r[2], entry_of(r[3:])) for r in rows]
+
+
+@contextmanager
+def open_unlocked(path: Path) -> Iterator[QueueStore]:
+    """Open a queue without taking ownership, to unblock or abandon an event.
+
+    The owner sees the change in its next transaction. Do not save or send events through this
+    store, because two processes would then use the same sequence numbers.
+    """
+    store = QueueStore(connect_file(path), clock=SystemClock(), name=str(path))
+    with closing(store):
+        yield store

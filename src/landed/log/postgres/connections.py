@@ -1,0 +1,515 @@
+"""A thread pool with one reusable PostgreSQL connection per thread.
+
+Callers wait only in the executor's queue, where they hold no connection, so cancellation cannot
+leak one. A connection is reused only if it has no open transaction.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+import threading
+from collections.abc import Callable, Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from enum import Enum
+from typing import Any, Final, NamedTuple, TypeVar
+
+import psycopg
+from psycopg.pq import TransactionStatus
+
+from landed._internal.errors import ConfigurationError, StorageError, StorageRejectedError
+from landed._internal.process import OwnedByProcess
+from landed.log.postgres.dsn import Dsn
+
+# --- Settings for Landed's transactions, which override server, role and pooler defaults.
+
+SCHEMA: Final = "landed"
+"""The schema that contains Landed's tables."""
+
+SESSION: Final = {
+    "jit": "off",
+    "search_path": "pg_catalog,pg_temp",
+    "idle_in_transaction_session_timeout": "60000",
+}
+"""Settings for sessions that only Landed uses.
+
+- JIT is off, because compiling these short statements costs far more than running them.
+- The search path is fixed, so that objects in other schemas cannot run with Landed's privileges.
+- The idle timeout (in milliseconds) releases the locks of an unreachable host before TCP would.
+"""
+
+SET_LOCALLY: Final = (
+    "pg_catalog.set_config('jit', 'off', true),"
+    " pg_catalog.set_config('search_path', 'pg_catalog,pg_temp', true)"
+)
+"""A select list that sets ``jit`` and ``search_path`` for the current transaction only, because a
+pooler may give the session to another client.
+"""
+
+
+@contextmanager
+def transaction(connection: psycopg.Connection[Any]) -> Iterator[None]:
+    """Run a block in a transaction with Landed's settings.
+
+    The isolation level is always READ COMMITTED, so that statements after a lock wait see the
+    previous holder's commit.
+    """
+    with connection.transaction():
+        connection.execute(
+            "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;"
+            " SET LOCAL jit = off; SET LOCAL search_path = pg_catalog, pg_temp;"
+            " SET LOCAL idle_in_transaction_session_timeout = '60s'"
+        )
+        yield
+
+
+# --- Classification of PostgreSQL errors as rolled back or unknown outcome.
+#
+# A response with severity ERROR proves that the transaction was rolled back, even in response to
+# COMMIT. Once COMMIT has been sent, a lost connection or a server shutdown leaves the outcome
+# unknown.
+
+
+class TransactionPhase(Enum):
+    """The phase of the transaction in which an error occurred."""
+
+    CONNECTING = "connecting"
+    WORKING = "working"
+    """In a transaction, before COMMIT was sent."""
+    COMMITTING = "committing"
+    """COMMIT or an autocommit statement may have reached the server."""
+
+
+class FailureKind(Enum):
+    """The outcome of a failed operation."""
+
+    NOT_SENT = "not sent"
+    """The connection failed before COMMIT. Nothing was stored, and a retry is safe."""
+    BUSY = "busy"
+    """A transient error. Nothing was stored, and a retry may succeed."""
+    REJECTED = "rejected"
+    """A permanent error. Nothing was stored, and retries fail until the database is changed."""
+    UNKNOWN = "unknown"
+    """The transaction may have committed. Only a query can determine the outcome."""
+
+
+class Failure(NamedTuple):
+    """The classification and description of an error."""
+
+    kind: FailureKind
+    reason: str
+    remedy: str = ""
+    """How to fix the error, if known."""
+
+
+BY_STATE: Final = {
+    "40001": Failure(FailureKind.BUSY, "serialization conflict with another transaction"),
+    "40P01": Failure(FailureKind.BUSY, "deadlock between two transactions"),
+    "55P03": Failure(FailureKind.BUSY, "a lock timed out"),
+    "55006": Failure(FailureKind.BUSY, "a required object is in use"),
+    "57014": Failure(FailureKind.BUSY, "a statement timed out (statement_timeout)"),
+    "25P03": Failure(FailureKind.NOT_SENT, "the session was closed after idling in a transaction"),
+    "57P03": Failure(FailureKind.NOT_SENT, "the server is starting or stopping"),
+    "57P05": Failure(FailureKind.NOT_SENT, "the session was closed after idling"),
+    "26000": Failure(FailureKind.BUSY, "the pooler does not support prepared statements"),
+    "42P05": Failure(FailureKind.BUSY, "the pooler does not support prepared statements"),
+    "53300": Failure(FailureKind.BUSY, "the server has too many connections"),
+    "53100": Failure(FailureKind.REJECTED, "the server's disk is full", "free some disk space"),
+    "25006": Failure(FailureKind.NOT_SENT, "the server is read-only, probably a standby"),
+    "0A000": Failure(
+        FailureKind.NOT_SENT, "the server does not support the operation and may be a standby"
+    ),
+    "42501": Failure(
+        FailureKind.REJECTED,
+        "the role lacks a privilege",
+        "it needs CREATE on the database for the first start, then USAGE on schema landed and "
+        "SELECT, INSERT, UPDATE, DELETE on its tables",
+    ),
+    "28P01": Failure(FailureKind.REJECTED, "the password is wrong"),
+    "28000": Failure(FailureKind.REJECTED, "the role is not allowed to connect from this host"),
+    "3D000": Failure(FailureKind.REJECTED, "the database or role does not exist"),
+    "42P01": Failure(FailureKind.REJECTED, "a table is missing"),
+}
+"""Classification by SQLSTATE. 25006 and 0A000 are retryable, because after a failover the next
+connection reaches the new primary.
+"""
+
+BY_TEXT: Final = {
+    "password authentication failed": BY_STATE["28P01"],
+    "no password supplied": BY_STATE["28P01"],
+    "no pg_hba.conf entry": BY_STATE["28000"],
+    "is not permitted to log in": BY_STATE["28000"],
+    "permission denied for database": BY_STATE["28000"],
+    "does not exist": BY_STATE["3D000"],
+}
+"""Classification of connection errors, which have no SQLSTATE.
+
+Messages in languages other than English are treated as a generic connection failure.
+"""
+
+BY_CLASS: Final = {
+    "53": Failure(FailureKind.BUSY, "the server has insufficient resources"),
+    "55": Failure(FailureKind.BUSY, "a required object is not in the right state"),
+    "40": Failure(FailureKind.BUSY, "the transaction was rolled back"),
+}
+"""Classification by SQLSTATE class, for codes that are not in ``BY_STATE``."""
+
+_LEFT_OPEN: Final = frozenset({"08007", "40003"})
+"""Codes with which the server reports that the outcome is unknown."""
+_IDLE: Final = frozenset({"25P03", "57P05"})
+"""Codes that end an idle session, which cannot have started to commit."""
+
+
+def classify_error(error: BaseException, phase: TransactionPhase) -> Failure:
+    """Return the classification of an error that occurred in ``phase``."""
+    state = getattr(error, "sqlstate", None)
+    if state is not None and not _may_have_committed(error, state, phase):
+        listed = BY_STATE.get(state) or BY_CLASS.get(state[:2])
+        if listed is not None:
+            return listed
+        if state.startswith(("08", "57P")):
+            return Failure(FailureKind.NOT_SENT, "the connection was closed")
+        return Failure(FailureKind.REJECTED, "the server rejected the statement")
+    if phase is TransactionPhase.COMMITTING and not _is_local(error):
+        return Failure(
+            FailureKind.UNKNOWN,
+            "the connection was lost, and the transaction may have been committed",
+        )
+    if phase is TransactionPhase.CONNECTING:
+        for text, known in BY_TEXT.items():
+            if text in str(error):
+                return known
+        return Failure(FailureKind.NOT_SENT, "could not connect")
+    if _is_local(error):
+        return Failure(FailureKind.REJECTED, "the driver rejected the statement")
+    return Failure(FailureKind.NOT_SENT, "the connection was lost before the commit")
+
+
+def storage_error(
+    error: BaseException, phase: TransactionPhase, *, doing: str = ""
+) -> StorageError:
+    """Convert a driver error to a one-line ``StorageError`` with ``is_outcome_known`` set."""
+    why = classify_error(error, phase)
+    text = str(error).strip().partition("\n")[0]
+    message = ": ".join(filter(None, (doing, why.reason, text)))
+    if why.remedy:
+        message += f"; {why.remedy}"
+    if why.kind is FailureKind.REJECTED:
+        return StorageRejectedError(message)
+    return StorageError(message, is_outcome_known=why.kind is not FailureKind.UNKNOWN)
+
+
+def _may_have_committed(error: BaseException, state: str, phase: TransactionPhase) -> bool:
+    """Return whether a server error leaves the outcome of a COMMIT unknown.
+
+    FATAL and PANIC can end the session at any point in a commit. Examples are 57P01 (backend
+    terminated) and 53100 (no space for the write-ahead log).
+    """
+    if phase is not TransactionPhase.COMMITTING:
+        return False
+    severity = getattr(getattr(error, "diag", None), "severity_nonlocalized", None)
+    if severity in {"FATAL", "PANIC"}:
+        return state not in _IDLE
+    return state in _LEFT_OPEN
+
+
+def _is_local(error: BaseException) -> bool:
+    """Return whether the driver raised the error before sending anything."""
+    return isinstance(
+        error, psycopg.ProgrammingError | psycopg.DataError | psycopg.NotSupportedError
+    ) and (getattr(error, "sqlstate", None) is None)
+
+
+# --- Checks of a PostgreSQL server's version, durability settings and privileges.
+
+VERSION_MIN: Final = 14
+"""The oldest supported major version."""
+
+
+class ServerSettings(NamedTuple):
+    """The server settings that apply to the current session."""
+
+    version: int
+    """The major version."""
+    is_read_only: bool
+    """Whether the server is a standby or is configured as read-only."""
+    fsync: str
+    full_page_writes: str
+    synchronous_commit: str
+    standby_names: str
+    """``synchronous_standby_names``. Empty if commits do not wait for a standby."""
+
+    @property
+    def unsafe_settings(self) -> tuple[str, ...]:
+        """The settings that can cause an acknowledged commit to be lost, as ``name=value``."""
+        weak = [
+            f"{name}={value}"
+            for name, value in (("fsync", self.fsync), ("full_page_writes", self.full_page_writes))
+            if value == "off"
+        ]
+        if self.synchronous_commit == "off":
+            weak.append("synchronous_commit=off")
+        return tuple(weak)
+
+
+def open_connection(dsn: Dsn, *, is_autocommit: bool = True) -> psycopg.Connection[Any]:
+    """Open a connection. ``connect_timeout`` applies to each host.
+
+    Raises:
+        StorageError: The connection failed.
+    """
+    try:
+        return psycopg.connect(dsn.conninfo, autocommit=is_autocommit)
+    except psycopg.Error as e:
+        raise storage_error(e, TransactionPhase.CONNECTING, doing=dsn.label) from e
+
+
+def query_settings(connection: psycopg.Connection[Any]) -> ServerSettings:
+    """Query and return the server's settings.
+
+    Raises:
+        StorageError: The query failed.
+    """
+    try:
+        with transaction(connection):
+            row = connection.execute(
+                "SELECT current_setting('server_version_num')::int / 10000,"
+                " pg_is_in_recovery() OR current_setting('default_transaction_read_only') = 'on',"
+                " current_setting('fsync'), current_setting('full_page_writes'),"
+                " current_setting('synchronous_commit'),"
+                " current_setting('synchronous_standby_names')"
+            ).fetchone()
+    except psycopg.Error as e:
+        raise storage_error(e, TransactionPhase.WORKING) from e
+    if row is None:
+        raise StorageError("The query for the server's settings returned no row.")
+    return ServerSettings(*row)
+
+
+def check_privileges(
+    connection: psycopg.Connection[Any], rights: Mapping[str, str], *, may_only_read: bool = False
+) -> None:
+    """Check the role's table privileges, so that a missing one fails at startup.
+
+    Args:
+        connection: A connection with no open transaction.
+        rights: The required privileges by table, such as ``SELECT, INSERT``.
+        may_only_read: Also accept a role that has only SELECT.
+
+    Raises:
+        ConfigurationError: Privileges are missing. The message includes the GRANT statements.
+        StorageError: The query failed.
+    """
+    needed = [(table, right) for table, every in rights.items() for right in every.split(", ")]
+    try:
+        with transaction(connection):
+            found = connection.execute(
+                "SELECT name, kind, has_table_privilege(name, kind), quote_ident(current_user)"
+                " FROM unnest(%s::text[], %s::text[]) AS needed (name, kind)",
+                tuple(map(list, zip(*needed, strict=True))),
+            ).fetchall()
+    except psycopg.Error as e:
+        raise storage_error(e, TransactionPhase.WORKING, doing="checking privileges") from e
+    is_reader = not any(is_had for _, kind, is_had, _ in found if kind != "SELECT")
+    missing = [
+        f"GRANT {kind} ON {name} TO {role}"
+        for name, kind, is_had, role in found
+        if not is_had and not (may_only_read and is_reader and kind != "SELECT")
+    ]
+    if missing:
+        raise ConfigurationError(f"The database role lacks privileges. Run: {'; '.join(missing)}")
+
+
+def check_server(server: ServerSettings) -> None:
+    """Check that the server is recent enough and writable. Durability is not checked.
+
+    Raises:
+        ConfigurationError: The server is too old or is read-only.
+    """
+    if server.version < VERSION_MIN:
+        raise ConfigurationError(
+            f"PostgreSQL {server.version} is too old. Use version {VERSION_MIN} or newer."
+        )
+    if server.is_read_only:
+        raise ConfigurationError(
+            "The PostgreSQL server is read-only, probably a standby. Connect to the "
+            "primary, or list all hosts (host1,host2) so that the primary is selected "
+            "automatically."
+        )
+
+
+# --- A thread pool with one reusable PostgreSQL connection per thread.
+
+T = TypeVar("T")
+
+ConnectionWork = Callable[[psycopg.Connection[Any]], T]
+Prepare = Callable[[psycopg.Connection[Any]], None]
+
+SIZE: Final = 4
+"""Default pool size."""
+
+
+class Connections(OwnedByProcess):
+    """A pool of connections and the threads that use them.
+
+    Args:
+        dsn: The database to connect to.
+        size: Maximum number of threads and connections. At least 1.
+        prepare: Called once for each new connection, outside a transaction.
+    """
+
+    def __init__(self, dsn: Dsn, *, size: int = SIZE, prepare: Prepare | None = None) -> None:
+        self._dsn = dsn
+        self._prepare = prepare
+        self._threads = ThreadPoolExecutor(size, thread_name_prefix="landed-postgres")
+        self._idle: list[psycopg.Connection[Any]] = []
+        self._running: set[_Call] = set()
+        self._lock = threading.Lock()
+        self._is_closed = False
+        self.own()
+
+    async def run(
+        self,
+        work: ConnectionWork[T],
+        *,
+        timeout_s: float,
+        phase: TransactionPhase,
+        is_repeatable: bool = False,
+    ) -> T:
+        """Call ``work`` with a connection on a pool thread and return its result.
+
+        Args:
+            work: The function to call. It must not leave a transaction open. It may keep running
+                after the caller is cancelled.
+            timeout_s: Total time allowed, including the wait for a thread.
+            phase: Used to classify a lost connection. Pass ``COMMITTING`` if ``work`` commits.
+            is_repeatable: Whether ``work`` is idempotent. If so, it is retried once on a dead
+                connection.
+
+        Raises:
+            StorageError: The database failed or timed out. ``is_outcome_known`` is False if the
+                work may have been committed.
+        """
+        self.raise_if_inherited("this connection to PostgreSQL")
+        call = _Call()
+        loop = asyncio.get_running_loop()
+        future = loop.run_in_executor(self._threads, self._run, work, call, phase, is_repeatable)
+        try:
+            async with asyncio.timeout(timeout_s):
+                return await future
+        except asyncio.CancelledError:
+            # Let running work finish, but do not let it occupy its thread indefinitely.
+            loop.call_later(timeout_s, call.abort)
+            raise
+        except TimeoutError as e:
+            has_begun = call.abort()
+            raise StorageError(
+                f"{self._dsn.label} did not respond within {timeout_s:g} s.",
+                is_outcome_known=not (has_begun and phase is TransactionPhase.COMMITTING),
+            ) from e
+
+    def close(self) -> None:
+        """Abort running work and close all connections. Does nothing in a forked child."""
+        if self.is_inherited:
+            return
+        with self._lock:
+            self._is_closed = True
+            running = list(self._running)
+        for call in running:
+            call.abort()
+        self._drop_idle()
+        self._threads.shutdown(wait=False, cancel_futures=True)
+
+    def _run(
+        self, work: ConnectionWork[T], call: _Call, phase: TransactionPhase, is_repeatable: bool
+    ) -> T:
+        self._running.add(call)
+        try:
+            return self._try(work, call, phase, is_repeatable)
+        finally:
+            self._running.discard(call)
+
+    def _try(
+        self, work: ConnectionWork[T], call: _Call, phase: TransactionPhase, is_repeatable: bool
+    ) -> T:
+        while True:
+            connection, is_fresh = self._take(call)
+            try:
+                return work(connection)
+            except psycopg.Error as e:
+                if not connection.broken:
+                    raise storage_error(e, phase) from e
+                # The idle connections are probably broken too.
+                self._drop_idle()
+                if is_fresh or not is_repeatable or call.is_aborted:
+                    raise storage_error(e, phase) from e
+            finally:
+                self._put_back(connection, call)
+
+    def _take(self, call: _Call) -> tuple[psycopg.Connection[Any], bool]:
+        with self._lock:
+            known = self._idle.pop() if self._idle else None
+        connection = known or open_connection(self._dsn)
+        call.hold(connection)
+        if call.is_aborted:
+            self._put_back(connection, call)
+            raise StorageError("The database call was aborted before it started.")
+        if known is None and self._prepare is not None:
+            try:
+                self._prepare(connection)
+            except psycopg.Error as e:
+                connection.close()
+                raise storage_error(e, TransactionPhase.CONNECTING, doing=self._dsn.label) from e
+        return connection, known is None
+
+    def _put_back(self, connection: psycopg.Connection[Any], call: _Call) -> None:
+        """Return an idle, healthy connection to the pool, and close any other."""
+        call.release()
+        is_clean = connection.info.transaction_status is TransactionStatus.IDLE
+        with self._lock:
+            if is_clean and not call.is_aborted and not self._is_closed:
+                self._idle.append(connection)
+                return
+        connection.close()
+
+    def _drop_idle(self) -> None:
+        with self._lock:
+            idle, self._idle = self._idle, []
+        for connection in idle:
+            connection.close()
+
+
+class _Call:
+    """A handle for aborting one call that is blocked on its socket."""
+
+    __slots__ = ("_connection", "_lock", "is_aborted")
+
+    def __init__(self) -> None:
+        self.is_aborted = False
+        self._connection: psycopg.Connection[Any] | None = None
+        self._lock = threading.Lock()
+
+    def hold(self, connection: psycopg.Connection[Any]) -> None:
+        with self._lock:
+            self._connection = connection
+
+    def release(self) -> None:
+        with self._lock:
+            self._connection = None
+
+    def abort(self) -> bool:
+        """Abort the call and return whether it may have started.
+
+        A suspended server keeps its sockets open, so only a local shutdown unblocks the thread.
+        """
+        with self._lock:
+            self.is_aborted = True
+            if self._connection is None:
+                return False
+            with suppress(OSError, psycopg.Error):
+                ours = socket.socket(fileno=os.dup(self._connection.fileno()))
+                ours.shutdown(socket.SHUT_RDWR)
+                ours.close()
+            return True

@@ -1,0 +1,153 @@
+"""Parsing of PostgreSQL URLs.
+
+The format is ``postgresql://user@host[:port][,host2[:port]]/database?option=value``. libpq options
+are passed through, and Landed's options are extracted. Passwords are rejected, because command
+lines are visible in process lists. Use ``PGPASSWORD``, ``PGPASSFILE``, ``~/.pgpass`` or the
+``passfile`` option instead. Applications can use ``without_password`` and pass the password
+separately.
+
+This is the only module of the package that can be imported without psycopg. Call ``require_driver``
+before importing the others.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Final
+from urllib.parse import unquote
+
+from landed._internal.config import redacted
+from landed._internal.errors import ConfigurationError
+
+SCHEME: Final = "postgresql://"
+EXTRA: Final = "PostgreSQL support is not installed. Run: pip install 'landed[postgres]'"
+HOW: Final = "postgresql://user@host[:port][,host2[:port]]/database?option=value"
+
+_SECRETS: Final = frozenset(
+    {"password", "sslpassword", "oauth_client_secret", "scram_client_key", "scram_server_key"}
+)
+_DEFAULTS: Final = {
+    "connect_timeout": "5",
+    "fallback_application_name": "landed",
+    # Detect an unreachable server in 25 s instead of the system default of two hours.
+    "keepalives_idle": "10",
+    "keepalives_interval": "5",
+    "keepalives_count": "3",
+    "tcp_user_timeout": "25000",
+}
+"""Default libpq options, which put a timeout on every network wait."""
+
+
+@dataclass(frozen=True, slots=True)
+class Dsn:
+    """A parsed database URL. Its ``repr`` omits the password."""
+
+    conninfo: str = field(repr=False)
+    """The connection string for ``psycopg.connect``, including any password."""
+    options: Mapping[str, str]
+    """Landed's own URL options."""
+    label: str
+    """The database and hosts, for use in messages."""
+
+    def with_settings(self, settings: Mapping[str, str]) -> Dsn:
+        """Return a copy whose sessions start with these server settings.
+
+        They are sent as startup options, which a session-sharing pooler rejects instead of leaking
+        them to other clients.
+        """
+        from psycopg.conninfo import conninfo_to_dict, make_conninfo  # noqa: PLC0415
+
+        words = [str(conninfo_to_dict(self.conninfo).get("options") or "")]
+        words += [f"-c {name}={value}" for name, value in settings.items()]
+        return replace(self, conninfo=make_conninfo(self.conninfo, options=" ".join(words).strip()))
+
+
+def require_driver() -> None:
+    """Check that psycopg is installed.
+
+    Raises:
+        ConfigurationError: The ``postgres`` extra is not installed.
+    """
+    try:
+        import psycopg  # noqa: F401, PLC0415  # optional: the extra "postgres"
+    except ImportError as e:
+        raise ConfigurationError(f"{EXTRA} ({e})") from None
+
+
+def without_password(url: str) -> tuple[str, str | None]:
+    """Return the URL without its password, and the password or None."""
+    scheme, slashes, rest = url.partition("//")
+    address, mark, query = rest.partition("?")
+    user, at, place = address.rpartition("@")
+    name, colon, password = user.partition(":")
+    return f"{scheme}{slashes}{name}{at}{place}{mark}{query}", unquote(password) if colon else None
+
+
+def parse_dsn(url: str, *, own: Collection[str] = (), password: str | None = None) -> Dsn:
+    """Parse a PostgreSQL URL.
+
+    With several hosts, ``target_session_attrs`` defaults to ``read-write``, so the URL keeps
+    working after a failover.
+
+    Args:
+        url: A URL that starts with ``postgresql://``.
+        own: Names of the options to extract instead of passing them to libpq.
+        password: The password, which must not be in the URL.
+
+    Raises:
+        ConfigurationError: The URL is invalid, has an unknown option or contains a secret, or
+            psycopg is not installed. The message never includes secrets.
+    """
+    require_driver()
+    from psycopg import ProgrammingError  # noqa: PLC0415  # optional: the extra "postgres"
+    from psycopg.conninfo import conninfo_to_dict, make_conninfo  # noqa: PLC0415
+    from psycopg.pq import Conninfo  # noqa: PLC0415
+
+    if not url.startswith(SCHEME):
+        raise ConfigurationError(f"Invalid database URL {redacted(url)!r}. Use {HOW}")
+    address, _, query = url.partition("?")
+    user, _, _ = address.removeprefix(SCHEME).rpartition("@")
+    known = {option.keyword.decode() for option in Conninfo.get_defaults()}
+    theirs, ours = _options(query, known, own)
+    if ":" in user or _SECRETS & theirs.keys():
+        raise ConfigurationError(
+            "The URL must not contain a password, because process lists would show it. Use "
+            "PGPASSWORD, PGPASSFILE or ?passfile=FILE."
+        )
+    try:
+        params = {**conninfo_to_dict(address), **theirs}
+        if password is not None:
+            params["password"] = password
+    except ProgrammingError:
+        raise ConfigurationError(f"The database URL could not be parsed. Use {HOW}") from None
+    hosts = str(params.get("host", "") or "")
+    if "," in hosts:
+        params.setdefault("target_session_attrs", "read-write")
+    database = params.get("dbname") or params.get("service") or "the default database"
+    return Dsn(
+        make_conninfo("", **{**_DEFAULTS, **params}),
+        ours,
+        redacted(f"{database} at {hosts or 'the local server'}"),
+    )
+
+
+def _options(
+    query: str, known: Collection[str], own: Collection[str]
+) -> tuple[dict[str, str], dict[str, str]]:
+    """Split a query string into libpq's options and Landed's options."""
+    theirs: dict[str, str] = {}
+    ours: dict[str, str] = {}
+    for pair in filter(None, query.split("&")):
+        name, equals, value = pair.partition("=")
+        name = unquote(name)
+        if not equals:
+            raise ConfigurationError("URL options must have the form name=value&name=value.")
+        if name in own:
+            ours[name] = unquote(value)
+        elif name in known:
+            theirs[name] = unquote(value)
+        else:
+            also = f" Landed's options are {', '.join(sorted(own))}." if own else ""
+            raise ConfigurationError(f"Unknown connection option {name!r}.{also}")
+    return theirs, ours

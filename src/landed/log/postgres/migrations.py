@@ -1,0 +1,121 @@
+"""Schema migrations that are safe when many processes start at once.
+
+``CREATE ... IF NOT EXISTS`` is not safe under concurrency in PostgreSQL, so migrations take an
+advisory lock. Each component (``log``, ``projection``) has its own version numbers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any, Final, LiteralString, NamedTuple
+
+import psycopg
+
+from landed._internal.errors import IncompatibleStorageError, StorageError
+from landed.log.postgres.connections import TransactionPhase, storage_error, transaction
+
+LOCK_KEY: Final = 0x6C64_7363_6865_6D61
+"""The advisory lock for migrations. It must be the same in every process."""
+LOCK_WAIT: Final = "60s"
+"""Time to wait for another process's migration."""
+
+
+class Migration(NamedTuple):
+    """A schema migration. Never edit a released migration; add a new one."""
+
+    number: int
+    """The schema version, starting at 1."""
+    sql: LiteralString
+    """One or more SQL statements."""
+
+
+def migrate(
+    connection: psycopg.Connection[Any],
+    part: str,
+    steps: Sequence[Migration],
+    *,
+    is_allowed: bool = True,
+) -> tuple[int, ...]:
+    """Apply the missing migrations in one transaction.
+
+    If the schema is current, no CREATE privilege is needed.
+
+    Args:
+        connection: A connection with no open transaction.
+        part: The component whose schema is migrated.
+        steps: The migrations in order, numbered from 1.
+        is_allowed: If False, raise an error instead of applying missing migrations.
+
+    Returns:
+        The numbers of the migrations that this call applied.
+
+    Raises:
+        IncompatibleStorageError: The schema is newer, or is outdated and ``is_allowed`` is False.
+        StorageError: The database failed.
+    """
+    newest = steps[-1].number
+    phase = TransactionPhase.WORKING
+    try:
+        if _is_current(connection, part, newest):
+            return ()
+        if not is_allowed:
+            raise IncompatibleStorageError(
+                f"The {part} tables are missing or outdated. Run 'landed migrate --database URL'."
+            )
+        with transaction(connection):
+            connection.execute(f"SET LOCAL lock_timeout = '{LOCK_WAIT}'")
+            connection.execute("SET LOCAL statement_timeout = 0")  # a migration may be slow
+            connection.execute("SELECT pg_advisory_xact_lock(%s)", (LOCK_KEY,))
+            _make_schema(connection)
+            connection.execute(
+                "CREATE TABLE IF NOT EXISTS landed.landed_schema (part text NOT NULL,"
+                " number integer NOT NULL, applied_at timestamptz NOT NULL DEFAULT now(),"
+                " PRIMARY KEY (part, number))"
+            )
+            found = _found(connection, part, newest)
+            missing = [step for step in steps if step.number > found]
+            for step in missing:
+                connection.execute(step.sql)
+                connection.execute(
+                    "INSERT INTO landed.landed_schema (part, number) VALUES (%s, %s)",
+                    (part, step.number),
+                )
+            phase = TransactionPhase.COMMITTING
+    except psycopg.Error as e:
+        raise storage_error(e, phase, doing=f"migrating the {part} tables") from e
+    return tuple(step.number for step in missing)
+
+
+def _is_current(connection: psycopg.Connection[Any], part: str, newest: int) -> bool:
+    with transaction(connection):
+        row = connection.execute(
+            "SELECT to_regclass('landed.landed_schema') IS NOT NULL"
+        ).fetchone()
+        return row is not None and row[0] and _found(connection, part, newest) == newest
+
+
+def _make_schema(connection: psycopg.Connection[Any]) -> None:
+    """Create the ``landed`` schema if it is missing. An existing one needs no CREATE privilege."""
+    if connection.execute("SELECT to_regnamespace('landed')").fetchone() == (None,):
+        # Another component may create it concurrently, under a different lock.
+        with (
+            suppress(psycopg.errors.DuplicateSchema, psycopg.errors.UniqueViolation),
+            connection.transaction(),
+        ):
+            connection.execute("CREATE SCHEMA landed")
+
+
+def _found(connection: psycopg.Connection[Any], part: str, newest: int) -> int:
+    row = connection.execute(
+        "SELECT coalesce(max(number), 0) FROM landed.landed_schema WHERE part = %s", (part,)
+    ).fetchone()
+    if row is None:
+        raise StorageError("The query for the schema version returned no row.")
+    found = int(row[0])
+    if found > newest:
+        raise IncompatibleStorageError(
+            f"The {part} tables have schema {found}, from a newer version of Landed. This "
+            f"version supports schema {newest}. Upgrade Landed."
+        )
+    return found

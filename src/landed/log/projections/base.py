@@ -1,0 +1,319 @@
+"""The ``Domain`` and ``Projection`` protocols, and the fold that all projections share.
+
+A projection stores an aggregate's cursor together with the results of recent requests. It must
+update both atomically, because a result is lost if the cursor passes its event without storing it
+(rule S25).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Generic, NamedTuple, Protocol, TypeVar, runtime_checkable
+from uuid import UUID
+
+from landed.log.ids import AggregateKey, ClientId, EventId
+from landed.log.model import Batch, Event
+
+# --- The ``Domain`` and ``Projection`` protocols, and the values that they exchange.
+
+S = TypeVar("S")
+
+
+class Domain(Protocol[S]):
+    """The rules that turn your events into states. The methods must not use I/O or the clock.
+
+    States must be treated as immutable, because stored results refer to earlier states.
+    """
+
+    def initial(self, key: AggregateKey, /) -> S:
+        """Return the state of an aggregate that has no events."""
+
+    def fold(self, state: S, event: Event, key: AggregateKey, /) -> S:
+        """Return a new state with the event applied.
+
+        Raises:
+            UndecodableEventError: The event's type or payload is unknown. Raise it instead of
+                skipping the event, which would produce a wrong state (rule S10).
+        """
+
+    def fingerprint_of(self, event: Event, key: AggregateKey, /) -> bytes | None:
+        """Return the fingerprint of the command that produced this event.
+
+        It must equal that command's ``fingerprint``, so that any replica can distinguish a retry
+        from a reused key. Return None if the event does not carry enough information. If all events
+        of a batch return None, the batch matches any command.
+        """
+
+
+@runtime_checkable
+class SnapshotDomain(Protocol):
+    """A domain with snapshot events. The history before a snapshot event can be trimmed."""
+
+    def is_snapshot(self, event: Event, /) -> bool:
+        """Return True if applying only this event to the initial state yields the complete state."""
+
+
+class RecordedResult(NamedTuple, Generic[S]):
+    """The result of a request on one aggregate, stored so that retries receive the same result."""
+
+    state: S
+    """The state after the last of the request's events."""
+    version: int
+    """The version of the batch that contains the request's events."""
+    fingerprint: bytes | None
+    is_exact: bool = True
+    """False if a scan found the request, in which case ``state`` is a later state."""
+    other_writer: ClientId | None = None
+    """The client id that wrote the events, if it is not one of this service's ids."""
+
+
+class View(NamedTuple, Generic[S]):
+    """A consistent read of one aggregate from a projection."""
+
+    key: AggregateKey
+    state: S
+    version: int
+    """The cursor: the last folded version, or 0."""
+    client_seq: int
+    """The highest folded sequence of this service's client id, or 0."""
+    client_seq_floor: int
+    """The highest sequence that the log reported as taken, or 0."""
+    newest_ms: int
+    """The newest folded server time, as Unix time in milliseconds, or 0."""
+    recorded: RecordedResult[S] | None
+    """The unexpired result for the requested event id, from this service or another writer."""
+
+    @property
+    def own_result(self) -> RecordedResult[S] | None:
+        """The stored result, if this service wrote the request."""
+        recorded = self.recorded
+        return None if recorded is None or recorded.other_writer is not None else recorded
+
+
+class ResultEntry(NamedTuple, Generic[S]):
+    """A result to store, with its time to live."""
+
+    event_id: EventId
+    recorded: RecordedResult[S]
+    life_ms: float
+    """Time to live in milliseconds, measured on the projection's clock."""
+
+
+class Advance(NamedTuple, Generic[S]):
+    """An atomic update of one aggregate: the new cursor and the results of the events it passes."""
+
+    key: AggregateKey
+    base: int
+    """The cursor that this update was computed from."""
+    state: S
+    version: int
+    client_seq: int
+    newest_ms: int
+    entries: tuple[ResultEntry[S], ...]
+
+
+class Projection(Protocol[S]):
+    """A store of folded states, their cursors and recent results.
+
+    Each method is one transaction. Storage failures are raised as ``StorageError``.
+    """
+
+    async def load(
+        self, keys: Sequence[AggregateKey], event_id: EventId | None, domain: Domain[S], /
+    ) -> tuple[View[S], ...]:
+        """Return a consistent view of each key, in order, including any result for ``event_id``.
+
+        An unknown key has the initial state at version 0.
+        """
+
+    async def advance(self, step: Advance[S], /) -> bool:
+        """Store the result of folding events from the log.
+
+        The results are stored before the cursor moves, and the cursor never moves back. If a result
+        is already stored, the higher version and the later expiry win.
+
+        Returns:
+            False if the cursor is below ``base`` because the aggregate was evicted. Nothing is
+            stored then, and the catch-up must restart.
+        """
+
+    async def record(self, steps: Sequence[Advance[S]], /) -> None:
+        """Store the results of this service's own write, atomically for all its aggregates.
+
+        The results are always stored. A cursor moves only from ``base``, and only by one version.
+        """
+
+    async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
+        """Record that all client sequences up to this one are taken."""
+
+    async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
+        """Bind the projection to a log, and stop using any data that came from a different log.
+
+        Raises:
+            StorageError: The projection belongs to another log and cannot reset itself.
+        """
+
+
+# --- Expiry of stored results.
+#
+# Ages use the log server's time, and remaining lifetimes use a monotonic clock. An incorrect wall
+# clock on a replica therefore cannot shorten the retry window (rule S27).
+
+
+class ExpiringResult(NamedTuple, Generic[S]):
+    """A stored result and its expiry time on the projection's monotonic clock."""
+
+    recorded: RecordedResult[S]
+    expires_at_ms: float
+
+
+def life_left_ms(*, batch_ms: int, newest_ms: int, life_ms: float) -> float:
+    """Return the remaining lifetime of a replayed event's result. It is 0 or less if expired.
+
+    The age is measured from the newest known server time. It is clamped at 0, because timestamps
+    can go backwards when the leader changes. The newest event counts as just written, which errs on
+    the side of retaining it.
+    """
+    return life_ms - max(0, newest_ms - batch_ms)
+
+
+def merge(known: ExpiringResult[S], fresh: ExpiringResult[S]) -> ExpiringResult[S]:
+    """Combine two results of one request into the preferred one, with the later expiry (rule S28)."""
+    expires_at_ms = max(known.expires_at_ms, fresh.expires_at_ms)
+    return ExpiringResult(choose_result(known.recorded, fresh.recorded), expires_at_ms)
+
+
+def choose_result(known: RecordedResult[S], fresh: RecordedResult[S]) -> RecordedResult[S]:
+    """Choose between two results of one request. Prefer this service's, then the higher version."""
+    is_better = (fresh.other_writer is None, fresh.version) > (
+        known.other_writer is None,
+        known.version,
+    )
+    return fresh if is_better else known
+
+
+# --- Pure functions that fold batches into a state, shared by all projections.
+
+
+class OwnWrites(NamedTuple):
+    """The client ids of this service, and the lifetime of its stored results."""
+
+    client_id: ClientId
+    """The current client id. Only its batches advance the client sequence."""
+    all_ids: frozenset[ClientId]
+    """The current, previous and upcoming ids. Only their batches yield own results (rule S3)."""
+    life_ms: float
+    """The retry window plus its margin, in milliseconds."""
+
+
+class Folded(NamedTuple, Generic[S]):
+    """The result of folding one page."""
+
+    step: Advance[S]
+    """The update to store in the projection."""
+    view: View[S]
+    """The resulting view.
+
+    It includes the request's result if that was found, regardless of its age.
+    """
+
+
+class VersionGap(NamedTuple):
+    """A page that does not continue from the cursor, which indicates a different history."""
+
+    expected: int
+    found: int
+
+
+def fold_page(
+    view: View[S],
+    batches: Sequence[Batch],
+    *,
+    domain: Domain[S],
+    own_writes: OwnWrites,
+    event_id: EventId | None,
+) -> Folded[S] | VersionGap:
+    """Fold consecutive batches into a view, or return the version gap that prevents it.
+
+    Args:
+        view: The starting state.
+        batches: The batches from ``view.version + 1`` onwards.
+        domain: Applies the events.
+        own_writes: This service's client ids.
+        event_id: A request to search for, or None.
+
+    Raises:
+        UndecodableEventError: The domain cannot decode an event.
+    """
+    state, version, client_seq = view.state, view.version, view.client_seq
+    newest_ms = max([view.newest_ms, *(batch.server_ms for batch in batches)])
+    entries: dict[EventId, ResultEntry[S]] = {}
+    found: RecordedResult[S] | None = None
+    for batch in batches:
+        if batch.version != version + 1:
+            return VersionGap(version + 1, batch.version)
+        version = batch.version
+        life_ms = life_left_ms(
+            batch_ms=batch.server_ms, newest_ms=newest_ms, life_ms=own_writes.life_ms
+        )
+        is_own = batch.client_id in own_writes.all_ids
+        has_result = life_ms > 0 or (is_own and _has(batch, event_id))
+        states: dict[EventId, S] = {}
+        for event in batch.events:
+            state = domain.fold(state, event, view.key)
+            if has_result and event.event_id is not None:
+                states[event.event_id] = state
+        if batch.client_id == own_writes.client_id:
+            client_seq = max(client_seq, *(event.client_seq for event in batch.events))
+        for request_id, after in states.items():
+            derived = fingerprint_in(batch.events, request_id, view.key, domain)
+            recorded = RecordedResult(
+                after,
+                version,
+                derived and bytes(derived),
+                other_writer=None if is_own else batch.client_id,
+            )
+            if request_id in entries:
+                recorded = choose_result(entries[request_id].recorded, recorded)
+            if life_ms > 0:
+                entries[request_id] = ResultEntry(request_id, recorded, life_ms)
+            if request_id == event_id:
+                found = recorded if found is None else choose_result(found, recorded)
+    step = Advance(
+        view.key, view.version, state, version, client_seq, newest_ms, tuple(entries.values())
+    )
+    if found is None:
+        found = view.recorded
+    elif view.recorded is not None:
+        found = choose_result(view.recorded, found)
+    after_page = View(view.key, state, version, client_seq, view.client_seq_floor, newest_ms, found)
+    return Folded(step, after_page)
+
+
+def from_snapshot(view: View[S], batches: Sequence[Batch], *, domain: Domain[S]) -> View[S] | None:
+    """Return the view from which to fold a trimmed aggregate.
+
+    Returns None if the first remaining batch does not start with a snapshot event. A snapshot does
+    not record earlier requests, so never trim a request whose retry window is still open.
+    """
+    if not batches or not batches[0].events or not isinstance(domain, SnapshotDomain):
+        return None
+    if not domain.is_snapshot(batches[0].events[0]):
+        return None
+    return view._replace(state=domain.initial(view.key), version=batches[0].version - 1)
+
+
+def fingerprint_in(
+    events: Iterable[Event], event_id: EventId, key: AggregateKey, domain: Domain[S]
+) -> bytes | None:
+    """Return a request's fingerprint from the first of its events that provides one."""
+    for event in events:
+        if event.event_id == event_id:
+            fingerprint = domain.fingerprint_of(event, key)
+            if fingerprint is not None:
+                return fingerprint
+    return None
+
+
+def _has(batch: Batch, event_id: EventId | None) -> bool:
+    return event_id is not None and any(event.event_id == event_id for event in batch.events)

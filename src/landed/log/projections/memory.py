@@ -1,0 +1,160 @@
+"""An in-process projection. Each process folds the log independently.
+
+No lock is needed, because there is no ``await`` between reading an aggregate and changing it.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Iterable, Sequence
+from typing import Final, Generic, TypeVar
+from uuid import UUID
+
+from landed._internal.clock import Clock, SystemClock
+from landed.log.ids import AggregateKey, EventId
+from landed.log.projections.base import Advance, Domain, ExpiringResult, ResultEntry, View, merge
+
+S = TypeVar("S")
+
+_tuple_new = tuple.__new__
+"""Builds named tuples on the hot path, at a third of the constructor's cost."""
+
+AGGREGATES_MAX: Final = 100_000
+"""The default capacity. It takes about 100 MB with small states."""
+_SWEEP_MIN: Final = 64
+"""Expired results are not swept while an aggregate has fewer results than this."""
+
+
+class _Aggregate(Generic[S]):
+    """The cursor and the results of one aggregate. They are always evicted together."""
+
+    __slots__ = (
+        "client_seq",
+        "client_seq_floor",
+        "newest_ms",
+        "recorded_results",
+        "state",
+        "sweep_at",
+        "version",
+    )
+
+    def __init__(self, state: S) -> None:
+        self.state = state
+        """Undefined while the version is 0."""
+        self.version = 0
+        self.client_seq = 0
+        self.client_seq_floor = 0
+        self.newest_ms = 0
+        self.recorded_results: dict[int, ExpiringResult[S]] = {}
+        """Keyed by the event id as an integer, which hashes faster than a UUID."""
+        self.sweep_at = _SWEEP_MIN
+
+    def store_results(self, entries: Iterable[ResultEntry[S]], now_ms: float) -> None:
+        """Store results, and sweep expired ones whenever their number has doubled."""
+        for event_id, recorded, life_ms in entries:
+            known = self.recorded_results.get(event_id.int)
+            entry = _tuple_new(ExpiringResult, (recorded, now_ms + life_ms))
+            self.recorded_results[event_id.int] = entry if known is None else merge(known, entry)
+        if len(self.recorded_results) >= self.sweep_at:
+            self.recorded_results = {
+                i: k for i, k in self.recorded_results.items() if k.expires_at_ms > now_ms
+            }
+            self.sweep_at = max(_SWEEP_MIN, 2 * len(self.recorded_results))
+
+    def move(self, step: Advance[S]) -> None:
+        self.state = step.state
+        self.version = step.version
+        self.client_seq = max(self.client_seq, step.client_seq)
+        self.newest_ms = max(self.newest_ms, step.newest_ms)
+
+
+class MemoryProjection(Generic[S]):
+    """An in-memory ``Projection`` that holds at most ``aggregates_max`` aggregates.
+
+    The least recently used aggregate is evicted together with its results. Its next use folds it
+    from the start, which restores them.
+    """
+
+    def __init__(self, *, aggregates_max: int = AGGREGATES_MAX, clock: Clock | None = None) -> None:
+        if aggregates_max < 1:
+            raise ValueError(f"aggregates_max must be at least 1, not {aggregates_max}.")
+        self._aggregates_max = aggregates_max
+        self._clock = clock or SystemClock()
+        self._aggregates: OrderedDict[bytes, _Aggregate[S]] = OrderedDict()
+        """Keyed by packed key, because bytes are hashed and compared in C."""
+        self._log: tuple[UUID, int] | None = None
+
+    def __len__(self) -> int:
+        """Return the number of aggregates in memory."""
+        return len(self._aggregates)
+
+    async def load(
+        self, keys: Sequence[AggregateKey], event_id: EventId | None, domain: Domain[S], /
+    ) -> tuple[View[S], ...]:
+        """Return a view of each key. See ``Projection.load``."""
+        return tuple([self._view(key, event_id, domain) for key in keys])
+
+    async def advance(self, step: Advance[S], /) -> bool:
+        """Store the result of a fold. See ``Projection.advance``."""
+        aggregate = self._aggregates.get(step.key.packed)
+        if aggregate is None:
+            if step.base:
+                return False
+            aggregate = self._admit(step)
+        elif aggregate.version < step.base:
+            return False
+        aggregate.store_results(step.entries, self._clock.monotonic_ms())
+        if step.version > aggregate.version:
+            aggregate.move(step)
+        return True
+
+    async def record(self, steps: Sequence[Advance[S]], /) -> None:
+        """Store the results of a write. See ``Projection.record``."""
+        now_ms = self._clock.monotonic_ms()
+        for step in steps:
+            aggregate = self._aggregates.get(step.key.packed)
+            if aggregate is None:
+                if step.base:
+                    # The aggregate was evicted. Folding it from the start will restore this result.
+                    continue
+                aggregate = self._admit(step)
+            aggregate.store_results(step.entries, now_ms)
+            if aggregate.version == step.base and step.version == step.base + 1:
+                aggregate.move(step)
+
+    async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
+        """Record that all client sequences up to this one are taken."""
+        aggregate = self._aggregates.get(key.packed)
+        if aggregate is not None:
+            aggregate.client_seq_floor = max(aggregate.client_seq_floor, client_seq)
+
+    async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
+        """Bind the projection to a log, and clear it if the log has changed."""
+        if self._log is not None and self._log != (log_id, restore_epoch):
+            self._aggregates.clear()
+        self._log = (log_id, restore_epoch)
+
+    def _view(self, key: AggregateKey, event_id: EventId | None, domain: Domain[S]) -> View[S]:
+        aggregate = self._aggregates.get(key.packed)
+        if aggregate is None:
+            return View(key, domain.initial(key), 0, 0, 0, 0, None)
+        self._aggregates.move_to_end(key.packed)
+        entry = None if event_id is None else aggregate.recorded_results.get(event_id.int)
+        if entry is not None and entry.expires_at_ms <= self._clock.monotonic_ms():
+            entry = None
+        view = (
+            key,
+            aggregate.state if aggregate.version else domain.initial(key),
+            aggregate.version,
+            aggregate.client_seq,
+            aggregate.client_seq_floor,
+            aggregate.newest_ms,
+            None if entry is None else entry.recorded,
+        )
+        return _tuple_new(View, view)
+
+    def _admit(self, step: Advance[S]) -> _Aggregate[S]:
+        aggregate = self._aggregates[step.key.packed] = _Aggregate(step.state)
+        if len(self._aggregates) > self._aggregates_max:
+            self._aggregates.popitem(last=False)
+        return aggregate

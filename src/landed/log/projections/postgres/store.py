@@ -1,0 +1,686 @@
+"""``PostgresProjection``, a shared cache of states that can be rebuilt from the log at any time.
+
+It uses ``synchronous_commit=off``. A crash loses the newest cursors and results together, and they
+are folded again. Every operation is idempotent, so a lost acknowledgement is also harmless.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+from contextlib import asynccontextmanager
+from decimal import Decimal
+from enum import Enum
+from hashlib import sha256
+from typing import Any, Final, Generic, LiteralString, TypeVar
+from uuid import UUID
+
+import msgspec
+import msgspec.inspect
+import psycopg
+from psycopg.types.json import Jsonb
+from psycopg.types.numeric import Int8
+
+from landed._internal.errors import ConfigurationError, IncompatibleStorageError, StorageError
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed.log.ids import AggregateKey, ClientId, EventId
+from landed.log.postgres import connections as checks
+from landed.log.postgres.connections import (
+    SESSION,
+    SIZE,
+    Connections,
+    TransactionPhase,
+    storage_error,
+)
+from landed.log.postgres.dsn import parse_dsn
+from landed.log.postgres.migrations import Migration, migrate
+from landed.log.projections.base import Advance, Domain, RecordedResult, View
+
+# --- The projection's SQL. Each operation is one statement in its own transaction.
+#
+# A statement sees one snapshot and commits atomically, so READ COMMITTED keeps cursors and results
+# consistent. To prevent deadlocks, rows are always locked in the same order: results by event id and
+# key, then views by key.
+
+PART: Final = "projection"
+RIGHTS: Final = {
+    "landed.landed_projections": "SELECT, INSERT, UPDATE",
+    "landed.landed_folds": "SELECT, INSERT, UPDATE, DELETE",
+    "landed.landed_views": "SELECT, INSERT, UPDATE, DELETE",
+    "landed.landed_request_responses": "SELECT, INSERT, UPDATE, DELETE",
+}
+"""The privileges needed by a role that does not own the tables."""
+
+STEPS: Final = (
+    Migration(
+        1,
+        """
+CREATE TABLE landed.landed_projections (
+    name text PRIMARY KEY,
+    config jsonb NOT NULL
+);
+
+CREATE TABLE landed.landed_folds (
+    fold integer GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+    projection text NOT NULL REFERENCES landed.landed_projections,
+    client_id uuid NOT NULL,
+    state_type text NOT NULL,
+    log_id uuid NOT NULL,
+    restore_epoch bigint NOT NULL,
+    build integer NOT NULL,
+    last_used_at timestamptz NOT NULL,
+    UNIQUE (projection, client_id, state_type, log_id, restore_epoch, build)
+);
+
+CREATE TABLE landed.landed_views (
+    fold integer NOT NULL,
+    org uuid NOT NULL,
+    type uuid NOT NULL,
+    id uuid NOT NULL,
+    version bigint NOT NULL,
+    client_seq numeric(20, 0) NOT NULL,
+    client_seq_floor numeric(20, 0) NOT NULL,
+    newest_ms numeric(20, 0) NOT NULL,
+    state bytea NOT NULL,
+    PRIMARY KEY (fold, org, type, id)
+);
+
+CREATE TABLE landed.landed_request_responses (
+    fold integer NOT NULL,
+    event_id uuid NOT NULL,
+    org uuid NOT NULL,
+    type uuid NOT NULL,
+    id uuid NOT NULL,
+    version bigint NOT NULL,
+    is_exact boolean NOT NULL,
+    fingerprint bytea,
+    other_writer uuid,
+    state bytea NOT NULL,
+    expires_at timestamptz NOT NULL,
+    PRIMARY KEY (fold, event_id, org, type, id)
+);
+
+CREATE INDEX landed_request_responses_expiry ON landed.landed_request_responses (expires_at);
+""",
+    ),
+)
+"""The schema.
+
+A row of ``landed_folds`` identifies one log, restore epoch, client id and build, so data from
+another log or an earlier build is never used by mistake.
+"""
+
+BIND_LOG: Final = """
+WITH newest AS (
+    SELECT coalesce(max(build), 1) AS build FROM landed.landed_folds
+    WHERE (projection, client_id, state_type, log_id, restore_epoch)
+        = (%(projection)s, %(client_id)s, %(state_type)s, %(log_id)s, %(restore_epoch)s)
+)
+INSERT INTO landed.landed_folds AS f
+    (projection, client_id, state_type, log_id, restore_epoch, build, last_used_at)
+SELECT %(projection)s, %(client_id)s, %(state_type)s, %(log_id)s, %(restore_epoch)s, build, now()
+FROM newest
+ON CONFLICT (projection, client_id, state_type, log_id, restore_epoch, build)
+DO UPDATE SET last_used_at = now()
+RETURNING fold
+"""
+"""Finds or creates the fold for a log."""
+
+REBUILD: Final = """
+INSERT INTO landed.landed_folds
+    (projection, client_id, state_type, log_id, restore_epoch, build, last_used_at)
+SELECT projection, client_id, state_type, log_id, restore_epoch, max(build) + 1, max(last_used_at)
+FROM landed.landed_folds WHERE projection = %(projection)s
+GROUP BY projection, client_id, state_type, log_id, restore_epoch
+"""
+"""Starts a new build of every fold.
+
+It deletes nothing, because replicas may still use the old one.
+"""
+
+LOAD: Final = """
+SELECT v.version, v.client_seq, v.client_seq_floor, v.newest_ms, v.state,
+       a.version, a.is_exact, a.fingerprint, a.other_writer, a.state
+FROM unnest(%(orgs)s::uuid[], %(types)s::uuid[], %(ids)s::uuid[])
+     WITH ORDINALITY AS k (org, type, id, place)
+LEFT JOIN landed.landed_views AS v
+    ON v.fold = %(fold)s AND v.org = k.org AND v.type = k.type AND v.id = k.id
+LEFT JOIN landed.landed_request_responses AS a
+    ON a.fold = %(fold)s AND a.event_id = %(event_id)s::uuid
+    AND a.org = k.org AND a.type = k.type AND a.id = k.id AND a.expires_at > now()
+ORDER BY k.place
+"""
+"""Reads cursors and results from one snapshot (rule S26). A result without a view has cursor 0."""
+
+_STEP: Final = """
+WITH step AS (
+    SELECT * FROM unnest(
+        %(orgs)s::uuid[], %(types)s::uuid[], %(ids)s::uuid[], %(bases)s::bigint[],
+        %(versions)s::bigint[], %(client_seqs)s::numeric[], %(newest)s::numeric[],
+        %(states)s::bytea[]
+    ) AS s (org, type, id, base, version, client_seq, newest_ms, state)
+), fit AS (
+    SELECT s.* FROM step AS s WHERE """
+
+_KEEP: Final = """
+), kept AS (
+    INSERT INTO landed.landed_request_responses AS a
+        (fold, event_id, org, type, id, version, is_exact, fingerprint, other_writer, state,
+         expires_at)
+    SELECT %(fold)s, e.event_id, e.org, e.type, e.id, e.version, e.is_exact, e.fingerprint,
+           e.other_writer, e.state, now() + e.life_ms * interval '1 millisecond'
+    FROM unnest(
+        %(e_ids)s::uuid[], %(e_orgs)s::uuid[], %(e_types)s::uuid[], %(e_keys)s::uuid[],
+        %(e_versions)s::bigint[], %(e_exact)s::boolean[], %(e_prints)s::bytea[],
+        %(e_writers)s::uuid[], %(e_states)s::bytea[], %(e_lives)s::double precision[]
+    ) AS e (event_id, org, type, id, version, is_exact, fingerprint, other_writer, state, life_ms)
+    WHERE """
+
+_MOVE: Final = """
+    ORDER BY e.event_id, e.org, e.type, e.id
+    ON CONFLICT (fold, event_id, org, type, id) DO UPDATE SET
+        expires_at = greatest(a.expires_at, excluded.expires_at),
+        (version, is_exact, fingerprint, other_writer, state) = (
+            SELECT b.version, b.is_exact, b.fingerprint, b.other_writer, b.state
+            FROM (VALUES
+                (a.version, a.is_exact, a.fingerprint, a.other_writer, a.state),
+                (excluded.version, excluded.is_exact, excluded.fingerprint, excluded.other_writer,
+                 excluded.state)
+            ) AS b (version, is_exact, fingerprint, other_writer, state)
+            ORDER BY b.other_writer IS NULL DESC, b.version DESC LIMIT 1
+        )
+    RETURNING 1
+), moved AS (
+    INSERT INTO landed.landed_views AS v
+        (fold, org, type, id, version, client_seq, client_seq_floor, newest_ms, state)
+    SELECT %(fold)s, org, type, id, version, client_seq, 0, newest_ms, state FROM fit
+    ORDER BY org, type, id
+    ON CONFLICT (fold, org, type, id) DO UPDATE SET
+        version = excluded.version,
+        client_seq = greatest(v.client_seq, excluded.client_seq),
+        newest_ms = greatest(v.newest_ms, excluded.newest_ms),
+        state = excluded.state
+    WHERE """
+
+_TAKEN: Final = """
+)
+SELECT EXISTS (SELECT FROM fit), (SELECT count(*) FROM kept)
+"""
+# Reading ``kept`` makes it run before ``moved``, so results are always locked first.
+
+_VIEW: Final = """EXISTS (
+        SELECT FROM landed.landed_views AS v WHERE v.fold = %(fold)s
+        AND v.org = s.org AND v.type = s.type AND v.id = s.id AND v.version """
+
+ADVANCE: Final = (
+    _STEP
+    + "s.base = 0 OR "
+    + _VIEW
+    + ">= s.base)"
+    + _KEEP
+    + "EXISTS (SELECT FROM fit)"
+    + _MOVE
+    + "v.version < excluded.version AND v.version >= (SELECT max(base) FROM step)"
+    + _TAKEN
+)
+"""Stores one aggregate's results and cursor, unless the cursor is below the update's base."""
+
+RECORD: Final = (
+    _STEP
+    + "s.version = s.base + 1 AND (s.base = 0 OR "
+    + _VIEW
+    + "= s.base))"
+    + _KEEP
+    + "true"
+    + _MOVE
+    + "v.version = excluded.version - 1"
+    + _TAKEN
+)
+"""Stores a write's results. Each cursor moves only from its base, and only by one version."""
+
+RAISE_FLOOR: Final = """
+INSERT INTO landed.landed_views AS v
+    (fold, org, type, id, version, client_seq, client_seq_floor, newest_ms, state)
+VALUES (%(fold)s, %(org)s, %(type)s, %(id)s, 0, 0, %(client_seq)s, 0, '')
+ON CONFLICT (fold, org, type, id) DO UPDATE SET
+    client_seq_floor = greatest(v.client_seq_floor, excluded.client_seq_floor)
+"""
+
+SWEEP: Final = """
+DELETE FROM landed.landed_request_responses AS a USING (
+    SELECT ctid FROM landed.landed_request_responses WHERE expires_at <= now()
+    ORDER BY expires_at LIMIT %(limit)s FOR UPDATE SKIP LOCKED
+) AS expired
+WHERE a.ctid = expired.ctid
+"""
+"""Deletes expired results, skipping rows that are being updated."""
+
+SWEEP_FOLDS: Final = """
+WITH old AS (
+    SELECT f.fold FROM landed.landed_folds AS f WHERE EXISTS (
+        SELECT FROM landed.landed_folds AS n WHERE n.projection = f.projection
+        AND n.fold <> f.fold AND n.last_used_at > f.last_used_at + interval '1 day')
+), gone AS (
+    DELETE FROM landed.landed_views AS v USING (
+        SELECT ctid FROM landed.landed_views WHERE fold IN (SELECT fold FROM old) LIMIT %(limit)s
+    ) AS few WHERE v.ctid = few.ctid
+)
+DELETE FROM landed.landed_folds AS f WHERE f.fold IN (SELECT fold FROM old)
+    AND NOT EXISTS (SELECT FROM landed.landed_views AS v WHERE v.fold = f.fold)
+"""
+"""Deletes folds that were superseded over a day ago. Running replicas refresh their own fold."""
+
+
+# --- ``PostgresProjection``, a shared cache of states that can be rebuilt from the log at any time.
+
+S = TypeVar("S")
+
+TIMEOUT_S: Final = 5.0
+"""Timeout for one operation, including the wait for a connection."""
+SETTINGS: Final = {
+    **SESSION,
+    "statement_timeout": "4000",
+    "lock_timeout": "2000",
+    "synchronous_commit": "off",
+}
+"""Session settings.
+
+The timeouts, in milliseconds, expire before the client's, so that the server does not continue
+abandoned work.
+"""
+OPEN_TIMEOUT_S: Final = 90.0
+"""Exceeds the time that a replica waits for another replica's migration."""
+CLEANUP_INTERVAL_S: Final = 10.0
+"""Interval between cleanup runs."""
+SWEEP_ROWS: Final = 1_000
+"""Rows per DELETE, limited so that locks are held briefly."""
+SWEEPS_MAX: Final = 50
+"""DELETE statements per cleanup run, which allows 5,000 expired results per second."""
+
+StateRow = tuple[Any, ...]
+
+
+class PostgresProjection(Generic[S]):
+    """A ``Projection`` in PostgreSQL, shared by all replicas of a service.
+
+    Use it inside ``async with projection.running():``.
+
+    Args:
+        url: ``postgresql://user@host[,host2]/database``.
+        name: The projection's name, one per domain. If the domain's fold logic changes, use a new
+            name or rebuild the projection.
+        client_id: The service's client id. Data folded under another id is not used.
+        state_type: The type of the states. msgspec must encode and decode it without loss.
+        config: Settings that all replicas must agree on. The first replica stores them.
+        overwrite_config: Whether to overwrite a stored ``config`` that differs.
+        size: The maximum number of connections in this process.
+        timeout_s: Timeout for each operation.
+
+    Raises:
+        ConfigurationError: The URL is invalid, or the ``postgres`` extra is not installed.
+    """
+
+    def __init__(
+        self,
+        url: str,
+        *,
+        name: str,
+        client_id: ClientId,
+        state_type: type[S],
+        config: Mapping[str, object] | None = None,
+        overwrite_config: bool = False,
+        size: int = SIZE,
+        timeout_s: float = TIMEOUT_S,
+        on_event: EventCallback = ignore_event,
+        connections: Connections | None = None,
+    ) -> None:
+        self._connections = connections or connect(url, size=size)
+        self._name = name
+        self._client_id = client_id
+        self._encode = msgspec.msgpack.Encoder().encode
+        self._decode = msgspec.msgpack.Decoder(state_type).decode
+        self._state_type = state_type
+        self._state_digest = _digest_type(state_type)
+        self._config = dict(config or {})
+        self._overwrite_config = overwrite_config
+        self._timeout_s = timeout_s
+        self._on_event = on_event
+        self._log: tuple[UUID, int] | None = None
+        self._fold: int | None = None
+
+    @asynccontextmanager
+    async def running(self) -> AsyncIterator[None]:
+        """Create the tables, check the configuration, and run periodic cleanup during the block.
+
+        Raises:
+            ConfigurationError: The server is unsuitable, or the replicas' configurations differ.
+            StorageError: The database is unreachable, or has the schema of a newer release.
+        """
+        cleanup = None
+        try:
+            await self._open()
+            cleanup = asyncio.create_task(self._run_cleanup())
+            yield
+        finally:
+            if cleanup is not None:
+                cleanup.cancel()
+                await asyncio.gather(cleanup, return_exceptions=True)
+            self._connections.close()
+
+    async def _open(self) -> None:
+        try:
+            await self._connections.run(
+                self._prepare, timeout_s=OPEN_TIMEOUT_S, phase=TransactionPhase.COMMITTING
+            )
+        except StorageError as e:
+            if "startup parameter" in str(e):
+                raise ConfigurationError(
+                    "A connection pooler rejected the session settings. Add ?prepare=off to "
+                    f"the URL. ({e})"
+                ) from e
+            raise
+
+    async def load(
+        self, keys: Sequence[AggregateKey], event_id: EventId | None, domain: Domain[S], /
+    ) -> tuple[View[S], ...]:
+        """Return a view of each key. All views are empty until ``bind_log`` has been called."""
+        if self._fold is None:
+            return tuple([View(key, domain.initial(key), 0, 0, 0, 0, None) for key in keys])
+        rows = await self._execute(
+            LOAD,
+            {**_keys(keys), "event_id": event_id, "fold": self._fold},
+            phase=TransactionPhase.WORKING,
+        )
+        return tuple([self._view(key, row, domain) for key, row in zip(keys, rows, strict=True)])
+
+    async def advance(self, step: Advance[S], /) -> bool:
+        """Store the result of a fold. See ``Projection.advance``."""
+        ((is_taken, _),) = await self._execute(ADVANCE, self._steps([step]))
+        return bool(is_taken)
+
+    async def record(self, steps: Sequence[Advance[S]], /) -> None:
+        """Store the results of a write. See ``Projection.record``."""
+        await self._execute(RECORD, self._steps(steps))
+
+    async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
+        """Record that all client sequences up to this one are taken."""
+        await self._execute(
+            RAISE_FLOOR,
+            {
+                "fold": self._known_fold(),
+                "org": key.org,
+                "type": key.type,
+                "id": key.id,
+                "client_seq": Decimal(client_seq),
+            },
+        )
+
+    async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
+        """Bind the projection to a log. Data from a previous log is ignored and deleted later."""
+        if self._log != (log_id, restore_epoch):
+            self._log, self._fold = (log_id, restore_epoch), None
+        await self._find_fold()
+
+    async def ping(self) -> None:
+        """Check that the database is reachable.
+
+        Raises:
+            StorageError: The database did not respond.
+        """
+        await self._execute("SELECT 1", {}, phase=TransactionPhase.WORKING)
+
+    async def sweep(self) -> int:
+        """Delete expired results in bounded batches and return their number.
+
+        This only reclaims space. Requests never call it or depend on it.
+
+        Raises:
+            StorageError: The database failed. The next call continues the work.
+        """
+        swept = 0
+        for _ in range(SWEEPS_MAX):
+            count = await self._connections.run(
+                lambda c: c.execute(SWEEP, {"limit": SWEEP_ROWS}).rowcount,
+                timeout_s=self._timeout_s,
+                phase=TransactionPhase.COMMITTING,
+                is_repeatable=True,
+            )
+            swept += count
+            if count < SWEEP_ROWS:
+                break
+        return swept
+
+    async def _run_cleanup(self) -> None:
+        while True:
+            await asyncio.sleep(CLEANUP_INTERVAL_S)
+            try:
+                # Mark this fold as in use, and pick up a rebuild.
+                await self._find_fold()
+                await self.sweep()
+                await self._connections.run(
+                    lambda c: c.execute(SWEEP_FOLDS, {"limit": SWEEP_ROWS}),
+                    timeout_s=self._timeout_s,
+                    phase=TransactionPhase.COMMITTING,
+                )
+            except StorageError as e:
+                self._on_event("projection.not_swept", {"error": str(e)})
+
+    async def _find_fold(self) -> None:
+        """Look up the fold for the current log.
+
+        The result is discarded if the log changed meanwhile.
+        """
+        log = self._log
+        if log is None:
+            return
+        ((fold,),) = await self._execute(BIND_LOG, self._place(*log))
+        if self._log == log:
+            self._fold = fold
+
+    async def _execute(
+        self,
+        statement: LiteralString,
+        values: Mapping[str, object],
+        *,
+        phase: TransactionPhase = TransactionPhase.COMMITTING,
+    ) -> list[StateRow]:
+        """Run one statement in a transaction of its own."""
+
+        def work(connection: psycopg.Connection[Any]) -> list[StateRow]:
+            cursor = connection.execute(statement, values)
+            return [] if cursor.description is None else cursor.fetchall()
+
+        return await self._connections.run(
+            work, timeout_s=self._timeout_s, phase=phase, is_repeatable=True
+        )
+
+    def _known_fold(self) -> int:
+        if self._fold is None:
+            raise StorageError("The projection is not bound to a log yet. Call `bind_log` first.")
+        return self._fold
+
+    def _place(self, log_id: UUID, restore_epoch: int) -> dict[str, object]:
+        return {
+            "projection": self._name,
+            "client_id": self._client_id,
+            "state_type": self._state_digest,
+            "log_id": log_id,
+            "restore_epoch": Int8(restore_epoch),
+        }
+
+    def _view(self, key: AggregateKey, row: StateRow, domain: Domain[S]) -> View[S]:
+        (
+            version,
+            client_seq,
+            floor,
+            newest_ms,
+            state,
+            at,
+            is_exact,
+            fingerprint,
+            writer,
+            result_state,
+        ) = row
+        recorded = None
+        if at is not None:
+            recorded = RecordedResult(self._state(result_state), at, fingerprint, is_exact, writer)
+        return View(
+            key,
+            self._state(state) if version else domain.initial(key),
+            version or 0,
+            int(client_seq or 0),
+            int(floor or 0),
+            int(newest_ms or 0),
+            recorded,
+        )
+
+    def _state(self, data: bytes) -> S:
+        try:
+            return self._decode(data)
+        except msgspec.DecodeError as e:
+            raise IncompatibleStorageError(
+                f"Projection {self._name!r} contains states that cannot be decoded as "
+                f"{self._state_type}. Use another name, or run `landed log projection "
+                f"rebuild`. ({e})"
+            ) from None
+
+    def _steps(self, steps: Sequence[Advance[S]]) -> dict[str, object]:
+        """Return the statement parameters for the updates, as parallel arrays."""
+        entries = [(step.key, entry) for step in steps for entry in step.entries]
+        return {
+            **_keys([step.key for step in steps]),
+            "fold": self._known_fold(),
+            "bases": [Int8(step.base) for step in steps],
+            "versions": [Int8(step.version) for step in steps],
+            "client_seqs": [Decimal(step.client_seq) for step in steps],
+            "newest": [Decimal(step.newest_ms) for step in steps],
+            "states": [self._encode(step.state) for step in steps],
+            "e_ids": [entry.event_id for _, entry in entries],
+            "e_orgs": [key.org for key, _ in entries],
+            "e_types": [key.type for key, _ in entries],
+            "e_keys": [key.id for key, _ in entries],
+            "e_versions": [Int8(entry.recorded.version) for _, entry in entries],
+            "e_exact": [entry.recorded.is_exact for _, entry in entries],
+            "e_prints": [entry.recorded.fingerprint for _, entry in entries],
+            "e_writers": [entry.recorded.other_writer for _, entry in entries],
+            "e_states": [self._encode(entry.recorded.state) for _, entry in entries],
+            "e_lives": [float(entry.life_ms) for _, entry in entries],
+        }
+
+    def _prepare(self, connection: psycopg.Connection[Any]) -> None:
+        """Migrate the tables and check that all replicas have the same configuration (rule S29)."""
+        checks.check_server(checks.query_settings(connection))
+        migrate(connection, PART, STEPS)
+        checks.check_privileges(connection, RIGHTS)
+        connection.execute(
+            "INSERT INTO landed.landed_projections (name, config) VALUES (%s, %s) ON CONFLICT DO NOTHING",
+            (self._name, Jsonb(self._config)),
+        )
+        if self._overwrite_config:
+            connection.execute(
+                "UPDATE landed.landed_projections SET config = %s WHERE name = %s",
+                (Jsonb(self._config), self._name),
+            )
+        row = connection.execute(
+            "SELECT config FROM landed.landed_projections WHERE name = %s", (self._name,)
+        ).fetchone()
+        if row is not None and row[0] != self._config:
+            raise ConfigurationError(
+                f"The replicas of {self._name!r} have different settings: "
+                f"{_differences(row[0], self._config)}. Use the same settings everywhere, or "
+                "stop all replicas and start with --accept-config."
+            )
+
+
+def connect(url: str, *, size: int = SIZE) -> Connections:
+    """Create the connection pool for a projection.
+
+    ``?prepare=off`` disables prepared statements and session settings, for a pooler in transaction
+    mode. Only the client's timeouts apply then.
+    """
+    dsn = parse_dsn(url, own=("prepare",))
+    if dsn.options.get("prepare", "on") not in {"on", "off"}:
+        raise ConfigurationError(
+            f"The URL option prepare must be on or off, not {dsn.options['prepare']!r}."
+        )
+    if dsn.options.get("prepare") == "off":
+        return Connections(dsn, size=size, prepare=_prepare_nothing)
+    return Connections(dsn.with_settings(SETTINGS), size=size)
+
+
+def rebuild(url: str, name: str) -> int:
+    """Start a new, empty build of each fold of a projection, and return their number.
+
+    Running replicas switch to the new build within seconds. Both builds are correct, and unexpired
+    results are restored by folding.
+
+    Raises:
+        ConfigurationError: The URL is invalid, or no projection has this name.
+        StorageError: The database failed.
+    """
+    with checks.open_connection(parse_dsn(url, own=("prepare",))) as connection:
+        try:
+            begun = connection.execute(REBUILD, {"projection": name}).rowcount
+            known = connection.execute(
+                "SELECT name FROM landed.landed_projections ORDER BY 1"
+            ).fetchall()
+        except psycopg.errors.UndefinedTable:
+            raise ConfigurationError(
+                "There is no projection in this database. Check the URL."
+            ) from None
+        except psycopg.Error as e:
+            raise storage_error(e, TransactionPhase.COMMITTING) from e
+    if (name,) not in known:
+        names = ", ".join(row[0] for row in known) or "none"
+        raise ConfigurationError(
+            f"No projection is named {name!r}. Available projections: {names}."
+        )
+    return begun
+
+
+def _prepare_nothing(connection: psycopg.Connection[Any]) -> None:
+    connection.prepare_threshold = None
+
+
+def _keys(keys: Iterable[AggregateKey]) -> dict[str, object]:
+    parts = list(keys)
+    return {
+        "orgs": [key.org for key in parts],
+        "types": [key.type for key in parts],
+        "ids": [key.id for key in parts],
+    }
+
+
+def _differences(found: Mapping[str, object], wanted: Mapping[str, object]) -> str:
+    names = sorted(found.keys() | wanted.keys())
+    return ", ".join(
+        f"{name} is {wanted.get(name)!r} here and {found.get(name)!r} in the database"
+        for name in names
+        if found.get(name) != wanted.get(name)
+    )
+
+
+def _digest_type(state_type: type[Any]) -> str:
+    """Return a digest of a type's fields that is the same in every process.
+
+    Each digest has its own fold. A release that changes the type therefore rebuilds its states from
+    the log, while replicas of the previous release keep using theirs.
+    """
+    seen: list[object] = []
+
+    def describe(node: object) -> object:
+        if isinstance(node, tuple):
+            return [describe(item) for item in node]
+        if isinstance(node, msgspec.inspect.Field):
+            return node.encode_name, node.required, describe(node.type)
+        if isinstance(node, type) and issubclass(node, Enum):
+            return [member.value for member in node]
+        if not isinstance(node, msgspec.inspect.Type):
+            return node if isinstance(node, str | int | float) else None
+        if hasattr(node, "fields"):
+            if any(node is other for other in seen):  # types can be recursive
+                return [node is other for other in seen].index(True)
+            seen.append(node)
+        return type(node).__name__, describe(msgspec.structs.astuple(node))
+
+    return sha256(repr(describe(msgspec.inspect.type_info(state_type))).encode()).hexdigest()

@@ -1,0 +1,672 @@
+"""Watch subscriptions, which notify clients of changes without sending the events."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import defaultdict, deque
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple, Protocol
+from uuid import UUID
+
+from landed._internal.instrumentation import EventCallback
+from landed.log.ids import AggregateKey
+from landed.log.limits import Limits
+from landed.log.model import FeedKind, FeedPage, FeedRead, LogResponse
+from landed.log.protocol.messages import Change, ChangeKind, Changes, Operation, WatchChanges
+from landed.log.server.access import Access, Caller
+from landed.log.storage.interface import Engine
+
+# --- Counters that the log server updates while it runs.
+
+
+@dataclass(slots=True)
+class Counters:
+    """Totals since the server started.
+
+    These are plain integers because several change with every request, and a
+    ``prometheus_client.Counter`` takes a lock for each increment. ``metrics.py`` exports them.
+    """
+
+    connections_opened: int = 0
+    connections_refused: int = 0
+    """Connections closed immediately because a connection limit was reached."""
+    requests: dict[Operation, int] = field(default_factory=lambda: dict.fromkeys(Operation, 0))
+    """Completely received requests, by operation."""
+    responses: int = 0
+    """Responses written to a transport."""
+    received_bytes: int = 0
+    sent_bytes: int = 0
+    writes: int = 0
+    """Socket writes.
+
+    One write carries all responses of a connection in one event loop iteration.
+    """
+    violations: int = 0
+    dropped_slow: int = 0
+    """Clients disconnected because they read too slowly."""
+    dropped_idle: int = 0
+    """Connections closed because no complete request arrived in time."""
+
+
+# --- Admission control for the memory used by requests.
+
+
+class PausedReader(Protocol):
+    """A connection that can be paused by the memory limit."""
+
+    def make_room(self) -> None:
+        """Resume reading."""
+
+
+class Admission:
+    """A limit on the bytes of incomplete and running requests across all connections.
+
+    Above the limit, reading pauses until completed requests free memory. If no request is running,
+    one connection at a time may finish reading its request. Memory is thus bounded by the limit
+    plus one request, and a server full of partial requests cannot deadlock.
+    """
+
+    held: int
+    """Request bytes in memory."""
+
+    def __init__(self, bytes_max: int) -> None:
+        self.held = 0
+        self._bytes_max = bytes_max
+        self._running = 0
+        self._waiting: dict[PausedReader, None] = {}
+        self._favoured: PausedReader | None = None
+
+    @property
+    def is_full(self) -> bool:
+        """Whether the limit is exceeded."""
+        return self.held > self._bytes_max
+
+    @property
+    def waiting(self) -> int:
+        """The number of connections paused by the limit."""
+        return len(self._waiting)
+
+    def arrived(self, size: int) -> None:
+        """Count bytes read from a socket."""
+        self.held += size
+
+    def started(self, size: int) -> None:
+        """Record that ``size`` bytes now belong to a running request."""
+        self._running += size
+
+    def finished(self, size: int) -> None:
+        """Release the bytes of completed requests, and resume paused readers if possible."""
+        self._running -= size
+        self.held -= size
+        self._wake()
+
+    def dropped(self, size: int) -> None:
+        """Release bytes that were discarded without being decoded."""
+        self.held -= size
+        self._wake()
+
+    def must_wait(self, reader: PausedReader) -> bool:
+        """Return whether a reader must pause until its ``make_room`` is called."""
+        if self.held <= self._bytes_max or reader is self._favoured:
+            return False
+        if self._favoured is None and not self._running:
+            self._favoured = reader
+            return False
+        self._waiting[reader] = None
+        return True
+
+    def leave(self, reader: PausedReader) -> None:
+        """Remove a reader that finished its request or closed, and favor the next one."""
+        self._waiting.pop(reader, None)
+        if reader is self._favoured:
+            self._favoured = None
+            self._wake()
+
+    def _wake(self) -> None:
+        if not self._waiting:
+            return
+        if self.held <= self._bytes_max:
+            waiting, self._waiting = self._waiting, {}
+            for reader in waiting:
+                reader.make_room()
+        elif self._favoured is None and not self._running:
+            self._favoured = next(iter(self._waiting))
+            del self._waiting[self._favoured]
+            self._favoured.make_room()
+
+
+# --- Fair sharing of server time and connections among callers.
+#
+# Requests are charged by estimated cost, because one can cost as much as a thousand others. After
+# using server time, a caller waits for the same duration, which leaves half to the others. The same
+# applies to each organization as a whole.
+
+AHEAD_S: Final = 0.005
+"""Shorter delays are skipped, because timers are not that precise."""
+ALONE_S: Final = 1.0
+"""A caller is throttled only if another one was served within this time."""
+_NEVER: Final = float("-inf")
+
+
+class Throttled(Protocol):
+    """A connection that can be throttled."""
+
+    def resume(self) -> None:
+        """Resume processing requests."""
+
+    def finish(self) -> None:
+        """Close the connection gracefully."""
+
+
+class _Contention:
+    """A detector of contention between shares."""
+
+    def __init__(self) -> None:
+        self._last: Share | None = None
+        self._changed_at = _NEVER
+
+    def has_others(self, share: Share, now: float) -> bool:
+        """Record that ``share`` is being served, and return whether another one was recently."""
+        if share is not self._last:
+            self._changed_at = _NEVER if self._last is None else now
+            self._last = share
+        return now - self._changed_at < ALONE_S
+
+
+class Shares:
+    """The shares of all callers of a server."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
+        self._callers, self._organisations = _Contention(), _Contention()
+        self._shares: dict[object, Share] = {}
+
+    def of(self, caller: Caller) -> Share:
+        """Return the caller's share, whose parent is its organization's share."""
+        share = self._shares.get(caller.proof)
+        if share is None:
+            key = caller.organisation or caller.name
+            above = self._shares.get(key) or Share(self._loop, self._organisations)
+            self._shares[key] = above
+            share = self._shares[caller.proof] = Share(self._loop, self._callers, above)
+        return share
+
+    def largest(self) -> Share | None:
+        """Return the share with the most connections."""
+        return max(self._shares.values(), key=lambda share: len(share.connections), default=None)
+
+
+class Share:
+    """The time budget and connections of one caller or organization.
+
+    Args:
+        loop: The event loop.
+        rivals: The contention detector. Without access control it is ``None``, and each
+            connection has its own share that is always throttled.
+        above: The parent share, which is charged too.
+    """
+
+    __slots__ = ("_above", "_free_at", "_loop", "_rivals", "_timer", "_waiting", "connections")
+
+    def __init__(
+        self,
+        loop: asyncio.AbstractEventLoop,
+        rivals: _Contention | None = None,
+        above: Share | None = None,
+    ) -> None:
+        self._loop = loop
+        self._rivals = rivals
+        self._above = above
+        self._free_at = _NEVER
+        self._waiting: dict[Throttled, None] = {}
+        self._timer: asyncio.TimerHandle | None = None
+        self.connections: dict[Throttled, None] = {}
+
+    def join(self, connection: Throttled) -> None:
+        """Add a connection to this share and its parent."""
+        self.connections[connection] = None
+        if self._above is not None:
+            self._above.join(connection)
+
+    def leave(self, connection: Throttled) -> None:
+        """Remove a connection from this share and its parent."""
+        self.connections.pop(connection, None)
+        if self._above is not None:
+            self._above.leave(connection)
+
+    def charge(self, cost_s: float) -> None:
+        """Charge seconds of server time to this share and its parent."""
+        self._free_at = max(self._free_at, self._loop.time()) + cost_s
+        if self._above is not None:
+            self._above.charge(cost_s)
+
+    def must_wait(self) -> bool:
+        """Return whether a new request must wait."""
+        return bool(self._waiting) or self._waits_s() > AHEAD_S
+
+    def wait(self, connection: Throttled) -> None:
+        """Queue a connection. Its ``resume`` is called when the budget allows."""
+        self._waiting[connection] = None
+        if self._timer is None:
+            self._timer = self._loop.call_later(max(0.0, self._waits_s()), self._next)
+
+    def _waits_s(self) -> float:
+        now = self._loop.time()
+        has_others = self._rivals is None or self._rivals.has_others(self, now)
+        own_s = self._free_at - now if has_others else 0.0
+        return own_s if self._above is None else max(own_s, self._above._waits_s())
+
+    def _next(self) -> None:
+        if self._waits_s() <= AHEAD_S:
+            connection = next(iter(self._waiting))
+            del self._waiting[connection]
+            connection.resume()  # it may rejoin the queue
+        self._timer = None
+        if self._waiting:
+            self._timer = self._loop.call_later(max(0.0, self._waits_s()), self._next)
+
+
+# --- Watch subscriptions, which notify clients of changes without sending the events.
+
+KEEP_ALIVE_S: Final = 5.0
+"""Interval between keep-alives. Clients may treat a longer silence as a dead connection."""
+POLL_S: Final = 0.5
+"""Interval between checks for due keep-alives."""
+LATENCY_MAX_MS: Final = 2_000
+WAIT_MS: Final = 10_000
+GATHER_S: Final = 0.02
+"""Delay between feed reads, which batches entries and reduces the load on writers."""
+PAUSE_S: Final = 0.5
+NAMES_MAX: Final = 100_000
+"""Maximum filter IDs across all subscriptions. Each takes about 500 bytes."""
+BACKLOG_MAX: Final = 100_000
+"""Undelivered changes per caller. Above this, the caller's watches are disconnected."""
+MATCH_S: Final = 3e-6
+"""Estimated cost of matching one change against one watch."""
+SEND_S: Final = 50e-6
+"""Estimated cost of sending one notification."""
+SLICE_S: Final = 0.005
+"""Longest uninterrupted delivery for one caller."""
+_KINDS: Final = {
+    FeedKind.DELETED: ChangeKind.DELETED,
+    FeedKind.WRITTEN: ChangeKind.WRITTEN,
+    FeedKind.TRIMMED: ChangeKind.TRIMMED,
+}
+
+
+class _Entry(NamedTuple):
+    """A feed entry without its events, which a backlog must not hold in memory."""
+
+    position: int
+    key: AggregateKey
+    kind: FeedKind
+    version: int
+
+
+class Watcher:
+    """One subscription. ``on_ready`` is called when ``take`` has a notification."""
+
+    def __init__(
+        self,
+        wanted: WatchChanges,
+        after: int,
+        loop: asyncio.AbstractEventLoop,
+        on_ready: Callable[[], None],
+    ) -> None:
+        self.wanted = wanted
+        self.is_overrun = False
+        """Whether changes were discarded. The connection must then be closed."""
+        self.notified_at = loop.time()
+        """Loop time of the last notification or keep-alive."""
+        self._after = after
+        self._loop = loop
+        self._on_ready = on_ready
+        self._latency_s = (wanted.latency_ms or 0) / 1000
+        self._pending: dict[tuple[AggregateKey, ChangeKind], Change] = {}
+        self._news_at = loop.time()
+        self._is_due = False
+        self._timer: asyncio.TimerHandle | None = None
+
+    def add(self, entry: _Entry) -> None:
+        """Record a feed entry if it matches the subscription's filters."""
+        key, version, wanted = entry.key, entry.version, self.wanted
+        if (
+            entry.position <= self._after
+            or (wanted.orgs is not None and key.org not in wanted.orgs)
+            or (wanted.types is not None and key.type not in wanted.types)
+            or (wanted.ids is not None and key.id not in wanted.ids)
+        ):
+            return
+        if entry.kind is FeedKind.TRIMMED:
+            self._record_change(Change(key, ChangeKind.TRIMMED, keep_from=version))
+        elif entry.kind is FeedKind.DELETED:
+            self._record_change(Change(key, ChangeKind.DELETED))
+        else:
+            if version == 1:
+                self._record_change(Change(key, ChangeKind.CREATED))
+            before = self._pending.get((key, ChangeKind.WRITTEN))
+            first = version if before is None or before.first is None else before.first
+            self._record_change(Change(key, ChangeKind.WRITTEN, min(first, version), version))
+
+    def take(self) -> Changes | None:
+        """Return the changes that are due, an empty keep-alive, or ``None``."""
+        if not self._is_due:
+            return None
+        self._is_due, self.notified_at = False, self._loop.time()
+        changes = Changes(tuple(self._pending.values()))
+        if self._pending:
+            self._pending.clear()
+            self._news_at = self.notified_at
+        return changes
+
+    def speak(self) -> None:
+        """Make a notification due now, even if there are no changes."""
+        self._timer = None
+        if not self._is_due:
+            self._is_due = True
+            self._on_ready()
+
+    def end(self) -> None:
+        """Cancel the pending notification timer."""
+        if self._timer is not None:
+            self._timer.cancel()
+
+    def _record_change(self, change: Change) -> None:
+        if self.wanted.kinds is not None and change.kind not in self.wanted.kinds:
+            return
+        self._pending.pop((change.key, change.kind), None)  # move the change to the end
+        self._pending[change.key, change.kind] = change
+        wait_s = self._latency_s and self._news_at + self._latency_s - self._loop.time()
+        if wait_s <= 0:
+            self.speak()
+        elif self._timer is None:
+            self._timer = self._loop.call_later(wait_s, self.speak)
+
+
+class _Owner:
+    """The watches of one caller or address. Delivering to them is charged to its share."""
+
+    def __init__(self, name: str, share: Share) -> None:
+        self.name = name
+        self.watchers: dict[Watcher, None] = {}
+        self._share = share
+        self._backlog: deque[tuple[_Entry, dict[Watcher, None]]] = deque()
+
+    def enqueue(self, entry: _Entry, watchers: dict[Watcher, None]) -> None:
+        """Queue a change for the watches that it may match."""
+        self._backlog.append((entry, watchers))
+        if len(self._backlog) > BACKLOG_MAX:
+            self.finish()
+
+    def deliver(self) -> None:
+        """Deliver the backlog now, or when the share has time again."""
+        if self._share.must_wait():
+            self._share.wait(self)
+        else:
+            self.resume()
+
+    def resume(self) -> None:
+        """Deliver one slice of the backlog and charge the share for it."""
+        cost_s = 0.0
+        notified: set[Watcher] = set()
+        while self._backlog and cost_s < SLICE_S:
+            entry, watchers = self._backlog.popleft()
+            for watcher in watchers:
+                if not watcher.is_overrun:
+                    watcher.add(entry)
+            notified.update(watchers)
+            cost_s += len(watchers) * MATCH_S
+        self._share.charge(cost_s + len(notified) * SEND_S)
+        if self._backlog:
+            self._share.wait(self)
+
+    def finish(self) -> None:
+        """Discard the backlog and mark all watches for disconnection."""
+        self._backlog.clear()
+        for watcher in self.watchers:
+            watcher.is_overrun = True
+
+
+class Watches:
+    """A server's subscriptions, which share one feed reader."""
+
+    def __init__(
+        self, engine: Engine, loop: asyncio.AbstractEventLoop, unfiltered_max: int
+    ) -> None:
+        self._unfiltered_max = unfiltered_max
+        self._engine = engine
+        self._loop = loop
+        self._by_id: defaultdict[UUID | None, dict[_Owner, dict[Watcher, None]]] = defaultdict(dict)
+        """Watches by aggregate id and owner. Those without an id filter are under ``None``."""
+        self._owners: dict[str, _Owner] = {}
+        self._all: dict[Watcher, _Owner] = {}
+        self._looking: asyncio.TimerHandle | None = None
+        self._after = 0
+        self._is_asking = False
+        self._names = 0
+
+    def has_room(self, wanted: WatchChanges, owner_name: str) -> bool:
+        """Return whether the caller or address ``owner_name`` may start this watch."""
+        if wanted.ids is None and (owner := self._owners.get(owner_name)) is not None:
+            unfiltered = self._by_id.get(None, {}).get(owner, ())
+            if len(unfiltered) >= self._unfiltered_max:
+                return False
+        return self._names + _names_in(wanted) <= NAMES_MAX
+
+    def begin(
+        self,
+        wanted: WatchChanges,
+        on_ready: Callable[[], None],
+        owner_name: str,
+        share: Share | None,
+    ) -> Watcher:
+        """Start a watch at the current position.
+
+        Args:
+            owner_name: The caller, or the client's address if callers are not authenticated.
+            share: The caller's share. With ``None``, the watches of one address get a common share.
+        """
+        watcher = Watcher(wanted, self._engine.position, self._loop, on_ready)
+        owner = self._owners.get(owner_name)
+        if owner is None:
+            owner = self._owners[owner_name] = _Owner(owner_name, share or Share(self._loop))
+        owner.watchers[watcher] = None
+        for id_ in _ids_of(wanted):
+            self._by_id[id_].setdefault(owner, {})[watcher] = None
+        if not self._all:
+            self._after = self._engine.position
+        if self._looking is None:
+            self._looking = self._loop.call_later(POLL_S, self._keep_alive)
+        self._all[watcher] = owner
+        self._names += _names_in(wanted)
+        self._ask()
+        return watcher
+
+    def end(self, watcher: Watcher) -> None:
+        """Remove a subscription."""
+        watcher.end()
+        owner = self._all.pop(watcher)
+        self._names -= _names_in(watcher.wanted)
+        del owner.watchers[watcher]
+        if not owner.watchers:
+            del self._owners[owner.name]
+        for id_ in _ids_of(watcher.wanted):
+            owners = self._by_id[id_]
+            del owners[owner][watcher]
+            if not owners[owner]:
+                del owners[owner]
+            if not owners:
+                del self._by_id[id_]
+
+    def _keep_alive(self) -> None:
+        silent_since = self._loop.time() - KEEP_ALIVE_S
+        for watcher in tuple(self._all):
+            if watcher.notified_at <= silent_since:
+                watcher.speak()
+        self._looking = self._loop.call_later(POLL_S, self._keep_alive) if self._all else None
+
+    def _ask(self) -> None:
+        if self._all and not self._is_asking:
+            self._is_asking = True
+            self._engine.submit(FeedRead(self._after, wait_ms=WAIT_MS), self._on_feed_page)
+
+    def _on_feed_page(self, response: LogResponse) -> None:
+        self._is_asking = False
+        if not isinstance(response, FeedPage):
+            self._loop.call_later(PAUSE_S, self._ask)
+            return
+        self._after = response.next_after
+        affected: dict[_Owner, None] = {}
+        for found in response.entries:
+            entry = _Entry(found.position, found.key, found.kind, found.version)
+            for id_ in (found.key.id, None):
+                for owner, watchers in self._by_id.get(id_, {}).items():
+                    owner.enqueue(entry, watchers)
+                    affected[owner] = None
+        for owner in affected:
+            owner.deliver()
+        self._loop.call_later(GATHER_S, self._ask)
+
+
+def _names_in(wanted: WatchChanges) -> int:
+    return sum(len(names or ()) for names in (wanted.orgs, wanted.types, wanted.ids))
+
+
+def _ids_of(wanted: WatchChanges) -> Iterable[UUID | None]:
+    return (None,) if wanted.ids is None else wanted.ids
+
+
+# --- State shared by all sessions of a server.
+
+RECEIVE_BYTES: Final = 256 * 1024
+"""Maximum bytes per socket read. Matches asyncio's default."""
+CROWDED_RECEIVE_BYTES: Final = 4 * 1024
+"""Maximum bytes per read above the memory limit. Reading can only be paused after a read."""
+
+
+class Served(Protocol):
+    """The session interface used by the server. See ``Session`` for details."""
+
+    @property
+    def unsent_bytes(self) -> int:
+        """The number of response bytes in the write buffer."""
+
+    @property
+    def caller(self) -> Caller | None:
+        """The authenticated caller."""
+
+    def flush(self) -> None:
+        """Send all ready responses."""
+
+    def sweep(self, now: float) -> None:
+        """Enforce timeouts."""
+
+    def finish(self) -> None:
+        """Close the connection gracefully."""
+
+    def drop_slow(self, reason: str) -> None:
+        """Disconnect a client that is not reading."""
+
+    def abort(self) -> None:
+        """Close the connection immediately."""
+
+
+class Shared:
+    """The engine, limits, counters and session registry of a server.
+
+    All sessions share one receive buffer and copy out of it immediately. Separate buffers for 4,096
+    connections would take a gigabyte.
+    """
+
+    def __init__(
+        self,
+        engine: Engine,
+        limits: Limits,
+        on_event: EventCallback,
+        loop: asyncio.AbstractEventLoop,
+        *,
+        access: Access | None,
+        on_first: Callable[[], None],
+        on_empty: Callable[[], None],
+        on_engine_stopped: Callable[[], None],
+    ) -> None:
+        self.engine = engine
+        self.access = access
+        """The permitted callers. ``None`` gives every client full access."""
+        self.limits = limits
+        self.on_event = on_event
+        self.counters = Counters()
+        self.watches = Watches(engine, loop, limits.unfiltered_watches_max)
+        self.admission = Admission(limits.admitted_bytes_max)
+        self.sessions: dict[Served, None] = {}
+        """All sessions, including disconnected ones with unfinished requests."""
+        self.silent: dict[Served, None] = {}
+        """Sessions that have not sent a request, oldest first. They are evicted first."""
+        self.choked: dict[Served, None] = {}
+        """Sessions whose write buffer is full, longest blocked first."""
+        self.now = loop.time()
+        """Loop time of the last sweep, used as a cheap coarse clock."""
+        self.shares = None if access is None else Shares(loop)
+        """The callers' time budgets, if the server has access control."""
+        self.is_closing = False
+        self.on_first = on_first
+        self.on_empty = on_empty
+        self.on_engine_stopped = on_engine_stopped
+        self.time = loop.time
+        self._loop = loop
+        self._scheduled: list[Served] = []
+        self.buffer = memoryview(bytearray(RECEIVE_BYTES))
+        """The receive buffer. Its contents are valid only until the next read."""
+        self.crowded_buffer = self.buffer[:CROWDED_RECEIVE_BYTES]
+        """The smaller receive buffer used while ``admission.is_full``."""
+
+    def joined(self, session: Served) -> None:
+        """Register a new session."""
+        if not self.sessions:
+            self.on_first()
+        self.sessions[session] = self.silent[session] = None
+
+    def left(self, session: Served) -> None:
+        """Unregister a session that is closed and has no unfinished requests."""
+        self.sessions.pop(session, None)
+        self.silent.pop(session, None)
+        if not self.sessions:
+            self.on_empty()
+
+    def make_room(self) -> bool:
+        """Evict one connection, and return whether there was one to evict.
+
+        The oldest silent connection goes first. Otherwise, a caller that holds more than half of
+        the connection limit loses one.
+        """
+        if self.silent:
+            silent = next(iter(self.silent))
+            del self.silent[silent]
+            silent.abort()
+            return True
+        largest = None if self.shares is None else self.shares.largest()
+        if largest is None or len(largest.connections) <= self.limits.connections_max // 2:
+            return False
+        ended = next(iter(largest.connections))
+        largest.leave(ended)
+        ended.finish()
+        return True
+
+    def schedule_flush(self, session: Served) -> None:
+        """Flush a session in the next event loop iteration."""
+        if not self._scheduled:
+            self._loop.call_soon(self._flush)
+        self._scheduled.append(session)
+
+    def relieve(self) -> None:
+        """Disconnect the longest-blocked clients while unsent responses exceed the memory limit."""
+        while sum(session.unsent_bytes for session in self.choked) > self.limits.admitted_bytes_max:
+            next(iter(self.choked)).drop_slow(
+                "unsent responses across all connections exceed the limit"
+            )
+
+    def _flush(self) -> None:
+        scheduled, self._scheduled = self._scheduled, []
+        for session in scheduled:
+            session.flush()

@@ -1,0 +1,422 @@
+"""The queue of changes that await validation, and the limits on queued work."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections import deque
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
+from concurrent.futures import Executor
+from pathlib import Path
+from typing import Final, Generic, NamedTuple, TypeVar
+
+from msgspec import Struct
+
+from landed._internal.clock import Clock
+from landed._internal.errors import StorageError
+from landed._internal.instrumentation import EventCallback
+from landed.log.ids import AggregateKey
+from landed.log.limits import Limits
+from landed.log.model import Mutation
+from landed.log.model.requests import PlainWrite, keys_of
+from landed.log.storage.group_commit.uncommitted import Group, WriterOfAggregate, size_of_change
+from landed.log.storage.interface import LogStore, ResponseCallback, Staged
+
+# --- Test hooks that pause, slow down or fail a flush. They are inactive in production.
+#
+# The environment variables apply only if ``LANDED_TEST=1``. ``LANDED_TEST_SLOW_FLUSH_MS`` delays
+# every flush. If the file named by ``LANDED_TEST_FAIL_FLUSH_FILE`` exists, the next flush removes it
+# and fails.
+
+
+class FlushGate:
+    """A test hook that runs before each flush of one writer."""
+
+    def __init__(self, environment: Mapping[str, str]) -> None:
+        is_test = environment.get("LANDED_TEST") == "1"
+        file = environment.get("LANDED_TEST_FAIL_FLUSH_FILE") if is_test else None
+        slow_ms = environment.get("LANDED_TEST_SLOW_FLUSH_MS", "0") if is_test else "0"
+        self.slow_s = float(slow_ms or 0) / 1000
+        """Delay before each flush, in event loop time (virtual in a simulation)."""
+        self.fails_next: StorageError | None = None
+        """An error for the next flush to raise instead of committing."""
+        self._fail_file = Path(file) if file else None
+        self._is_held = False
+        self._held: Callable[[], None] | None = None
+
+    @property
+    def is_open(self) -> bool:
+        """Whether flushes start without a pause or delay."""
+        return not (self._is_held or self.slow_s)
+
+    def hold(self) -> None:
+        """Pause flushing until ``release``. Accepted changes stay uncommitted."""
+        self._is_held = True
+
+    def release(self) -> None:
+        """Resume flushing."""
+        self._is_held = False
+        held, self._held = self._held, None
+        if held is not None:
+            held()
+
+    def enter(self, loop: asyncio.AbstractEventLoop, flush: Callable[[], None]) -> None:
+        """Call ``flush`` immediately, or later if a test has paused or delayed flushing."""
+        if self._is_held:
+            self._held = flush
+        elif self.slow_s:
+            loop.call_later(self.slow_s, flush)
+        else:
+            flush()
+
+    def raise_if_failing(self) -> None:
+        """Fail the flush if a test has requested it. Runs on the commit thread.
+
+        Raises:
+            StorageError: The injected failure. Nothing was stored.
+        """
+        error, self.fails_next = self.fails_next, None
+        if error is not None:
+            raise error
+        if self._fail_file is not None and self._fail_file.exists():
+            self._fail_file.unlink(missing_ok=True)
+            raise StorageError("Flush failure injected by a test.")
+
+
+# --- Heuristics that decide where a commit runs and how long it waits for more changes.
+
+UNKNOWN_MS: Final = 100.0
+"""Assumed commit duration before the first measurement."""
+DECAY: Final = 0.8
+"""Decay factor per commit. After a one-second stall, recovery takes about 30 fast commits."""
+FAST_CHANGES: Final = 64
+"""Number of changes whose rows can be built well within the limit, excluding disk waits."""
+LIMITS_MAX: Final = 16
+"""A commit that takes this multiple of the limit is slow, regardless of group size."""
+
+_T = TypeVar("_T")
+
+
+def run_inline(work: Callable[..., _T], *arguments: object) -> asyncio.Future[_T]:
+    """Call a function on the current thread and return a completed future with its outcome."""
+    future: asyncio.Future[_T] = asyncio.get_running_loop().create_future()
+    try:
+        future.set_result(work(*arguments))
+    except Exception as error:  # noqa: BLE001  # reported through the future
+        future.set_exception(error)
+    return future
+
+
+class CommitTiming:
+    """A decaying maximum of recent commit durations.
+
+    The committing thread updates it and the event loop reads it.
+    """
+
+    def __init__(self, limit_ms: float) -> None:
+        """Create a tracker.
+
+        Commits shorter than ``limit_ms`` are fast, and 0 means that none are.
+        """
+        self._limit_ms = limit_ms
+        self.recent_ms = UNKNOWN_MS
+
+    @property
+    def is_fast(self) -> bool:
+        """Whether recent commits were short enough to run on the event loop."""
+        return self.recent_ms < self._limit_ms
+
+    def is_fast_for(self, changes: int) -> bool:
+        """Return whether recent durations are within the CPU time expected for ``changes``."""
+        return self.recent_ms < self._limit_ms * min(changes / FAST_CHANGES, LIMITS_MAX)
+
+    def record(self, ms: float) -> None:
+        """Record the duration of a commit."""
+        self.recent_ms = max(ms, self.recent_ms * DECAY)
+
+
+class CommitDelay:
+    """Heuristic that delays a flush while clients of the previous group are still submitting.
+
+    Clients that were acknowledged together submit again over several loop iterations. Flushing at
+    the first one would leave the rest to a second flush. The group therefore waits while each
+    iteration adds a change, up to the size of the previous group. After a single write there is no
+    delay (rule C4).
+    """
+
+    def __init__(self) -> None:
+        self.last_count = 0
+        """Number of changes in the previous group."""
+        self._seen = 0
+
+    def begin(self) -> None:
+        """Reset the count for a new group."""
+        self._seen = 0
+
+    def is_arriving(self, count: int) -> bool:
+        """Return whether a group of ``count`` changes should wait one more loop iteration."""
+        brings_more = count > self._seen
+        self._seen = count
+        return brings_more and count < self.last_count
+
+
+# --- Choice of the thread that runs a commit: the event loop, the writer thread, or both.
+
+_INLINE_BYTES_MAX: Final = 1024 * 1024
+"""Larger groups never run on the event loop, because their rows may spill to disk."""
+_WAKE_TIMEOUT_S: Final = 0.0005
+"""Maximum time that the event loop waits for the writer thread to wake up."""
+
+
+class Committer:
+    """Runner for one commit at a time. It uses recent timings to pick the cheapest thread."""
+
+    def __init__(
+        self, store: LogStore, thread: Executor, gate: FlushGate, *, clock: Clock, inline_ms: float
+    ) -> None:
+        """Create a committer. For ``inline_ms``, see ``Limits.inline_commit_ms``."""
+        self._store = store
+        self._thread = thread
+        self._gate = gate
+        self._clock = clock
+        self.timing = CommitTiming(inline_ms)
+        """Recent durations of complete commits."""
+        self._preparing = CommitTiming(inline_ms)
+        self._prepared_ms = 0.0
+
+    def begin(self, group: Group, *, is_store_free: bool) -> asyncio.Future[None]:
+        """Start a commit and return a future for the result of ``LogStore.commit``.
+
+        ``is_store_free`` means that the writer thread is idle, so the event loop may use the store.
+        """
+        loop, staged = asyncio.get_running_loop(), group.staged
+        is_fast = self.timing.is_fast or self._preparing.is_fast_for(len(staged))
+        if not (is_fast and is_store_free and group.bytes <= _INLINE_BYTES_MAX):
+            return loop.run_in_executor(self._thread, self._commit, staged)
+        # Building this group's rows and validating the next group would compete for the GIL. Build
+        # the rows here, so that the next group is validated during the flush.
+        try:
+            is_prepared = self._prepare(staged)
+        except Exception as error:  # noqa: BLE001  # reported through the future
+            failed = loop.create_future()
+            failed.set_exception(error)
+            return failed
+        if is_prepared and self.timing.is_fast:
+            return run_inline(self._flush, staged)
+        return self._hand_over(staged)
+
+    def _hand_over(self, group: Sequence[Staged]) -> asyncio.Future[None]:
+        """Run the flush on the writer thread."""
+        begun = threading.Event()
+
+        def flush() -> None:
+            begun.set()
+            self._flush(group)
+
+        future = asyncio.get_running_loop().run_in_executor(self._thread, flush)
+        # While the loop is busy, the thread would get the GIL only after 5 ms.
+        begun.wait(_WAKE_TIMEOUT_S)
+        return future
+
+    def _commit(self, group: Sequence[Staged]) -> None:
+        self._prepare(group)
+        self._flush(group)
+
+    def _prepare(self, group: Sequence[Staged]) -> bool:
+        self._gate.raise_if_failing()
+        began_ms = self._clock.monotonic_ms()
+        try:
+            return self._store.prepare(group)
+        finally:
+            self._prepared_ms = self._clock.monotonic_ms() - began_ms
+            self._preparing.record(self._prepared_ms)
+
+    def _flush(self, group: Sequence[Staged]) -> None:
+        began_ms = self._clock.monotonic_ms()
+        self._store.commit(group)
+        self.timing.record(self._prepared_ms + self._clock.monotonic_ms() - began_ms)
+
+
+# --- Incremental background removal of trimmed and deleted batches (rule C13).
+
+
+class Reclaimer:
+    """Scheduler that removes unreadable batches on the commit thread, between commits."""
+
+    def __init__(
+        self,
+        reclaim: Callable[[], int],
+        executor: Executor,
+        *,
+        interval_s: float,
+        on_event: EventCallback,
+        on_start: Callable[[], None],
+        on_finished: Callable[[], None],
+    ) -> None:
+        """Create a reclaimer. Each ``reclaim`` call is between ``on_start`` and ``on_finished``."""
+        self._reclaim = reclaim
+        self._executor = executor
+        self._interval_s = interval_s
+        self._on_event = on_event
+        self._began = on_start
+        self._on_finished = on_finished
+        self._loop = asyncio.get_running_loop()
+        self._timer: asyncio.TimerHandle | None = None
+        self._running: asyncio.Future[int] | None = None
+        self._is_closed = False
+        self._is_due = False
+        self.expect()
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether no reclaim step is running."""
+        return self._running is None
+
+    def expect(self) -> None:
+        """Schedule a reclaim step, because there may be unreadable batches.
+
+        A running step may have missed them, so another is scheduled after it.
+        """
+        if self._running is not None:
+            self._is_due = True
+        elif self._timer is None and not self._is_closed:
+            self._timer = self._loop.call_later(self._interval_s, self._begin)
+
+    async def run(self) -> int:
+        """Run one reclaim step now and return the number of batches removed."""
+        while self._running is not None:
+            await asyncio.wait([self._running])
+        self._begin()
+        return await asyncio.shield(self._slice())
+
+    def close(self) -> None:
+        """Stop scheduling steps. A running step completes."""
+        self._is_closed = True
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+
+    def _slice(self) -> asyncio.Future[int]:
+        assert self._running is not None
+        return self._running
+
+    def _begin(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+        self._began()
+        self._running = self._loop.run_in_executor(self._executor, self._reclaim)
+        self._running.add_done_callback(self._finish)
+
+    def _finish(self, future: asyncio.Future[int]) -> None:
+        self._running = None
+        error = future.exception()
+        if error is not None:
+            self._on_event("writer.reclaim_failed", {"error": repr(error)})
+            self.expect()
+        elif future.result():
+            self._on_event("writer.reclaimed", {"batches": future.result()})
+            if not self._is_closed:
+                self._begin()
+        elif self._is_due:
+            self._is_due = False
+            self.expect()
+        self._on_finished()
+
+
+# --- The queue of changes that await validation, and the limits on queued work.
+
+
+class WaitingChange(NamedTuple):
+    """A submitted change that has not been validated yet."""
+
+    change: Mutation
+    done: ResponseCallback
+    is_revalidation: bool
+    """Whether this is a revalidation after the change that it depended on ended (rule W19)."""
+
+
+class WaitingPlain(Struct, frozen=True):
+    """A queued single-event write, which remains eligible for the fast path."""
+
+    change: PlainWrite
+    done: ResponseCallback
+
+
+Waiting = WaitingChange | WaitingPlain
+_W = TypeVar("_W", bound=Waiting)
+
+
+class WaitingChanges(Generic[_W]):
+    """A FIFO queue of changes, with counters for backpressure.
+
+    The counters include changes that wait for a lookup, changes that wait for revalidation, and
+    accepted changes that are not yet durable.
+    """
+
+    def __init__(self, limits: Limits) -> None:
+        self._count_max = limits.queued_writes_max
+        self._bytes_max = limits.queued_bytes_max
+        self.count = 0
+        self.bytes = 0
+        self.waiting: deque[_W] = deque()
+        """Changes that wait for a lookup, in order of arrival."""
+
+    def is_full(self) -> bool:
+        """Return whether new changes must be rejected with ``Busy``."""
+        return self.count >= self._count_max or self.bytes >= self._bytes_max
+
+    def wait(self, arrival: _W) -> None:
+        """Append a change to the queue."""
+        self.waiting.append(arrival)
+        self._count(arrival.change)
+
+    def take(self) -> _W:
+        """Remove and return the first change."""
+        arrival = self.waiting.popleft()
+        self._uncount(arrival.change)
+        return arrival
+
+    def take_all(self) -> list[_W]:
+        """Remove and return all changes, in order."""
+        return [self.take() for _ in range(len(self.waiting))]
+
+    def take_affecting(
+        self, keys: Container[AggregateKey]
+    ) -> list[tuple[ResponseCallback, AggregateKey]]:
+        """Remove the changes that affect ``keys``.
+
+        Return each one's callback and first such key.
+        """
+        taken = []
+        for arrival in self.take_all():
+            if named := [key for key in keys_of(arrival.change) if key in keys]:
+                taken.append((arrival.done, named[0]))
+            else:
+                self.wait(arrival)
+        return taken
+
+    def needed(self) -> Iterator[WriterOfAggregate]:
+        """Yield the (aggregate, client) pairs that queued changes need."""
+        for arrival in self.waiting:
+            for key in keys_of(arrival.change):
+                yield key.packed, arrival.change.client_id.int
+
+    def defer(self, change: Mutation, done: ResponseCallback, group: Group) -> None:
+        """Defer a change for revalidation after a group commits or fails."""
+        group.deferred.append((change, done))
+        self._count(change)
+
+    def take_deferred(self, group: Group) -> list[WaitingChange]:
+        """Return the changes that were deferred until the end of a group, and stop counting them."""
+        for change, _ in group.deferred:
+            self._uncount(change)
+        return [WaitingChange(change, done, True) for change, done in group.deferred]
+
+    def _count(self, change: Mutation | PlainWrite) -> None:
+        self.count += 1
+        self.bytes += size_of_change(change)
+
+    def _uncount(self, change: Mutation | PlainWrite) -> None:
+        self.count -= 1
+        self.bytes -= size_of_change(change)

@@ -1,1 +1,0 @@
-"""Tables and rows of a log file, with their checksums."""

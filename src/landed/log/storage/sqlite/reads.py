@@ -1,0 +1,537 @@
+"""Paged reads of an aggregate and of the feed, with checksum verification."""
+
+from __future__ import annotations
+
+import sqlite3
+from binascii import unhexlify
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import Final
+
+from landed._internal.errors import StorageDamagedError
+from landed.log.ids import PACKED_BYTES, ClientId, UserId
+from landed.log.model import (
+    AggregateMissing,
+    Batch,
+    BelowFirstVersion,
+    FeedEntry,
+    FeedKind,
+    FeedPage,
+    FeedRead,
+    Head,
+    Lifecycle,
+    Page,
+    Read,
+    ReadFilters,
+)
+from landed.log.model.requests import select, selects_batch
+from landed.log.protocol.codec import decode_events
+from landed.log.storage.sqlite.format import (
+    ALLOW_CONTINUATION,
+    ALLOW_RECREATE,
+    HEAD_COLUMNS,
+    HEAD_SLOT,
+    HEADS,
+    DecodedPack,
+    HeadRow,
+    PackedEntry,
+    check_body,
+    checked_state,
+    decode_head,
+    decode_id,
+    decode_sequence,
+    encode_pair,
+    find_body,
+    find_entry,
+    newest_packs,
+    packs_from,
+)
+
+# --- Key lookups that verify the neighbouring rows before reporting a miss.
+#
+# A corrupt key hides its row from a search, and a hidden highest sequence would allow a duplicate
+# write. The hidden row is still next to where the search ends, so a miss is trusted only if both
+# neighbours pass their checksums.
+#
+# This does not detect corruption of SQLite's own page structures. ``landed log verify`` does.
+
+_FROM: Final = f"FROM {HEADS} WHERE key >= {{}} ORDER BY key LIMIT 1"
+_BEFORE: Final = f"FROM {HEADS} WHERE key < {{}} ORDER BY key DESC LIMIT 1"
+_FOR_ONE: Final = {side: f"SELECT {HEAD_COLUMNS} {side.format('?')}" for side in (_FROM, _BEFORE)}
+_KEY_AT: Final = f"substr(:keys, 1 + place * {PACKED_BYTES}, {PACKED_BYTES})"
+# Keys are passed as one value and rows are returned as one. Otherwise the driver reacquires the GIL
+# for each row, which takes up to 5 ms next to a busy event loop.
+_FOR_MANY: Final = {
+    side: f"""
+    WITH RECURSIVE wanted(place) AS (SELECT 0 UNION ALL SELECT place + 1 FROM wanted LIMIT :count)
+    SELECT group_concat((
+      SELECT place || ' ' || number || ' ' || hex(key) || ' ' || hex({HEAD_SLOT})
+      {side.format(_KEY_AT)}
+    )) FROM wanted
+    """
+    for side in (_FROM, _BEFORE)
+}
+_OUT_OF_ORDER: Final = "the index of aggregate keys is out of order"
+_HEAD_BY_NUMBER: Final = f"SELECT {HEAD_COLUMNS} FROM {HEADS} WHERE number = ?"
+_HEADS_BY_NUMBER: Final = f"SELECT {HEAD_COLUMNS} FROM {HEADS} WHERE number IN"
+_MANY: Final = 500
+"""Maximum aggregates per statement. Older SQLite versions allow only 999 parameters."""
+_SEQUENCE_COLUMNS: Final = "pair, highest_seq, row_check"
+_SEQUENCE: Final = f"SELECT {_SEQUENCE_COLUMNS} FROM sequences WHERE pair = ?"
+_SEQUENCE_BEFORE: Final = (
+    f"SELECT {_SEQUENCE_COLUMNS} FROM sequences WHERE pair < ? ORDER BY pair DESC LIMIT 1"
+)
+_SEQUENCE_AFTER: Final = (
+    f"SELECT {_SEQUENCE_COLUMNS} FROM sequences WHERE pair > ? ORDER BY pair LIMIT 1"
+)
+
+
+def find_head(connection: sqlite3.Connection, key: bytes) -> HeadRow | None:
+    """Return the verified head for a packed key, or None if the aggregate was never written.
+
+    Raises:
+        StorageDamagedError: The row or one of its neighbours is corrupt.
+    """
+    return find_heads_by_key(connection, [key]).get(key)
+
+
+def find_heads_by_key(
+    connection: sqlite3.Connection, keys: Iterable[bytes]
+) -> dict[bytes, HeadRow]:
+    """Return the verified heads for packed keys, omitting aggregates that were never written."""
+    ordered = sorted(keys)  # neighbours share pages of the index
+    found = {}
+    for wanted, number, key, slot in _nearest(connection, _FROM, ordered):
+        if key == wanted:
+            found[wanted] = decode_head((number, wanted, slot))
+            continue
+        checked_state(number, key, slot)
+        if key < wanted:
+            raise StorageDamagedError(_OUT_OF_ORDER)
+    missing = [key for key in ordered if key not in found]
+    for wanted, number, key, slot in _nearest(connection, _BEFORE, missing):
+        checked_state(number, key, slot)
+        if key >= wanted:
+            raise StorageDamagedError(_OUT_OF_ORDER)
+    return found
+
+
+def _nearest(
+    connection: sqlite3.Connection, side: str, keys: Sequence[bytes]
+) -> Iterator[tuple[bytes, int, bytes, bytes]]:
+    """Yield each key with the unverified ``HEAD_COLUMNS`` of its nearest row on one side."""
+    if len(keys) == 1:  # the simple query is twice as fast
+        for row in connection.execute(_FOR_ONE[side], keys).fetchall():
+            yield keys[0], *row
+        return
+    for start in range(0, len(keys), _MANY):
+        some = keys[start : start + _MANY]
+        values = {"count": len(some), "keys": b"".join(some)}
+        (rows,) = connection.execute(_FOR_MANY[side], values).fetchone()
+        for row in rows.split(",") if rows else ():
+            place, number, key, slot = row.split(" ")
+            yield some[int(place)], int(number), unhexlify(key), unhexlify(slot)
+
+
+def find_head_by_number(connection: sqlite3.Connection, number: int) -> HeadRow:
+    """Return the head of an aggregate by its number.
+
+    Raises:
+        StorageDamagedError: The head is missing or corrupt.
+    """
+    row = connection.execute(_HEAD_BY_NUMBER, (number,)).fetchone()
+    if row is None:
+        raise StorageDamagedError(f"The head of aggregate number {number} is missing.")
+    return decode_head(row)
+
+
+def find_heads(connection: sqlite3.Connection, numbers: Sequence[int]) -> Iterator[HeadRow]:
+    """Yield the heads for a sorted list of distinct aggregate numbers.
+
+    Raises:
+        StorageDamagedError: A head is missing or corrupt.
+    """
+    for start in range(0, len(numbers), _MANY):
+        some = numbers[start : start + _MANY]
+        query = f"{_HEADS_BY_NUMBER} ({', '.join('?' * len(some))}) ORDER BY number"
+        rows = connection.execute(query, some).fetchall()
+        if len(rows) < len(some):
+            gone = min(set(some) - {row[0] for row in rows})
+            raise StorageDamagedError(f"The head of aggregate number {gone} is missing.")
+        yield from map(decode_head, rows)
+
+
+def find_highest_seq(connection: sqlite3.Connection, aggregate: int, client: bytes) -> int:
+    """Return a client's highest sequence from the ``sequences`` table, or 0 if it has no row.
+
+    Raises:
+        StorageDamagedError: The row or one of its neighbours is corrupt.
+    """
+    pair = encode_pair(aggregate, client)
+    row = connection.execute(_SEQUENCE, (pair,)).fetchone()
+    if row is not None:
+        return decode_sequence(row)
+    for query in (_SEQUENCE_BEFORE, _SEQUENCE_AFTER):
+        beside = connection.execute(query, (pair,)).fetchone()
+        if beside is not None:
+            decode_sequence(beside)
+    return 0
+
+
+# --- Paged reads of an aggregate and of the feed, with checksum verification.
+
+EXAMINED_MAX: Final = 16_384
+"""Maximum entries examined per page, so that a selective filter cannot make a request slow.
+
+The page then ends with a cursor, even if it is empty (rule R10).
+"""
+_ANCHOR: Final = (
+    "SELECT version, position FROM anchors WHERE aggregate = ? AND generation = ? "
+    "AND version >= ? ORDER BY version LIMIT 1"
+)
+
+FoundEntry = tuple[PackedEntry, object]
+"""An entry and its payload, which may be missing."""
+
+
+class _GoneError(Exception):
+    """A link points to an entry that has been removed."""
+
+
+def read_page(
+    connection: sqlite3.Connection,
+    read: Read,
+    head: Head,
+    budget: int,
+    dirty: Mapping[bytes, HeadRow],
+) -> Page | BelowFirstVersion | AggregateMissing:
+    """Return one page of the generation in ``head``. See ``LogStore.read``.
+
+    ``dirty`` contains the heads that are newer than their rows. Every batch that passes the batch
+    filters counts toward ``budget``, even if the event filters remove all its events.
+    """
+    filters = read.filters
+    stored = dirty.get(read.key.packed) or find_head(connection, read.key.packed)
+    if stored is None:
+        raise StorageDamagedError(f"The head of aggregate {read.key} is missing.")
+    low = max(filters.from_version, head.first_version)
+    high = head.version if filters.to_version is None else min(filters.to_version, head.version)
+    with_body = not _has_batch_conditions(filters)
+    batches: list[Batch] = []
+    spent = 0
+    if low > high:
+        return Page((), None)
+    try:
+        found = walk_generation(connection, stored, head, low=low, with_bodies=with_body)
+        for examined, (entry, body) in enumerate(found):
+            if entry.version > high:
+                break
+            if examined == EXAMINED_MAX:
+                return Page(tuple(batches), entry.version)
+            if not _may_select(filters, entry):
+                continue
+            if spent and spent + entry.size > budget:
+                return Page(tuple(batches), entry.version)
+            spent += entry.size
+            selected = select(filters, _with_events(connection, entry, body))
+            if selected is not None:
+                batches.append(selected)
+    except _GoneError:
+        return _reject_stale_read(read, head, stored)
+    return Page(tuple(batches), None)
+
+
+def walk_generation(
+    connection: sqlite3.Connection,
+    stored: HeadRow,
+    head: Head,
+    *,
+    low: int,
+    with_bodies: bool = False,
+) -> Iterator[FoundEntry]:
+    """Yield the batches of one generation from version ``low`` to ``head.version``.
+
+    Each item is a verified entry and its unverified payload. The payload is None unless
+    ``with_bodies`` is set and it is small.
+    """
+    while low <= head.version:
+        chunk = _chunk(connection, stored, head.generation, low=low, with_bodies=with_bodies)
+        yield from chunk
+        low = chunk[-1][0].version + 1
+
+
+def _chunk(
+    connection: sqlite3.Connection,
+    stored: HeadRow,
+    generation: int,
+    *,
+    low: int,
+    with_bodies: bool,
+) -> list[FoundEntry]:
+    """Return the batches from ``low`` to the next anchor or the latest batch, in ascending order.
+
+    Links point to older batches, so the search runs backwards.
+    """
+    anchor = connection.execute(_ANCHOR, (stored.number, generation, low)).fetchone()
+    position = stored.last_position if anchor is None else anchor[1]
+    walked: list[FoundEntry] = []
+    newer: PackedEntry | None = None
+    while True:
+        found = find_entry(connection, position, with_body=with_bodies)
+        if found is None:
+            raise _GoneError
+        entry = found[0]
+        if not _follows(entry, newer, stored.number):
+            raise StorageDamagedError(
+                f"The links between the batches of aggregate number {stored.number} are broken."
+            )
+        newer = entry
+        if (entry.generation, entry.version) < (generation, low):
+            raise StorageDamagedError(
+                f"Version {low} of aggregate number {stored.number} is missing."
+            )
+        # Skip entries of a generation that started after this read.
+        if entry.generation == generation:
+            walked.append(found)
+            if entry.version == low:
+                walked.reverse()
+                return walked
+        position = entry.previous
+
+
+def _follows(entry: PackedEntry, newer: PackedEntry | None, number: int) -> bool:
+    """Return whether ``entry`` is a valid predecessor of ``newer``."""
+    if entry.aggregate != number or entry.kind != FeedKind.WRITTEN:
+        return False
+    if newer is None:
+        return True
+    if entry.position >= newer.position:
+        return False
+    if entry.generation == newer.generation:
+        return entry.version == newer.version - 1
+    return entry.generation < newer.generation
+
+
+def _reject_stale_read(
+    read: Read, head: Head, stored: HeadRow
+) -> BelowFirstVersion | AggregateMissing:
+    """Return the rejection for batches that were removed after ``head`` was read (rule R11)."""
+    now = stored.head
+    if now.lifecycle is not Lifecycle.LIVE or now.generation != head.generation:
+        return AggregateMissing(read.key)
+    if read.filters.from_version < now.first_version:
+        return BelowFirstVersion(read.filters.from_version, now.first_version)
+    raise StorageDamagedError(f"A batch of aggregate {read.key} is missing from the file.")
+
+
+def _has_batch_conditions(filters: ReadFilters) -> bool:
+    return any(bound is not None for bound in filters[3:])
+
+
+def _may_select(filters: ReadFilters, entry: PackedEntry) -> bool:
+    """Return whether a batch's metadata can match the filters (rule R7)."""
+    first_event_seq = entry.event_seq - entry.event_count + 1
+    return (
+        (filters.min_client_seq is None or entry.max_seq >= filters.min_client_seq)
+        and (filters.max_client_seq is None or entry.min_seq <= filters.max_client_seq)
+        and (filters.min_event_seq is None or entry.event_seq >= filters.min_event_seq)
+        and (filters.max_event_seq is None or first_event_seq <= filters.max_event_seq)
+        and selects_batch(filters, entry.batch())
+    )
+
+
+def _with_events(connection: sqlite3.Connection, entry: PackedEntry, body: object) -> Batch:
+    if body is None:
+        body = find_body(connection, entry.position)
+    try:
+        events = decode_events(check_body(entry, body))
+    except ValueError:
+        raise StorageDamagedError(
+            f"the payload at position {entry.position} cannot be decoded"
+        ) from None
+    return entry.batch()._replace(events=events)
+
+
+# --- the feed
+
+
+def read_feed(
+    connection: sqlite3.Connection, read: FeedRead, budget: int, dirty: Mapping[bytes, HeadRow]
+) -> FeedPage:
+    """Return the entries after a position. See ``LogStore.feed``.
+
+    The page ends before a corrupt pack. An error is raised if that pack is the first, or if it
+    contains ``read.after``, because a corrupt position may have misdirected the search.
+    """
+    entries: list[FeedEntry] = []
+    heads: dict[int, HeadRow] = {}
+    next_after = read.after
+    spent = examined = 0
+    found = _entries_after(connection, read.after)
+    while True:
+        try:
+            entry, body = next(found, (None, None))
+            if entry is None:
+                return FeedPage(tuple(entries), next_after, True)
+            if examined == EXAMINED_MAX or len(entries) >= read.limit:
+                return FeedPage(tuple(entries), next_after, False)
+            head = heads.get(entry.aggregate)
+            if head is None:
+                head = find_head_by_number(connection, entry.aggregate)
+                head = heads[entry.aggregate] = dirty.get(head.key.packed, head)
+            if _is_served(entry, head.head):
+                if entries and spent + entry.size > budget:
+                    return FeedPage(tuple(entries), next_after, False)
+                entries.append(_feed_entry(connection, entry, body, head))
+                spent += entry.size
+        except StorageDamagedError:
+            if next_after == read.after:
+                raise
+            return FeedPage(tuple(entries), next_after, False)
+        next_after = entry.position
+        examined += 1
+
+
+def _entries_after(
+    connection: sqlite3.Connection, position: int
+) -> Iterator[tuple[PackedEntry, object]]:
+    for row in packs_from(connection, position, with_bodies=True):
+        yield from DecodedPack(row).after(position)
+
+
+def _is_served(entry: PackedEntry, head: Head) -> bool:
+    """Return True for a trim, a delete, or a batch that is still readable."""
+    return entry.kind != FeedKind.WRITTEN or (
+        head.lifecycle is Lifecycle.LIVE
+        and entry.generation == head.generation
+        and entry.version >= head.first_version
+    )
+
+
+def _feed_entry(
+    connection: sqlite3.Connection, entry: PackedEntry, body: object, head: HeadRow
+) -> FeedEntry:
+    kind = FeedKind(entry.kind)
+    batch = _with_events(connection, entry, body) if kind is FeedKind.WRITTEN else None
+    return FeedEntry(entry.position, head.key, kind, batch, entry.version)
+
+
+# --- Recovery on open: rebuilding dirty heads and checking the latest entries.
+
+NEWEST_ENTRIES: Final = 256
+"""Number of entries checked on open. Others are checked when read, or by ``landed log verify``."""
+
+# Enum member lookups are slow.
+_WRITTEN: Final = int(FeedKind.WRITTEN)
+_TRIMMED: Final = int(FeedKind.TRIMMED)
+_LIVE: Final = Lifecycle.LIVE
+_DELETED: Final = Lifecycle.DELETED
+
+FindHighestSeq = Callable[[int, bytes], int]
+"""A lookup in the ``sequences`` table by aggregate number and client."""
+
+
+def replay(connection: sqlite3.Connection, until: int) -> dict[bytes, HeadRow]:
+    """Return the heads that result from the entries after position ``until``, by packed key.
+
+    After an interrupted write-back, some rows already include these entries. Replaying them again
+    is safe, because entries hold absolute values.
+
+    Raises:
+        StorageDamagedError: An entry or head is corrupt.
+    """
+
+    def highest_seq(number: int, client: bytes) -> int:
+        return find_highest_seq(connection, number, client)
+
+    entries_by_aggregate: defaultdict[int, list[PackedEntry]] = defaultdict(list)
+    for row in packs_from(connection, until):
+        for entry in DecodedPack(row).entries():
+            if entry.position > until:
+                entries_by_aggregate[entry.aggregate].append(entry)
+    rows: dict[bytes, HeadRow] = {}
+    for stored in find_heads(connection, sorted(entries_by_aggregate)):
+        head = stored
+        for entry in entries_by_aggregate[stored.number]:
+            head = after(head, entry, highest_seq)
+        rows[head.key.packed] = head
+    return rows
+
+
+def after(row: HeadRow, entry: PackedEntry, find_highest_seq: FindHighestSeq) -> HeadRow:
+    """Return the head after applying an entry, without validating the change again.
+
+    ``row`` may already include the entry. The result is the same once all entries are applied.
+    """
+    number, last_position = row.number, row.last_position
+    client, highest_seq = row.last_writer, row.highest_seq
+    before, version, first_version = row.head.generation, row.head.version, row.head.first_version
+    # Unpacked at once for speed, because opening the log waits for the replay.
+    position, _, kind, flags, generation, at, event_seq, _, _, writer, user, ms, _, seq, _, _ = (
+        entry
+    )
+    if generation < before:
+        return row  # the row belongs to a later generation
+    lifecycle = _LIVE
+    if kind == _WRITTEN:
+        version = at
+        if generation > before:
+            first_version = version
+        last_position = position
+        if seq:
+            if client != writer:
+                client, highest_seq = writer, find_highest_seq(number, writer)
+            highest_seq = max(highest_seq, seq)
+    elif kind == _TRIMMED:
+        first_version = at
+    else:
+        version, lifecycle = at, _DELETED
+    head = Head(
+        lifecycle,
+        generation,
+        version,
+        event_seq,
+        first_version,
+        bool(flags & ALLOW_RECREATE),
+        bool(flags & ALLOW_CONTINUATION),
+        ms,
+        ClientId(decode_id(writer)),
+        None if user is None else UserId(decode_id(user)),
+    )
+    return HeadRow(number, row.key, head, last_position, client, highest_seq)
+
+
+def check_newest(connection: sqlite3.Connection, dirty: Mapping[bytes, HeadRow]) -> tuple[int, int]:
+    """Check the latest entries. Return the last position and server time, or (0, 0).
+
+    New positions and versions continue from these entries, so the log must not open if they are
+    corrupt.
+
+    Raises:
+        StorageDamagedError: An entry is corrupt or does not match its head.
+    """
+    newest: dict[int, PackedEntry] = {}
+    ends = (0, 0)
+    seen = 0
+    for pack in newest_packs(connection):
+        for entry in reversed(list(pack.entries())):
+            newest.setdefault(entry.aggregate, entry)
+            if ends == (0, 0):
+                ends = (entry.position, entry.server_ms)
+            seen += 1
+        if seen >= NEWEST_ENTRIES:
+            break
+    for entry in newest.values():
+        stored = find_head_by_number(connection, entry.aggregate)
+        row = dirty.get(stored.key.packed, stored)
+        # Ignore the highest sequence, because a repair may have lowered it.
+        if after(row, entry, lambda _, __: 0).head != row.head or _lags(row, entry):
+            raise StorageDamagedError(
+                f"The head of aggregate number {entry.aggregate} does not match its latest "
+                f"entry, at position {entry.position}. Restore the log from a backup."
+            )
+    return ends
+
+
+def _lags(row: HeadRow, newest: PackedEntry) -> bool:
+    return newest.kind == FeedKind.WRITTEN and row.last_position != newest.position

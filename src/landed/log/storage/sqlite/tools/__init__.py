@@ -1,1 +1,0 @@
-"""Tools to verify, copy and repair a closed log file."""

@@ -1,1 +1,0 @@
-"""Recovery of a queue that was restored from a backup or copied."""

@@ -1,1 +1,0 @@
-"""Sending queued events to a log."""

@@ -1,0 +1,4 @@
+"""Operations: incidents, timelines, replay, retention, erasure and consistency checks.
+
+Start with timeline.py.
+"""

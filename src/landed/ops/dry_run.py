@@ -1,0 +1,252 @@
+"""Dry runs of backfills and replays: each event is handled in a transaction that is rolled back (rule H33)."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
+from functools import partial
+from typing import Any, NamedTuple
+from uuid import UUID
+
+from sqlalchemy import Connection, exists, select
+
+from landed._internal.task_errors import ActionRejectedError
+from landed.db.connection import AppConnection, read
+from landed.db.sessions import KeptOpen
+from landed.db.tables import effect_causes, receipts
+from landed.db.tables import effects as effect_rows
+from landed.inbox import runs
+from landed.inbox.admission import AdmittedDelivery, RefusedDelivery
+from landed.inbox.events import RejectedDelivery
+from landed.inbox.handlers import run_discarded
+from landed.inbox.receipts import KeptReceipt
+from landed.inbox.tasks import StoredEvent, event_of, stored_rows
+from landed.ops.audit import Action, Facts, perform
+from landed.ops.replay import (
+    DeliveryFile,
+    HandledEvents,
+    RunContext,
+    chosen_handlers,
+    go,
+    keep_judged,
+)
+from landed.worker.transactions import LIVE, Cause, InSession, Tx
+
+# --- Dry runs of backfills and replays: each event is handled in a transaction that is rolled back (rule H33).
+
+_CallHandler = Callable[[Any, Tx, Any], None]
+_BACKFILL_COUNTS = ("accepted", "duplicates", "ignored", "quarantined", "conflicts", "rejected")
+
+
+class Preview(NamedTuple):
+    """The result of a dry run.
+
+    Attributes:
+        counts: ``events`` for a replay. For a backfill, the number of deliveries with each disposition.
+        effects: The effects that would be created, such as ``refund/77``.
+        failures: The exceptions that handlers raised, each with its event id and handler name.
+    """
+
+    counts: Mapping[str, int]
+    effects: tuple[str, ...]
+    failures: tuple[str, ...]
+
+    def to_json(self) -> dict[str, Any]:
+        """Return the counts, ``effects`` and ``failures`` as one JSON object."""
+        return {**self.counts, "effects": self.effects, "failures": self.failures}
+
+
+async def preview(
+    run_context: RunContext, plan: runs.RunPlan, source: DeliveryFile | HandledEvents
+) -> Preview:
+    """Run the plan's handlers, roll back their changes, and return what a real run would do."""
+    run = _DryRun(run_context, plan)
+    if isinstance(source, HandledEvents):
+        await run.replay(source)
+    else:
+        await run.backfill(source)
+    return Preview(run.counts, tuple(run.effects), tuple(run.failures))
+
+
+class _RollbackError(Exception):
+    """Raised to roll back the transaction of one item."""
+
+
+class _DryRun:
+    def __init__(self, run_context: RunContext, plan: runs.RunPlan) -> None:
+        self._context = run_context
+        self._plan = plan
+        self._fingerprints: dict[bytes, bytes] = {}
+        self.counts: dict[str, int] = {}
+        self.effects: dict[str, None] = {}
+        self.failures: list[str] = []
+
+    async def replay(self, source: HandledEvents) -> None:
+        self.counts = {"events": source.total}
+        for receipt_id in source.read(0, source.total):
+            await self._run_and_roll_back(partial(self._replay_event, receipt_id))
+
+    async def backfill(self, source: DeliveryFile) -> None:
+        self.counts = dict.fromkeys(_BACKFILL_COUNTS, 0)
+        verifier = await asyncio.to_thread(self._context.verifier)
+        for start in range(0, source.total, self._context.batch):
+            for item in source.read(start, self._context.batch):
+                delivery = item.admit(
+                    verifier,
+                    namespace=self._plan.namespace,
+                    origin=LIVE,
+                    is_stale_approved=self._plan.is_stale_approved,
+                )
+                if isinstance(delivery, RefusedDelivery):
+                    self.counts["rejected"] += 1
+                else:
+                    await self._run_and_roll_back(partial(self._receive, delivery))
+
+    async def _run_and_roll_back(self, work: Callable[[AppConnection, _CallHandler], None]) -> None:
+        """Run ``work`` on the kind of connection that the application's handlers need."""
+        context = self._context
+        for handler in context.registry.handlers.values():
+            if isinstance(handler.function, InSession):
+                sessions, bind = handler.function.sessions, context.app_context.on
+                await run_discarded(sessions, lambda conn, call: work(bind(conn), call))  # noqa: B023  # awaited at once
+                return
+
+        def run(db: AppConnection) -> None:
+            work(db, _call_sync)
+            raise _RollbackError
+
+        with suppress(_RollbackError):
+            await asyncio.to_thread(context.transact, run, is_durable=False)
+
+    def _replay_event(self, receipt_id: UUID, db: AppConnection, call: _CallHandler) -> None:
+        row, plan = stored_rows(db.conn, [receipt_id])[receipt_id], self._plan
+        handlers = chosen_handlers(
+            self._context.registry,
+            plan.namespace,
+            row.type,
+            row.schema_version,
+            plan.selection.get("handler"),
+        )
+        self._handle(db, call, row, [handler.name for handler in handlers])
+
+    def _receive(self, delivery: AdmittedDelivery, db: AppConnection, call: _CallHandler) -> None:
+        results, rejected = keep_judged(self._context, db, delivery)
+        self.counts["rejected"] += len(rejected)
+        arrivals = [one for one in delivery.arrivals if not isinstance(one, RejectedDelivery)]
+        if len(arrivals) != len(results):
+            return
+        for arrival, result in zip(arrivals, results, strict=True):
+            identity = db.context.identity_digest(
+                arrival.verified.namespace, arrival.event.source, arrival.event.id
+            )
+            first = self._fingerprints.get(identity)
+            self._fingerprints.setdefault(identity, arrival.fingerprint.digest)
+            (disposition,) = [name for name, count in runs.tally_of([result]).items() if count]
+            if isinstance(result, KeptReceipt) and first is not None:
+                # A real run would have stored the earlier delivery of this event in the file.
+                disposition = "duplicates" if first == arrival.fingerprint.digest else "conflicts"
+            elif isinstance(result, KeptReceipt) and result.disposition == "accepted":
+                row = stored_rows(db.conn, [result.receipt_id])[result.receipt_id]
+                self._handle(db, call, row, arrival.handlers)
+            self.counts[disposition] += 1
+
+    def _handle(
+        self, db: AppConnection, call: _CallHandler, row: StoredEvent, handlers: Iterable[str]
+    ) -> None:
+        registry, receipt_id = self._context.registry, str(row.receipt_id)
+        existing = _effects_caused_only_by(db.conn, receipt_id)
+        for name in handlers:
+            handler = registry.handlers[name]
+            cause = Cause(kind="receipt", id=receipt_id, handler=name)
+            savepoint = db.conn.begin_nested()
+            try:
+                event = event_of(row, registry, handler)
+                call(handler.function, Tx(db, cause=cause, event=event), event)
+                savepoint.commit()
+            except Exception as e:  # noqa: BLE001  # a handler's exception is part of the result
+                savepoint.rollback()
+                self.failures.append(f"{row.event_id}: {name}: {type(e).__name__}: {e}"[:500])
+        created = _effects_caused_only_by(db.conn, receipt_id) - existing
+        self.effects.update(dict.fromkeys(sorted(created)))
+
+
+def _call_sync(function: Any, tx: Tx, event: Any) -> None:
+    with KeptOpen(tx.conn):
+        function(tx, event)
+
+
+def _effects_caused_only_by(conn: Connection, receipt_id: str) -> set[str]:
+    other = effect_causes.alias("other")
+    rows = conn.execute(
+        select(effect_rows.c.effect_type, effect_rows.c.effect_key)
+        .join(effect_causes, effect_causes.c.effect_id == effect_rows.c.effect_id)
+        .where(
+            effect_causes.c.cause_kind == "receipt",
+            effect_causes.c.cause_id == receipt_id,
+            ~exists().where(
+                other.c.effect_id == effect_rows.c.effect_id, other.c.cause_id != receipt_id
+            ),
+        )
+    )
+    return {f"{name}/{key}" for name, key in rows}
+
+
+# --- One handled event again, at the press of a button: a replay that is planned, approved and done at once.
+
+
+async def foresee(run_context: RunContext, receipt_id: UUID) -> Preview:
+    """Say what handling it again would do: by doing it, and keeping nothing.
+
+    Raises:
+        ActionRejectedError: there is no such event, or its content is not kept any more.
+    """
+    plan, source = await asyncio.to_thread(_planned, run_context, receipt_id)
+    return await preview(run_context, plan, source)
+
+
+async def again(run_context: RunContext, action: Action, receipt_id: UUID) -> None:
+    """Hand it to its functions again. A repeat of the same act changes nothing.
+
+    Raises:
+        ActionRejectedError: there is no such event, or its content is not kept any more.
+    """
+    plan, source = await asyncio.to_thread(_planned, run_context, receipt_id)
+
+    def work(db: AppConnection) -> UUID:
+        def create() -> tuple[Facts, Facts]:
+            by, why = action.actor, action.reason
+            replay_id = runs.create(db, plan, by=by, why=why)
+            runs.approve(db, replay_id, by=by, plan_digest=plan.digest())
+            return {}, {"run": str(replay_id)}
+
+        done = perform(db, action, "event.reprocess", f"receipt/{receipt_id}", create)
+        return UUID(str(done.after["run"]))
+
+    replay_id = await asyncio.to_thread(run_context.transact, work)
+    await go(run_context, replay_id, source)  # a repeat of a press that was cut short goes on
+
+
+def _planned(run_context: RunContext, receipt_id: UUID) -> tuple[runs.RunPlan, HandledEvents]:
+    query = select(receipts.c.event_id, receipts.c.namespace)
+    mine = query.where(receipts.c.receipt_id == receipt_id)
+    row = read(run_context.engine, lambda conn: conn.execute(mine).first())
+    if row is None:
+        raise ActionRejectedError("There is no such event.")
+    since_us = (receipt_id.int >> 80) * 1000  # an id of version 7 begins with its millisecond
+    plan = runs.RunPlan(
+        kind=runs.RERUN,
+        label=row.event_id or str(receipt_id),
+        namespace=row.namespace,
+        source="handled",
+        selection={
+            "since_us": since_us,
+            "until_us": since_us + 1000,
+            "event": str(receipt_id),
+        },
+    )
+    newest = run_context.app_context.new_id()
+    source = HandledEvents(run_context.engine, plan.namespace, plan.selection, not_after=newest)
+    if not source.total:
+        raise ActionRejectedError("It was not handled, or its content is not kept any more.")
+    return plan, source

@@ -1,0 +1,192 @@
+"""The housekeeper: what time brings. Deadlines, the end of a key's memory, ageing, and gauges.
+
+It settles no doubt and makes nothing sendable.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from typing import Final
+from uuid import UUID
+
+from landed.db import database, migrations
+from landed.db.connection import AppConnection
+from landed.effects import completion
+from landed.effects.context import WorkerContext
+from landed.effects.models import EffectReason, EffectState
+from landed.effects.rate_limit import RateLimiter
+from landed.effects.records import EffectView, view, views
+from landed.inbox import receipts, releases, retention, runs
+from landed.inbox.retention import policy_of
+from landed.worker import incidents
+
+BATCH: Final = 100
+_ALERT_RED_S: Final = 600.0
+
+
+class Housekeeper:
+    """The agent that keeps things in order."""
+
+    name = "housekeeping"
+    is_timed = True
+
+    def __init__(
+        self, worker_context: WorkerContext, rate_limiters: Sequence[RateLimiter] = ()
+    ) -> None:
+        self._worker_context = worker_context
+        self._flows = tuple(rate_limiters)
+        self._policy = policy_of(worker_context.registry)
+        self._has_sources = bool(worker_context.registry.producers)
+        handlers = worker_context.registry.all_handlers()
+        self._destinations = [name for handler in handlers for name in handler.destinations]
+        self._erased_ms: float | None = None
+        self._gauged_ms: float | None = None
+        self._page: UUID | None = None
+        self.alert_age_s = 0.0
+        """Age of the oldest alert that was not sent yet, seconds."""
+
+    @property
+    def is_healthy(self) -> bool:
+        """False while alerts do not get out."""
+        return self.alert_age_s <= _ALERT_RED_S
+
+    async def run_once(self) -> int:
+        """Do what is due; returns how many rows were changed."""
+        changed = await self._expire() + await self._pause_runs()
+        if self._is_due(self._gauged_ms, self._worker_context.worker_settings.gauge_every_s):
+            self._gauged_ms = self._now_ms()
+            changed += await self._look_at_doubt()
+            changed += await self._worker_context.transact(self._report_unclaimed, is_durable=False)
+            await self._gauge()
+        if self._is_due(self._erased_ms, self._worker_context.worker_settings.erase_every_s):
+            changed += await self._erase()
+        return changed
+
+    def _report_unclaimed(self, db: AppConnection) -> int:
+        providers = self._worker_context.registry.recipients
+        handlers = releases.report_unclaimed(db, self._destinations, limit=10 * BATCH)
+        return handlers + releases.report_unclaimed_effects(db, providers, limit=BATCH)
+
+    # --- Deadlines -----------------------------------------------------------------------------
+
+    async def _expire(self) -> int:
+        """Cancel what was never begun and is too late now."""
+        worker_context = self._worker_context
+        ids = await worker_context.transact(
+            lambda db: completion.expired(db, limit=BATCH), is_durable=False
+        )
+        expired = 0
+        for effect_id in ids:
+            expired += await worker_context.transact(partial(self._expired, effect_id=effect_id))
+        return expired
+
+    def _expired(self, db: AppConnection, *, effect_id: UUID) -> bool:
+        worker_context = self._worker_context
+        effect = view(db.conn, effect_id)
+        contract = None if effect is None else worker_context.contract(db.conn, effect)
+        if effect is None or contract is None:
+            return False
+        return completion.expire(
+            db, effect, contract, now_us=db.now_us(), delays=worker_context.delays(effect)
+        )
+
+    async def _pause_runs(self) -> int:
+        """A recipient that is left alone gets no backfill either."""
+        closed = [rate_limiter.recipient for rate_limiter in self._flows if rate_limiter.is_open]
+        if not closed:
+            return 0
+        worker_context = self._worker_context
+        because = f"{', '.join(closed)} does not answer and is left alone"
+        return await worker_context.transact(
+            lambda db: runs.pause_all(db, because=because), is_durable=False
+        )
+
+    # --- Doubt ---------------------------------------------------------------------------------
+
+    async def _look_at_doubt(self) -> int:
+        """Page through the open doubts: whose resend is over, whose age needs a person."""
+        worker_context = self._worker_context
+        ids = await worker_context.transact(
+            lambda db: completion.doubtful(db.conn, limit=BATCH, after=self._page), is_durable=False
+        )
+        self._page = ids[-1] if len(ids) == BATCH else None
+        if not ids:
+            return 0
+
+        def _work(db: AppConnection) -> int:
+            now_us = db.now_us()
+            return sum(self._told(db, effect, now_us) for effect in views(db.conn, ids))
+
+        return await worker_context.transact(_work)
+
+    def _told(self, db: AppConnection, effect: EffectView, now_us: int) -> bool:
+        worker_context = self._worker_context
+        contract = worker_context.contract(db.conn, effect)
+        if contract is None or effect.state not in (EffectState.UNKNOWN, EffectState.ACCEPTED):
+            return False
+        is_over = completion.is_key_forgotten(effect, contract, now_us=now_us)
+        if is_over and completion.report_forgotten_key(db, effect, contract):
+            return True
+        if is_over and incidents.is_open(
+            db.conn, kind=EffectReason.KEY_EXPIRED.value, subject_id=str(effect.effect_id)
+        ):
+            return False
+        since_us = effect.key_known_since or effect.created_at
+        if now_us - since_us < int(contract.retry_window_s * 1_000_000):
+            return False
+        hours = (now_us - since_us) / 3_600_000_000
+        return completion.ask_person(db, effect, why=f"open for {hours:.1f} h")
+
+    # --- Erasing -------------------------------------------------------------------------------
+
+    async def _erase(self) -> int:
+        """Erase one batch; come again at once while there is more."""
+        worker_context = self._worker_context
+
+        def _work(db: AppConnection) -> tuple[int, int]:
+            receipts.forget_old(db)
+            settled = retention.settle_receipts(db, limit=retention.BATCH)
+            return settled, retention.erase_due(db, self._policy).total
+
+        settled, erased = await worker_context.transact(_work)
+        if erased:
+            worker_context.note("retention.erased", {"rows": erased})
+        elif settled < retention.BATCH:  # after a full batch the next round goes on
+            self._erased_ms = self._now_ms()
+        return erased
+
+    # --- Gauges --------------------------------------------------------------------------------
+
+    async def _gauge(self) -> None:
+        worker_context = self._worker_context
+
+        def _work(db: AppConnection) -> tuple[list[completion.DoubtAge], int]:
+            migrations.keep(db)
+            if not self._has_sources:  # there is no receiver to advance the clock
+                database.beat(db)
+            return (
+                list(completion.doubt_ages(db)),
+                completion.alert_age_us(db),
+            )
+
+        ages, alert_us = await worker_context.transact(_work, is_durable=False)
+        self.alert_age_s = alert_us / 1_000_000
+        worker_context.note("landed.alert.age.max", {"seconds": self.alert_age_s})
+        found = {age.recipient: age for age in ages}
+        for recipient in sorted({*worker_context.registry.recipients, *found}):
+            age = found.get(recipient)
+            worker_context.note(
+                "landed.unknown.age.max",
+                {
+                    "recipient": recipient,
+                    "seconds": 0.0 if age is None else age.age_us / 1_000_000,
+                    "count": 0 if age is None else age.doubts,
+                },
+            )
+
+    def _is_due(self, last_ms: float | None, every_s: float) -> bool:
+        return last_ms is None or self._now_ms() - last_ms >= every_s * 1000
+
+    def _now_ms(self) -> float:
+        return self._worker_context.database.monotonic_ms()

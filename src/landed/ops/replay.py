@@ -1,0 +1,618 @@
+"""Replays and backfills of stored events.
+
+Any number of workers may do one run: the one that moves its cursor has taken the items. Counters commit with
+the items they count, so that a kill neither skips nor recounts.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import binascii
+import json
+import os
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import Any, Final, NamedTuple, TypeVar
+from uuid import UUID
+
+from sqlalchemy import Connection, Engine, RowMapping, func, select
+
+from landed._internal.errors import ConfigurationError
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed._internal.task_errors import ActionRejectedError, CeilingReachedError, TooOldError
+from landed.db.connection import AppConnection, AppContext, read, transact
+from landed.db.tables import effects, outbox, payloads, quarantine, receipts, schedule
+from landed.effects.completion import IS_IN_DOUBT
+from landed.effects.context import WorkerContext
+from landed.effects.models import EffectState
+from landed.inbox import quarantine as quarantined_events
+from landed.inbox import runs
+from landed.inbox.admission import (
+    AdmittedDelivery,
+    Delivery,
+    DeliveryVerifier,
+    RefusedDelivery,
+    remember,
+)
+from landed.inbox.classification import TYPE_IGNORED
+from landed.inbox.events import QUERY, RejectedDelivery
+from landed.inbox.provider import Provider
+from landed.inbox.quarantine import reclassify, stored_event
+from landed.inbox.receipts import (
+    HANDLE_QUEUE,
+    Conflicting,
+    KeptReceipt,
+    ReceiptResult,
+    SeenBefore,
+    accept_ignored,
+    handling,
+    take_positions,
+)
+from landed.inbox.receiver import keep_all
+from landed.inbox.releases import function_name
+from landed.worker import tasks
+from landed.worker.registry import Handler, Registry
+from landed.worker.transactions import LIVE, origin_of
+
+# --- Where a run's items come from: a file of stored deliveries, or the receipts that we have.
+
+
+@dataclass(frozen=True, slots=True)
+class StoredDelivery:
+    """One line of a file: ``{"headers": {...}, "body": "..."}`` or ``"body_base64"``, and optionally ``"query"``."""
+
+    line: bytes
+
+    def admit(
+        self, verifier: DeliveryVerifier, *, namespace: str, origin: str, is_stale_approved: bool
+    ) -> AdmittedDelivery | RefusedDelivery:
+        """Authenticate it by its own signature, as if it came now."""
+        delivery = self._delivery(origin, is_stale_approved)
+        if delivery is None:
+            reason = RejectedDelivery(
+                status=400, reason="bad_syntax", detail="not a stored delivery"
+            )
+            return RefusedDelivery(reason, namespace)
+        return verifier.admit(delivery, namespace)
+
+    def _delivery(self, origin: str, is_stale_approved: bool) -> Delivery | None:
+        try:
+            stored = json.loads(self.line)
+            headers = {
+                str(name).lower(): [value] if isinstance(value, str) else [*map(str, value)]
+                for name, value in stored["headers"].items()
+            }
+            if stored.get("query"):
+                headers[QUERY] = [str(stored["query"])]
+            body = (
+                base64.b64decode(stored["body_base64"], validate=True)
+                if "body_base64" in stored
+                else stored["body"].encode()
+            )
+        except (ValueError, KeyError, TypeError, AttributeError, binascii.Error, RecursionError):
+            return None
+        return Delivery(
+            headers=headers,
+            body=body,
+            transport="stored",
+            origin=origin,
+            is_stale_approved=is_stale_approved,
+        )
+
+
+class DeliveryFile:
+    """A file of JSON lines. Only the positions of its lines are held in memory.
+
+    Raises:
+        ConfigurationError: it cannot be read.
+    """
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._positions: list[int] = []
+        try:
+            with path.open("rb") as lines:
+                position = 0
+                for line in lines:
+                    if line.strip():
+                        self._positions.append(position)
+                    position += len(line)
+        except OSError as e:
+            raise ConfigurationError(f"{path} cannot be read: {e.strerror}") from None
+
+    @property
+    def total(self) -> int:
+        """How many items there are."""
+        return len(self._positions)
+
+    def read(self, start: int, count: int) -> Sequence[StoredDelivery]:
+        """Lines from a number on."""
+        with self._path.open("rb") as lines:
+            items: list[StoredDelivery] = []
+            for position in self._positions[start : start + count]:
+                lines.seek(position)
+                items.append(StoredDelivery(lines.readline()))
+            return items
+
+
+class ReceiptList:
+    """The receipts of a producer that wait for a decision, in the order of their ids."""
+
+    def __init__(self, engine: Engine, namespace: str, *, not_after: UUID) -> None:
+        def _work(conn: Connection) -> list[UUID]:
+            # Decided ones as well, so that the cursor means the same after a restart.
+            return list(
+                conn.execute(
+                    select(receipts.c.receipt_id)
+                    .join(quarantine, quarantine.c.receipt_id == receipts.c.receipt_id)
+                    .where(receipts.c.namespace == namespace, receipts.c.receipt_id < not_after)
+                    .order_by(receipts.c.receipt_id)
+                ).scalars()
+            )
+
+        self._ids = transact(engine, _work, is_durable=False)
+
+    @property
+    def total(self) -> int:
+        """How many items there are."""
+        return len(self._ids)
+
+    def read(self, start: int, count: int) -> Sequence[UUID]:
+        """Ids from a number on."""
+        return self._ids[start : start + count]
+
+
+# --- Events that were handled, handled once more: last week again through a corrected function.
+#
+# What the functions ask for at other systems is known by its keys, and is not done twice. What they write to the
+# program's own tables they write again.
+
+_HELD: Final = ("accepted", "released", "ignored")
+
+
+class HandledEvents:
+    """The events of a producer that were handled or whose type was ignored, in the order of their ids.
+
+    Args:
+        engine: of the records.
+        namespace: whose events.
+        selection: ``since_us`` and ``until_us`` of their receipt, and perhaps ``type``, ``handler`` and ``event``,
+            the id of the only one.
+        not_after: the run's own id: what came later is no part of it.
+    """
+
+    def __init__(
+        self, engine: Engine, namespace: str, selection: Mapping[str, Any], *, not_after: UUID
+    ) -> None:
+        # Ids of version 7 rise with time, and are the key of the table.
+        first, last = (UUID(int=selection[name] // 1000 << 80) for name in ("since_us", "until_us"))
+        query = (
+            select(receipts.c.receipt_id)
+            .join(payloads, payloads.c.receipt_id == receipts.c.receipt_id)
+            .where(
+                receipts.c.receipt_id >= first,
+                receipts.c.receipt_id < min(last, not_after),
+                receipts.c.namespace == namespace,
+                receipts.c.disposition.in_(_HELD),
+                (receipts.c.disposition != "ignored")
+                | (receipts.c.disposition_reason == TYPE_IGNORED.reason),
+                payloads.c.body.is_not(None),
+            )
+            .order_by(receipts.c.receipt_id)
+        )
+        if selection.get("type"):
+            query = query.where(receipts.c.type == selection["type"])
+        if selection.get("event"):
+            query = query.where(receipts.c.receipt_id == UUID(selection["event"]))
+        self._ids = read(engine, lambda conn: list(conn.execute(query).scalars()))
+
+    @property
+    def total(self) -> int:
+        """How many events there are."""
+        return len(self._ids)
+
+    def read(self, start: int, count: int) -> Sequence[UUID]:
+        """Ids from a number on."""
+        return self._ids[start : start + count]
+
+
+def chosen_handlers(
+    registry: Registry, namespace: str, type: str, version: str | None, name: object
+) -> Sequence[Handler]:
+    """The functions that get an event again: all, or the one of a name (``paid`` of ``stripe.paid/…``)."""
+    return [
+        handler
+        for handler in registry.handlers_for(namespace, type, version)
+        if name in (None, handler.name, function_name(handler.name))
+    ]
+
+
+def queue_again(
+    db: AppConnection, registry: Registry, run: RowMapping, receipt_id: UUID
+) -> KeptReceipt | SeenBefore:
+    """Hand one event on once more, as part of a run; in the transaction that counts it."""
+    name = json.loads(run["plan"])["selection"].get("handler")
+    query = (
+        select(receipts, payloads.c.headers, payloads.c.body)
+        .join(payloads, payloads.c.receipt_id == receipts.c.receipt_id)
+        .where(receipts.c.receipt_id == receipt_id)
+    )
+    row = db.conn.execute(query).mappings().one()
+    namespace, type = run["namespace"], row["type"]
+    handlers = chosen_handlers(registry, namespace, type, row["schema_version"], name)
+    if not handlers:
+        return SeenBefore(receipt_id, "no_handler")
+    accept_ignored(db.conn, receipt_id)  # otherwise a resend would handle it a second time
+    producer, position = registry.producers[namespace], None
+    if producer.order_by is not None and isinstance(row["body"], bytes):
+        arrival = reclassify(
+            row, stored_event(row, row["body"]), producer, registry.routes(namespace)
+        )
+        position = take_positions(db, [(receipt_id, arrival)]).get(receipt_id)
+    origin = origin_of(run["kind"], run["replay_id"])
+    messages = [
+        handling(receipt_id, handler.name, event_type=type, origin=origin, position=position)
+        for handler in handlers
+    ]
+    tasks.add(db, [replace(m, message_id=f"{m.message_id}:{run['replay_id']}") for m in messages])
+    return KeptReceipt(receipt_id, "accepted")
+
+
+# --- Runs: stored deliveries, or events set aside, through the functions of live traffic.
+
+T = TypeVar("T")
+RunSource = DeliveryFile | ReceiptList | HandledEvents
+"""What a run takes its items from: of a backfill, or of a reprocessing."""
+
+BATCH: Final = 50
+REST_S: Final = 0.2
+"""Between two tries at an empty token bucket."""
+LIVE_LAG_MAX_US: Final = 60_000_000
+"""How long a live event may wait for its handlers before runs make room for it."""
+QUARANTINE_RATIO_MAX: Final = 0.2
+QUARANTINES_LOOKED_AT: Final = 50
+"""From so many items on the share of quarantines may pause a run."""
+DOUBT_RATIO_MAX: Final = 0.2
+DOUBTS_LOOKED_AT: Final = 20
+"""From so many new effects on the share of those in doubt may pause a run."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RunContext:
+    """The state that an application's backfills and replays share."""
+
+    engine: Engine
+    app_context: AppContext
+    registry: Registry
+    note: EventCallback = ignore_event
+    batch: int = BATCH
+
+    def transact(self, work: Callable[[AppConnection], T], *, is_durable: bool = True) -> T:
+        """Run one transaction, and commit it."""
+        context = self.app_context
+        return transact(self.engine, lambda conn: work(context.on(conn)), is_durable=is_durable)
+
+    def verifier(self) -> DeliveryVerifier:
+        """The same one that live traffic passes."""
+        return DeliveryVerifier(
+            registry=self.registry,
+            now_us=self.app_context.now_us,
+            forms=remember(self.engine, self.registry),
+        )
+
+
+class RunProgress(NamedTuple):
+    """How far a run is."""
+
+    done: int
+    total: int
+    state: str
+    why: str | None = None
+
+
+Shown = Callable[[RunProgress], None]
+
+
+async def go(
+    run_context: RunContext,
+    replay_id: UUID,
+    source: RunSource,
+    *,
+    shown: Shown = lambda _progress: None,
+) -> RunProgress:
+    """Do a run until it is completed, paused, or ended elsewhere.
+
+    Raises:
+        ConfigurationError: the source's secret is missing.
+        ApprovalMissingError: it is not approved.
+        ActionRejectedError: it is over.
+        StorageError: the database failed; started again it goes on where it was.
+    """
+    verifier = await asyncio.to_thread(run_context.verifier)
+    if isinstance(source, DeliveryFile):
+        run = await asyncio.to_thread(_load, run_context, replay_id)
+        producer = run_context.registry.producers.get(run["namespace"])
+        if producer is not None and isinstance(producer.authentication, Provider):
+            producer.authentication.load(
+                os.environ
+            )  # a missing secret must not leave the run "running"
+
+    def start(db: AppConnection) -> None:
+        try:
+            runs.start(db, replay_id)
+        except ActionRejectedError:
+            if runs.load(db.conn, replay_id)["state"] != "completed":
+                raise  # else a worker completed it since the approval
+
+    await asyncio.to_thread(run_context.transact, start)
+    while True:
+        progress = await asyncio.to_thread(step, run_context, verifier, replay_id, source)
+        shown(progress)
+        if progress.state != "running":
+            return progress
+        if progress.why is not None:
+            await asyncio.sleep(REST_S)
+
+
+def step(
+    run_context: RunContext, verifier: DeliveryVerifier, replay_id: UUID, source: RunSource
+) -> RunProgress:
+    """Take one batch, as many items as the run's bucket has leave for."""
+    run = _load(run_context, replay_id)
+    cursor = int(run["cursor"])
+    left = source.total - cursor
+    if run["state"] != "running":
+        return RunProgress(cursor, source.total, run["state"], run["pause_reason"])
+    if left <= 0:
+        run_context.transact(lambda db: runs.complete(db, replay_id))
+        return RunProgress(source.total, source.total, "completed")
+    if run_context.transact(lambda db: _pause_on_doubt(db, run)):
+        run = _load(run_context, replay_id)
+        return RunProgress(cursor, source.total, run["state"], run["pause_reason"])
+    if run_context.transact(_is_live_late, is_durable=False):
+        return RunProgress(cursor, source.total, "running", "live traffic")
+    wanted = min(run_context.batch, left)
+    given = run_context.transact(
+        lambda db: runs.take_tokens(db, replay_id, wanted=wanted), is_durable=False
+    )
+    if given == 0:
+        return RunProgress(cursor, source.total, "running", "its rate")
+    todo = _todo(run_context, verifier, run, source, cursor, given)
+    try:
+        _take(run_context, replay_id, todo, cursor)
+    except CeilingReachedError:
+        _take_singly(run_context, replay_id, todo, cursor)
+    except ActionRejectedError:
+        run_context.note("replay.superseded", {"run": str(replay_id)})
+    run = _load(run_context, replay_id)
+    return RunProgress(int(run["cursor"]), source.total, run["state"], run["pause_reason"])
+
+
+Todo = Callable[[AppConnection], tuple[list[ReceiptResult], list[RejectedDelivery]]]
+"""Take one item in the caller's transaction: what was taken, and what was refused."""
+
+
+def _todo(
+    run_context: RunContext,
+    verifier: DeliveryVerifier,
+    run: RowMapping,
+    source: RunSource,
+    cursor: int,
+    count: int,
+) -> list[Todo]:
+    if isinstance(source, HandledEvents):
+        registry = run_context.registry
+        return [
+            lambda db, one=one: ([queue_again(db, registry, run, one)], [])  # type: ignore[misc]
+            for one in source.read(cursor, count)
+        ]
+    if isinstance(source, ReceiptList):
+        return [
+            lambda db, receipt_id=receipt_id: _release(run_context, db, run, receipt_id)  # type: ignore[misc]
+            for receipt_id in source.read(cursor, count)
+        ]
+    judged = [judge(verifier, item, run) for item in source.read(cursor, count)]
+    return [lambda db, one=one: keep_judged(run_context, db, one) for one in judged]  # type: ignore[misc]
+
+
+def judge(
+    verifier: DeliveryVerifier, item: StoredDelivery, run: RowMapping
+) -> AdmittedDelivery | RefusedDelivery:
+    """Judge one item as live traffic is judged; only its origin is another."""
+    return item.admit(
+        verifier,
+        namespace=run["namespace"],
+        origin=origin_of(run["kind"], run["replay_id"]),
+        is_stale_approved=bool(json.loads(run["plan"])["is_stale_approved"]),
+    )
+
+
+def keep_judged(
+    run_context: RunContext, db: AppConnection, judged: AdmittedDelivery | RefusedDelivery
+) -> tuple[list[ReceiptResult], list[RejectedDelivery]]:
+    """Keep what one item holds, by the function of live traffic."""
+    if isinstance(judged, RefusedDelivery):
+        return [], [judged.rejected]
+    (outcome,) = keep_all(db, [judged], note=run_context.note)
+    items = (outcome,) if isinstance(outcome, RejectedDelivery) else outcome
+    return (
+        [item for item in items if not isinstance(item, RejectedDelivery)],
+        [item for item in items if isinstance(item, RejectedDelivery)],
+    )
+
+
+def _release(
+    run_context: RunContext, db: AppConnection, run: RowMapping, receipt_id: UUID
+) -> tuple[list[ReceiptResult], list[RejectedDelivery]]:
+    """Release one event if the declarations of today accept it; else it stays where it is."""
+    producer = run_context.registry.producers[run["namespace"]]
+    try:
+        released = quarantined_events.release(
+            db,
+            receipt_id,
+            by=run["approved_by"],
+            why=f"run {run['replay_id']}: {run['reason']}",
+            producer=producer,
+            routes=run_context.registry.routes(producer.namespace),
+            replay_id=run["replay_id"],
+        )
+    except TooOldError as e:
+        return [], [RejectedDelivery(status=400, reason="beyond_retention", detail=str(e))]
+    except ActionRejectedError:
+        found = quarantined_events.find(db.conn, receipt_id)
+        if found is not None and found["decision"] == "open":
+            return [KeptReceipt(receipt_id, "quarantined")], []
+        return [SeenBefore(receipt_id, "decided")], []
+    return [KeptReceipt(receipt_id, "accepted" if released.handlings else "ignored")], []
+
+
+def _take(run_context: RunContext, replay_id: UUID, todo: Sequence[Todo], cursor: int) -> None:
+    """Take items and count them in one transaction; pause the run in it where a rule says so."""
+
+    def _work(db: AppConnection) -> None:
+        taken: list[ReceiptResult] = []
+        rejected = 0
+        for take in todo:
+            kept, refused = take(db)
+            taken += kept
+            rejected += len(refused)
+        run_context.note("crash_point", {"point": "crash-27"})
+        runs.count_items(
+            db,
+            replay_id,
+            cursor_from=cursor,
+            cursor_to=cursor + len(todo),
+            taken=taken,
+            rejected=rejected,
+        )
+        because = _alarm(taken, runs.load(db.conn, replay_id))
+        if because is not None:
+            runs.pause(db, replay_id, because=because)
+
+    run_context.transact(_work)
+
+
+def _take_singly(
+    run_context: RunContext, replay_id: UUID, todo: Sequence[Todo], cursor: int
+) -> None:
+    """One by one, so that the run stops before the item that would be one too many (rule H31)."""
+    for number, take in enumerate(todo):
+        try:
+            _take(run_context, replay_id, [take], cursor + number)
+        except CeilingReachedError as e:
+            because = str(e)
+            run_context.transact(
+                lambda db, because=because: runs.pause(  # type: ignore[misc]
+                    db, replay_id, because=because
+                )
+            )
+            return
+        except ActionRejectedError:
+            return
+
+
+def _alarm(taken: Sequence[ReceiptResult], run: RowMapping) -> str | None:
+    """Why a run pauses itself (rule H34)."""
+    conflicts = sum(isinstance(item, Conflicting) for item in taken)
+    if conflicts:
+        return f"{conflicts} of its events are held with another payload"
+    looked_at = int(run["cursor"])
+    is_more = any(
+        isinstance(item, KeptReceipt) and item.disposition == "quarantined" for item in taken
+    )
+    is_high = is_more and run["quarantined"] > QUARANTINE_RATIO_MAX * looked_at
+    if run["kind"] == runs.BACKFILL and looked_at >= QUARANTINES_LOOKED_AT and is_high:
+        return f"{run['quarantined']} of {looked_at} events were quarantined"
+    return None
+
+
+def _pause_on_doubt(db: AppConnection, run: RowMapping) -> bool:
+    """Pause a run of whose effects too many are in doubt: more of them would not help."""
+    if run["new_effects"] < DOUBTS_LOOKED_AT:
+        return False
+    doubts = db.conn.execute(
+        select(func.count()).where(
+            IS_IN_DOUBT,
+            effects.c.state == EffectState.UNKNOWN.value,
+            effects.c.origin == origin_of(run["kind"], run["replay_id"]),
+        )
+    ).scalar_one()
+    if doubts <= DOUBT_RATIO_MAX * run["new_effects"]:
+        return False
+    because = f"{doubts} of its {run['new_effects']} effects are in doubt"
+    return runs.pause(db, run["replay_id"], because=because)
+
+
+def _is_live_late(db: AppConnection) -> bool:
+    """Live events wait too long for their handlers: the run yields (rule H32)."""
+    waiting = db.conn.execute(
+        select(schedule.c.subject_id)
+        .join(outbox, outbox.c.outbox_id == schedule.c.subject_id)
+        .where(
+            schedule.c.queue == HANDLE_QUEUE,
+            schedule.c.ready_at < db.now - LIVE_LAG_MAX_US,
+            outbox.c.origin == LIVE,
+            outbox.c.attempts == 0,
+        )
+        .limit(1)
+    )
+    return waiting.first() is not None
+
+
+def _load(run_context: RunContext, replay_id: UUID) -> RowMapping:
+    return run_context.transact(lambda db: runs.load(db.conn, replay_id), is_durable=False)
+
+
+# --- The agent that carries out approved replays, so that nothing has to be typed after the approval.
+
+
+class ReplayAgent:
+    """Takes a batch of each run whose events are in the database.
+
+    A backfill reads a file, which a worker may not have: ``landed replay start`` does it where the file is.
+    """
+
+    name = "replay"
+    is_timed = True
+
+    def __init__(self, worker_context: WorkerContext) -> None:
+        self._database = worker_context.database
+        self._run_context = RunContext(
+            engine=worker_context.engine,
+            app_context=worker_context.app_context,
+            registry=worker_context.registry,
+            note=worker_context.note,
+        )
+        self._begun: dict[UUID, tuple[DeliveryVerifier, ReceiptList | HandledEvents]] = {}
+
+    async def run_once(self) -> int:
+        """Returns how many runs went on; not those that wait for their rate or for live events."""
+        context = self._run_context
+        look = partial(runs.for_workers, namespaces=list(context.registry.producers))
+        rows = await asyncio.to_thread(read, context.engine, look)
+        ids = {row["replay_id"] for row in rows}
+        self._begun = {id: begun for id, begun in self._begun.items() if id in ids}
+        done = 0
+        for row in rows:
+            async with self._database.turn:
+                done += await asyncio.to_thread(self._goes_on, row)
+        return done
+
+    def _goes_on(self, run: RowMapping) -> bool:
+        context, id = self._run_context, run["replay_id"]
+        if id not in self._begun:
+            context.transact(lambda db: runs.begin(db, id))
+            self._begun[id] = context.verifier(), stored_events(context.engine, run)
+        verifier, source = self._begun[id]
+        return step(context, verifier, id, source).why is None
+
+
+def stored_events(engine: Engine, run: RowMapping) -> ReceiptList | HandledEvents:
+    """The events of a run that reads no file."""
+    if run["kind"] == runs.RERUN:
+        selection = runs.selection_of(run)
+        return HandledEvents(engine, run["namespace"], selection, not_after=run["replay_id"])
+    return ReceiptList(engine, run["namespace"], not_after=run["replay_id"])

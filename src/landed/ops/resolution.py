@@ -1,0 +1,397 @@
+"""What a person decides about an entry: one transaction with its effect and with who, why and when.
+
+A repeat of a press gets its first answer. Of two people the first decides, and the other is told.
+"""
+
+from __future__ import annotations
+
+import inspect
+import json
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Final
+from uuid import NAMESPACE_URL, UUID, uuid5
+
+from sqlalchemy import Connection, RowMapping, select
+
+from landed._internal.process import on_thread
+from landed._internal.task_errors import ActionRejectedError
+from landed.db.connection import AppConnection, is_postgres
+from landed.db.tables import actions, receipts, reviews
+from landed.db.tables import outbox as outbox_rows
+from landed.effects import records
+from landed.effects.completion import Delays
+from landed.effects.models import EffectState
+from landed.effects.records import EffectView, view
+from landed.inbox import quarantine, runs
+from landed.inbox.classification import Producer
+from landed.inbox.receipts import Routes
+from landed.ops import effect_actions
+from landed.ops.audit import (
+    Action,
+    Facts,
+    find_same,
+    perform,
+    reject_quarantine,
+    release_quarantine,
+    resume_queue,
+)
+from landed.ops.effect_actions import EffectToChange
+from landed.ops.incident_text import DID, moment
+from landed.ops.incidents import VERB, Elsewhere, Json, Todo
+from landed.ops.timeline import subjects_named
+from landed.outbox.sinks import Delivered, OutgoingMessage, SendResult
+from landed.worker import tasks
+from landed.worker.incidents import IS_OPEN, close_subjects, regroup, work_again
+from landed.worker.registry import Registry
+from landed.worker.runtime import Runtime
+
+# --- What a person decides about an entry: one transaction with its effect and with who, why and when.
+
+WHY_CHARS_MIN: Final = 3
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Press:
+    """A button that was pressed, or a command."""
+
+    do: str
+    why: str
+    who: str
+    key: str
+    """Of this press: a repeat under the same key is the same act."""
+    seen_us: int
+    """The ``version`` that was looked at: nothing that came later is given up with it."""
+    approver: str | None = None
+    """The second operator, for a decision about an unknown outcome."""
+    no_approver: bool = False
+    """The actor explicitly decides about an unknown outcome alone."""
+    subject: str | None = None
+    """Limits the decision to one subject of the incident, such as ``order/77``."""
+    expected_count: int | None = None
+    """The decision is rejected if the incident has another number of subjects."""
+
+
+class ReasonMissingError(ActionRejectedError):
+    """The decision lacks a reason, or does not meet the approval rule."""
+
+
+def decide(
+    db: AppConnection,
+    registry: Registry | None,
+    id: str,
+    press: Press,
+    elsewhere: Elsewhere | None = None,
+) -> Json:
+    """Do what a person says; returns the entry as it is then, with ``ended`` if nothing of it is left.
+
+    Args:
+        db: inside a transaction that is durable.
+        registry: the program's declarations; None where they are not at hand.
+        id: of the entry.
+        press: what, who and why.
+        elsewhere: what needs a person and is in no table.
+
+    Raises:
+        ReasonMissingError: nothing was done.
+        ActionRejectedError: another person was faster, or it cannot be done; the text says why.
+        RetryTransactionError: the same press ran at the same time; run the transaction again.
+    """
+    action_id = _action_id(press.who, press.key)
+    known = find_same(db.conn, action_id, VERB + press.do, VERB + id)
+    if known is not None:
+        answered: Json = json.loads(known["after"])["entry"]
+        return answered
+    rows = _locked(db.conn, id)
+    todo = Todo(db, elsewhere)
+    entry = todo.one(id)
+    if entry is None or press.do not in {way["action"] for way in entry["actions"]}:
+        raise ActionRejectedError(_overtaken(todo, id, press))
+    way = next(way for way in entry["actions"] if way["action"] == press.do)
+    if way.get("prompt") and len(press.why) < WHY_CHARS_MIN:
+        raise ReasonMissingError("Say why, in a few words: it is kept with your name")
+    _check_approval(press, is_needed=bool(way.get("needs_approver")))
+    if press.expected_count not in (None, entry["count"]):
+        raise ActionRejectedError(
+            f"The incident has {entry['count']} subjects now, not {press.expected_count}. Review it again."
+        )
+    chosen = _chosen(_of_subject(db.conn, rows, press.subject), press)
+    if rows and not chosen:  # all of it runs again already
+        raise ActionRejectedError(_overtaken(todo, id, press))
+    action = Action(action_id=action_id, actor=press.who, reason=press.why or DID[press.do])
+    after: dict[str, Any] = {}
+
+    def work() -> tuple[Facts, Facts]:
+        if elsewhere is not None and entry["kind"] == "device":
+            elsewhere.decide(id, press.do, action.reason)
+        else:
+            _Acting(db, registry, action, press.approver).act(id, chosen, press.do)
+        now = _afterwards(Todo(db, elsewhere), id, entry, press)
+        # Errors and amounts say what a payload says, and what is written down of an act can never be erased.
+        after["entry"] = {**now, "error": None, "details": []}
+        told = {name: entry[name] for name in ("subject", "summary", "count")}
+        if way.get("needs_approver"):
+            after["approved_by"] = press.approver
+        return {**told, "of": max(1, len(chosen))}, after
+
+    perform(db, action, VERB + press.do, VERB + id, work)
+    result: Json = after["entry"]
+    return result
+
+
+def find_decision(conn: Connection, actor: str, key: str) -> tuple[str, Json] | None:
+    """Return the decision that an actor made under a key, and the incident as it was afterwards."""
+    query = select(actions.c.verb, actions.c.after)
+    row = conn.execute(query.where(actions.c.action_id == _action_id(actor, key))).first()
+    return None if row is None else (row.verb.removeprefix(VERB), json.loads(row.after)["entry"])
+
+
+def _action_id(actor: str, key: str) -> UUID:
+    return uuid5(NAMESPACE_URL, f"{actor}/{key}")
+
+
+def _check_approval(press: Press, *, is_needed: bool) -> None:
+    """Apply the approval rule, which is the same for the command line and the dashboard."""
+    given = (press.approver is not None) + press.no_approver
+    if not is_needed:
+        if given:
+            raise ReasonMissingError("Only a decision about an unknown outcome takes an approver.")
+    elif given != 1:
+        raise ReasonMissingError(
+            "The outcome is unknown, so this decision cannot be verified. Either name a second "
+            "approver (--approver NAME), or confirm that there is none (--no-approver)."
+        )
+    elif press.approver is not None and press.approver.strip().casefold() in (
+        "",
+        press.who.casefold(),
+    ):
+        raise ReasonMissingError("The approver must be someone other than you.")
+
+
+def _of_subject(
+    conn: Connection, rows: Sequence[RowMapping], subject: str | None
+) -> Sequence[RowMapping]:
+    """Return the rows about a subject or about its handlers, or all rows if there is no subject."""
+    if subject is None:
+        return rows
+    ids = list(subjects_named(conn, subject))
+    handlers = select(outbox_rows.c.outbox_id).where(outbox_rows.c.cause_id.in_(ids))
+    named = {str(id) for id in (*ids, *conn.scalars(handlers))}
+    return [row for row in rows if row["subject_id"] in named]
+
+
+def _locked(conn: Connection, id: str) -> Sequence[RowMapping]:
+    """What is open of an entry; two people who decide at once come one after the other."""
+    query = (
+        select(reviews)
+        .where(IS_OPEN, reviews.c.cause == id)
+        .order_by(reviews.c.opened_at, reviews.c.incident_id)
+    )
+    return (
+        conn.execute(query.with_for_update() if is_postgres(conn.dialect) else query)
+        .mappings()
+        .all()
+    )
+
+
+def _chosen(rows: Sequence[RowMapping], press: Press) -> Sequence[RowMapping]:
+    """The subjects that a decision is about: nobody gives up what he has not seen."""
+    still = [row for row in rows if row["state"] == "open"]
+    if press.do == "retry-first":
+        return still[:1]
+    if press.do in ("discard", "reject", "mark-failed", "mark-succeeded"):
+        return [row for row in still if row["opened_at"] <= press.seen_us]
+    return still
+
+
+def _overtaken(todo: Todo, id: str, press: Press) -> str:
+    last = todo.decisions([id]).get(id)
+    if last is None:
+        return "It has ended by itself since you looked. Yours was not taken."
+    who = "You" if last.by == press.who else last.by
+    if last.do == press.do:
+        return f"{who} did the same a moment before. It is done once."
+    return f"{who} {'were' if who == 'You' else 'was'} faster. Yours was not taken."
+
+
+def _afterwards(todo: Todo, id: str, before: Json, press: Press) -> Json:
+    """The entry after a decision that is not written down yet."""
+    now = None if press.do == "acknowledge" else todo.one(id)
+    if now is None:
+        told = {"at": moment(todo.now_us), "by": press.who, "subject": before["subject"]}
+        end = {**told, "resolution": DID[press.do], "reason": press.why}
+        return {**before, "version": todo.now_us, "timeline": None, "ended": end}
+    if press.do == "retry-first":
+        now["note"] = {"text": "The first one is tried now.", "tone": "good"}
+    elif press.do in ("retry", "mark-failed"):
+        now["progress"] = {"done": 0, "of": now["count"], "failed": 0}
+    return {**now, "timeline": None}
+
+
+class _Acting:
+    """One act on the subjects of an entry, each by the rules of its own table."""
+
+    def __init__(
+        self, db: AppConnection, registry: Registry | None, action: Action, approver: str | None
+    ) -> None:
+        self._approver = approver
+        self._db = db
+        self._registry = registry
+        self._action = action
+
+    def act(self, id: str, rows: Sequence[RowMapping], do: str) -> None:
+        """Do it to all of them."""
+        if do == "acknowledge":
+            self._close([row["subject_id"] for row in rows])
+        elif id.startswith("replay."):
+            self._replay(UUID(id.removeprefix("replay.")), do)
+        elif not rows or rows[0]["subject_kind"] == "queue":
+            resume_queue(self._db, self._part(id), id)
+        else:
+            ids = [UUID(row["subject_id"]) for row in rows]
+            {"outbox": self._handlings, "effect": self._effects, "receipt": self._events}[
+                rows[0]["subject_kind"]
+            ](ids, do)
+            if do == "mark-failed":  # the released effects stay one incident until they have run
+                regroup(self._db.conn, ids, id)
+
+    def _close(self, subject_ids: Sequence[str | UUID]) -> None:
+        close_subjects(self._db, subject_ids, by=self._action.actor, note=self._action.reason)
+
+    def _handlings(self, ids: Sequence[UUID], do: str) -> None:
+        if do == "discard":
+            why = f"left undone by {self._action.actor}: {self._action.reason}"
+            tasks.give_up(self._db.conn, ids, why=why)
+            self._close(ids)
+        else:
+            tasks.retry(self._db, ids)
+            work_again(self._db.conn, ids, self._action.action_id)
+
+    def _effects(self, ids: Sequence[UUID], do: str) -> None:
+        for id in ids:
+            effect = view(self._db.conn, id)
+            assert effect is not None, "effects are never deleted"
+            self._effect(effect, do)
+
+    def _effect(self, effect: EffectView, do: str) -> None:
+        target = self._target(effect)
+        if do == "resume":
+            part = self._part(str(effect.effect_id))
+            effect_actions.release(self._db, part, target)
+            return
+        is_unknown = effect.state in (EffectState.UNKNOWN, EffectState.ACCEPTED)
+        if is_unknown and do == "discard":
+            effect_actions.give_up(self._db, self._part(f"{effect.effect_id}/{do}"), target)
+            return
+        if is_unknown or do == "mark-succeeded":
+            effect_actions.decide_by_hand(
+                self._db,
+                self._part(f"{effect.effect_id}/decide"),
+                target,
+                has_acted=do == "mark-succeeded",
+                evidence=self._action.reason,
+                approved_by=self._approver,
+            )
+        if do == "mark-succeeded":
+            return
+        part = self._part(f"{effect.effect_id}/{do}")
+        if effect.state is EffectState.REJECTED:
+            if do == "discard":  # there is nothing to cancel
+                self._close([effect.effect_id])
+            else:
+                effect_actions.repeat(self._db, part, target)
+        elif do == "discard":
+            effect_actions.cancel(self._db, part, target)
+        else:
+            effect_actions.requeue(self._db, part, target)
+
+    def _target(self, effect: EffectView) -> EffectToChange:
+        contract = records.load(self._db.conn, effect.contract_digest)
+        if contract is None or self._registry is None:
+            raise ActionRejectedError(
+                "this needs the program's declarations as well, whose functions hear how it ended: say "
+                "--app MODULE:APP"
+            )
+        declared = self._registry.effect_types.get((effect.recipient, effect.effect_type))
+        listening = () if declared is None else tuple(sorted(declared.settled_handlers))
+        return EffectToChange(effect.effect_id, contract, Delays(settled_handlers=listening))
+
+    def _events(self, ids: Sequence[UUID], do: str) -> None:
+        if do == "release":
+            self._release(ids)
+            return
+        for id in ids:
+            if do == "reject":
+                reject_quarantine(self._db, self._part(str(id)), id)
+            else:
+                if do == "accept-both":
+                    producer, routes = self._producer(id)
+                    quarantine.accept(self._db, id, producer=producer, routes=routes)
+                self._close([id])
+
+    def _release(self, ids: Sequence[UUID]) -> None:
+        """Release the events that are acceptable now. The others stay in the incident."""
+        errors = []
+        for id in ids:
+            producer, routes = self._producer(id)
+            try:
+                release_quarantine(
+                    self._db, self._part(str(id)), id, producer=producer, routes=routes
+                )
+            except ActionRejectedError as e:
+                errors.append(e)
+        if errors and len(errors) == len(ids):
+            raise errors[0]
+
+    def _producer(self, receipt_id: UUID) -> tuple[Producer, Routes]:
+        namespace = self._db.conn.execute(
+            select(receipts.c.namespace).where(receipts.c.receipt_id == receipt_id)
+        ).scalar_one()
+        producer = None if self._registry is None else self._registry.producers.get(namespace)
+        if producer is None or self._registry is None:
+            raise ActionRejectedError(
+                f"this needs the program that handles {namespace}: say --app MODULE:APP"
+            )
+        return producer, self._registry.routes(namespace)
+
+    def _replay(self, replay_id: UUID, do: str) -> None:
+        run = runs.load(self._db.conn, replay_id)
+        who, why = self._action.actor, self._action.reason
+        if do == "approve":
+            runs.approve(self._db, replay_id, by=who, plan_digest=run["plan_digest"])
+        elif do == "cancel":
+            runs.abort(self._db, replay_id, because=f"{who}: {why}")
+        else:
+            runs.start(self._db, replay_id)
+
+    def _part(self, what: str) -> Action:
+        """The same act on one subject, known again by an id of its own."""
+        id = uuid5(self._action.action_id, what)
+        return Action(action_id=id, actor=self._action.actor, reason=self._action.reason)
+
+
+# --- ``@landed.on_incident``: a function of the program that hears when something needs a person.
+
+
+class TodoHook:
+    """Hands alerts to a function; what it raises is tried again, like any alert that was not taken."""
+
+    def __init__(self, runtime: Runtime, function: Callable[[Json], Any]) -> None:
+        self._runtime = runtime
+        self._function = function
+
+    async def send(self, message: OutgoingMessage) -> SendResult:
+        """Tell of what is listed now; of what has ended meanwhile nothing is told."""
+        subject = json.loads(message.data)["subject"].partition("/")[2]
+        for entry in await self._runtime.query(lambda db: Todo(db).named(subject)):
+            if inspect.iscoroutinefunction(self._function):
+                await self._function(entry)
+                continue
+            returned = await on_thread(partial(self._function, entry), name="landed incident")
+            if inspect.isawaitable(returned):  # an `async def` under a synchronous decorator
+                await returned
+        return Delivered({})
+
+    async def close(self) -> None:
+        """Nothing is held open."""

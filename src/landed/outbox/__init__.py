@@ -1,0 +1,28 @@
+"""The transactional outbox: topics, the publisher and sinks.
+
+Start with topic.py. The other exported types are for writing your own sink.
+"""
+
+from landed.outbox.sinks import (
+    Delivered,
+    Gone,
+    HttpSink,
+    NotDelivered,
+    OutgoingMessage,
+    SendResult,
+    Sink,
+    Undeliverable,
+)
+from landed.outbox.topic import Topic
+
+__all__ = [
+    "Delivered",
+    "Gone",
+    "HttpSink",
+    "NotDelivered",
+    "OutgoingMessage",
+    "SendResult",
+    "Sink",
+    "Topic",
+    "Undeliverable",
+]

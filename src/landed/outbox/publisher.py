@@ -1,0 +1,316 @@
+"""The agent that hands outbox rows on: one destination, from row state, head of each group first.
+
+A row is done only with the destination's proof in hand. It may be handed on more than once,
+always as the same message.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import random
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import NamedTuple, assert_never, cast
+
+from landed._internal.errors import StorageError
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed._internal.keys import UnreadablePayload
+from landed.db.connection import AppConnection, jittered_us
+from landed.db.database import WorkerDatabase
+from landed.outbox.sinks import (
+    AllSinks,
+    AsyncSink,
+    Delivered,
+    Gone,
+    LogSink,
+    NotDelivered,
+    OutgoingMessage,
+    SendResult,
+    Undeliverable,
+)
+from landed.worker import incidents, tasks
+from landed.worker import queue as task_queue
+from landed.worker.functions import Limits
+from landed.worker.incidents import wait_for_key
+from landed.worker.loops import TAKEOVER_S, Leases
+from landed.worker.registry import Registry
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PublishingSettings:
+    """How hand-offs go. Times in the unit of their name."""
+
+    batch: int = 100
+    """Claimed at most at once."""
+    concurrency: int = 16
+    """Handed on at once."""
+    timeout_s: float = 20.0
+    """The time limit of one attempt."""
+    takeover_s: float = TAKEOVER_S
+    """How soon others take up the work of a worker that was killed; its leases are renewed till then."""
+    tries_max: int = 40
+    """Failures before a message is set aside; with these delays, after more than a day."""
+    backoff_us: int = 1_000_000
+    backoff_max_us: int = 3_600_000_000
+
+
+class _Sent(NamedTuple):
+    claim: task_queue.Claim
+    row: tasks.OutboxRow
+    handed: SendResult
+
+
+class Publisher:
+    """One queue: ``publish:<destination>``, or ``alert``."""
+
+    def __init__(
+        self,
+        database: WorkerDatabase,
+        *,
+        queue: str,
+        sink: AsyncSink,
+        owner: str,
+        chance: random.Random,
+        note: EventCallback = ignore_event,
+        settings: PublishingSettings | None = None,
+        is_skipping: bool = False,
+        limits: Limits | None = None,
+    ) -> None:
+        self.name = queue
+        self.queue = queue
+        self._database = database
+        self._sink = sink
+        self._owner = owner
+        self._chance = chance
+        self._note = note
+        self._limits = limits = limits or Limits()
+        defaults = settings or PublishingSettings()
+        concurrency = limits.concurrency or defaults.concurrency
+        self._settings = replace(
+            defaults,
+            batch=max(defaults.batch, concurrency),
+            concurrency=concurrency,
+            timeout_s=limits.timeout_s or defaults.timeout_s,
+            tries_max=defaults.tries_max if limits.retries is None else limits.retries + 1,
+        )
+        # A worker may die for another reason, so a low `retries` does not apply to crashes.
+        self._crashes_max = max(defaults.tries_max, self._settings.tries_max)
+        self._is_skipping = is_skipping
+        self._slots = asyncio.Semaphore(self._settings.concurrency)
+        self._paused_until_ms = 0.0
+        self._leases = Leases(database, lease_s=self._settings.takeover_s)
+
+    async def run_once(self) -> int:
+        """Claim what is due, hand it on, record each proof; returns how many were claimed."""
+        if self._database.monotonic_ms() < self._paused_until_ms:
+            return 0
+        claimed = await self._database.transact(self._claim, is_durable=False)
+        if claimed:
+            self._leases.hold([claim for claim, _ in claimed])
+            async with self._leases.kept():
+                await self._hand_all_on(claimed)
+        return len(claimed)
+
+    async def _hand_all_on(
+        self, claimed: Sequence[tuple[task_queue.Claim, tasks.OutboxRow]]
+    ) -> None:
+        pending = {asyncio.ensure_future(self._hand_on(claim, row)) for claim, row in claimed}
+        try:
+            while pending:
+                # What is answered while a record is written is recorded together by the next.
+                done, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
+                await self._record([task.result() for task in done])
+        finally:
+            for task in pending:
+                task.cancel()
+            self._leases.let_go([claim for claim, _ in claimed])
+
+    async def close(self) -> None:
+        """Let go of the sink's connections."""
+        await self._sink.close()
+
+    def _claim(self, db: AppConnection) -> list[tuple[task_queue.Claim, tasks.OutboxRow]]:
+        if task_queue.why_stopped(db.conn, self.queue) is not None:
+            return []
+        claims = task_queue.claim(
+            db,
+            queue=self.queue,
+            owner=self._owner,
+            limit=self._settings.batch,
+            lease_us=int(self._settings.takeover_s * 1_000_000),
+        )
+        tasks.count_lost(db.conn, claims)
+        rows = {row.outbox_id: row for row in tasks.rows(db.conn, [c.subject_id for c in claims])}
+        claimed = []
+        for claim in claims:
+            row = rows.get(claim.subject_id)
+            if row is not None and claim.expired_leases and row.attempts >= self._crashes_max:
+                self._park(db, row, task_queue.ENDED_ITS_PROCESS)
+            elif row is not None and isinstance(row.body, UnreadablePayload):
+                wait_for_key(db, claim, row.body.why)
+            elif row is not None and row.state == "queued":
+                claimed.append((claim, row))
+            else:
+                task_queue.finish(db.conn, [claim])
+        return claimed
+
+    async def _hand_on(self, claim: task_queue.Claim, row: tasks.OutboxRow) -> _Sent:
+        async with self._slots:
+            self._note("crash_point", {"point": "crash-9"})
+            self._note_window(claim, row)
+            try:
+                async with asyncio.timeout(self._settings.timeout_s):
+                    handed = await self._sink.send(self._outgoing(row))
+            except Exception as e:  # noqa: BLE001  # whatever a sink raises proves nothing
+                handed = NotDelivered(f"{type(e).__name__}: {e}")
+            self._note("crash_point", {"point": "crash-10"})
+            return _Sent(claim, row, handed)
+
+    def _outgoing(self, row: tasks.OutboxRow) -> OutgoingMessage:
+        headers = cast("dict[str, str]", json.loads(row.headers))
+        return OutgoingMessage(
+            message_id=row.message_id,
+            type=row.type,
+            source=headers.get("source", f"{self._database.context.name}/{row.kind}s"),
+            data=bytes(row.body or b"null"),
+            created_us=row.created_at,
+            order_key=row.order_key,
+            order_seq=row.order_seq,
+        )
+
+    def _note_window(self, claim: task_queue.Claim, row: tasks.OutboxRow) -> None:
+        """A repeat later than the destination recognises it: consumers must."""
+        window_s = getattr(self._sink, "dedup_window_s", None)
+        if claim.claims <= 1 or window_s is None:
+            return
+        age_s = (self._database.context.now_us() - row.created_at) / 1_000_000
+        if age_s > window_s:
+            self._note("publish.outside_window", {"queue": self.queue, "message": row.message_id})
+
+    # --- Record -------------------------------------------------------------------------------------
+
+    async def _record(self, sent: Sequence[_Sent]) -> None:
+        try:
+            await self._database.transact(lambda db: self._write(db, sent))
+        except StorageError as e:
+            # The leases end, and the same messages go out again.
+            self._note("publish.unrecorded", {"queue": self.queue, "why": str(e)})
+        for one in sent:
+            self._note(
+                "publish.attempted",
+                {
+                    "queue": self.queue,
+                    "outcome": type(one.handed).__name__,
+                    "attempts": one.row.attempts,
+                },
+            )
+            if isinstance(one.handed, NotDelivered) and one.handed.retry_after_s is not None:
+                until_ms = self._database.monotonic_ms() + one.handed.retry_after_s * 1000
+                self._paused_until_ms = max(self._paused_until_ms, until_ms)
+
+    def _write(self, db: AppConnection, sent: Sequence[_Sent]) -> None:
+        taken = {
+            claim: (row.outbox_id, json.dumps(handed.proof))
+            for claim, row, handed in sent
+            if isinstance(handed, Delivered)
+        }
+        tasks.mark_handed_on(db, dict(taken.values()))
+        task_queue.finish(db.conn, list(taken))
+        failed = [row for claim, row, _ in sent if claim in taken and row.last_error is not None]
+        incidents.close_subjects(db, [row.outbox_id for row in failed])
+        for claim, row, handed in sent:
+            match handed:
+                case Delivered():
+                    pass
+                case NotDelivered(error=error, retry_after_s=wait_s):
+                    if row.attempts + 1 >= self._settings.tries_max:
+                        self._park(db, row, error)
+                        continue
+                    tasks.note_failure(db.conn, row.outbox_id, error)
+                    task_queue.rearm(db, claim, delay_us=self._delay_us(row.attempts, wait_s))
+                case Undeliverable(error=error):
+                    self._park(db, row, error)
+                case Gone(error=error):
+                    tasks.note_failure(db.conn, row.outbox_id, error)
+                    task_queue.rearm(db, claim, delay_us=0)
+                    self._stop(db, error)
+                case _:
+                    assert_never(handed)
+
+    def _delay_us(self, tries: int, wait_s: float | None) -> int:
+        settings = self._settings
+        delay = self._limits.retry_delay_us(tries, self._chance)
+        if delay is None:
+            delay = jittered_us(settings.backoff_us, tries, settings.backoff_max_us, self._chance)
+        return delay if wait_s is None else max(delay, int(wait_s * 1_000_000))
+
+    def _park(self, db: AppConnection, row: tasks.OutboxRow, error: str) -> None:
+        """Set a row aside: it blocks its group until a person decides, unless skipping is allowed."""
+        if not tasks.park(db, row.outbox_id, error=error, is_skipping=self._is_skipping):
+            return
+        if row.kind == "alert":
+            return  # an alert about an alert would come here again
+        incidents.open_review(
+            db,
+            incidents.Review(
+                kind="publisher_skipped" if self._is_skipping else "publisher_parked",
+                subject_kind=tasks.OUTBOX,
+                subject_id=str(row.outbox_id),
+                severity="warning",
+                note=f"{self.queue}: message {row.message_id} was not taken: {error}",
+            ),
+        )
+
+    def _stop(self, db: AppConnection, error: str) -> None:
+        if not task_queue.stop(db, self.queue, by="publish", why=error):
+            return
+        incidents.open_review(
+            db,
+            incidents.Review(
+                kind="destination_gone",
+                subject_kind="queue",
+                subject_id=self.queue,
+                severity="critical",
+                note=f"{self.queue} is stopped: {error}",
+            ),
+        )
+
+
+def publishers(
+    database: WorkerDatabase,
+    registry: Registry,
+    *,
+    owner: str,
+    chance: random.Random,
+    note: EventCallback = ignore_event,
+    settings: PublishingSettings | None = None,
+) -> list[Publisher]:
+    """Return one publisher for each outbox, so that none delays another, and one for alerts."""
+    made = [
+        Publisher(
+            database,
+            queue=tasks.queue_of("event", destination.name),
+            sink=cast("AsyncSink", destination.sink),
+            owner=owner,
+            chance=chance,
+            note=note,
+            settings=settings,
+            is_skipping=not destination.blocks_on_failure,
+            limits=destination.limits,
+        )
+        for destination in registry.destinations.values()
+    ]
+    sinks = cast("list[AsyncSink]", registry.alert_sinks) or [LogSink()]
+    made.append(
+        Publisher(
+            database,
+            queue=incidents.ALERT_QUEUE,
+            sink=AllSinks(sinks),
+            owner=owner,
+            chance=chance,
+            note=note,
+            settings=settings,
+        )
+    )
+    return made

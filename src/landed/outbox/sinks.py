@@ -1,0 +1,345 @@
+"""The sink interface, and the sinks for HTTP endpoints, logs and alerts."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import hashlib
+import hmac
+import inspect
+import json
+import logging
+from collections import OrderedDict
+from collections.abc import Awaitable, Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from typing import Any, Final, NamedTuple, Protocol
+from urllib.parse import urlsplit
+
+import httpx
+
+from landed._internal.clock import Clock, SystemClock
+from landed._internal.config import redacted
+from landed._internal.errors import ConfigurationError
+from landed._internal.fingerprint import Json, canonical_json, parse_json
+from landed._internal.keys import SigningKey, check_secret
+from landed.effects.transport import (
+    BufferingTransport,
+    ConnectionPools,
+    ResponseTooLargeError,
+    parse_retry_after,
+)
+
+# --- The interface between the publisher and a destination.
+
+CLOUDEVENT: Final = "application/cloudevents+json"
+_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OutgoingMessage:
+    """One message. Every attempt gets the same values.
+
+    Attributes:
+        message_id: Unique. Consumers use it to discard duplicates.
+        type: As passed to ``publish``.
+        source: The CloudEvents source, ``APPLICATION/events``.
+        data: The data, as UTF-8 JSON.
+        created_us: The time of ``publish``, in microseconds since 1970.
+        order_key: The ``key`` passed to ``publish``, as a string.
+        order_seq: The position within that key, from 1 and without gaps.
+    """
+
+    message_id: str
+    type: str
+    source: str
+    data: bytes
+    created_us: int
+    order_key: str | None = None
+    order_seq: int | None = None
+
+    def cloudevent(self) -> bytes:
+        """The message as a structured CloudEvent, so that its id and type are signed with it.
+
+        ``sequence`` lets the next consumer measure gaps.
+        """
+        envelope: dict[str, Json] = {
+            "specversion": "1.0",
+            "id": self.message_id,
+            "source": self.source,
+            "type": self.type,
+            "time": (_EPOCH + timedelta(microseconds=self.created_us)).isoformat(),
+            "datacontenttype": "application/json",
+            "data": parse_json(self.data),
+        }
+        if self.order_key is not None:
+            envelope["partitionkey"] = self.order_key
+            envelope["sequence"] = str(self.order_seq)
+            envelope["sequencetype"] = "Integer"
+        return canonical_json(envelope)
+
+
+class Delivered(NamedTuple):
+    """The destination has durably stored the message.
+
+    Attributes:
+        proof: JSON that is stored with the message, such as a broker's offset.
+    """
+
+    proof: dict[str, Json] | None = None
+
+
+class NotDelivered(NamedTuple):
+    """Delivery failed, or its outcome is unknown. The same message is sent again later.
+
+    Attributes:
+        error: Shown to operators.
+        retry_after_s: The worker sends nothing to this destination for this many seconds.
+    """
+
+    error: str
+    retry_after_s: float | None = None
+
+
+class Undeliverable(NamedTuple):
+    """The destination will never accept this message. Landed opens an incident instead of retrying."""
+
+    error: str
+
+
+class Gone(NamedTuple):
+    """The destination will never accept any message. Landed pauses the outbox and opens an incident."""
+
+    error: str
+
+
+SendResult = Delivered | NotDelivered | Undeliverable | Gone
+
+
+class Sink(Protocol):
+    """A destination of your own, such as a message broker.
+
+    It may also define ``close()``, which is called when the worker stops, and ``dedup_window_s``, the
+    seconds for which the destination recognizes a duplicate. A later retry is then logged.
+    """
+
+    def send(self, message: OutgoingMessage, /) -> SendResult | Awaitable[SendResult]:
+        """Send one message, as ``def`` or ``async def``. An exception counts as ``NotDelivered``."""
+        ...
+
+
+class AsyncSink(Protocol):
+    """A sink as the publisher calls it."""
+
+    async def send(self, message: OutgoingMessage, /) -> SendResult: ...
+
+    async def close(self) -> None: ...
+
+
+# --- Adapts an application's sink, synchronous or asynchronous, to the publisher.
+
+
+class CustomSink:
+    """Validates a sink's results, and runs a synchronous sink on ``threads`` threads of its own."""
+
+    def __init__(self, sink: Sink, *, threads: int) -> None:
+        self._sink = sink
+        self._threads = threads
+        self._executor: ThreadPoolExecutor | None = None
+
+    @property
+    def dedup_window_s(self) -> float | None:
+        return getattr(self._sink, "dedup_window_s", None)
+
+    async def send(self, message: OutgoingMessage) -> SendResult:
+        result = await self._call(self._sink.send, message)
+        if not isinstance(result, SendResult):
+            return NotDelivered(
+                f"{type(self._sink).__name__}.send returned {type(result).__name__}. Return "
+                "Delivered() once the destination has acknowledged the message."
+            )
+        if isinstance(result, Delivered):
+            # An unusual value in the proof must not fail the transaction that records a whole batch.
+            return Delivered(json.loads(json.dumps(result.proof, default=str)))
+        return result
+
+    async def close(self) -> None:
+        try:
+            if (close := getattr(self._sink, "close", None)) is not None:
+                await self._call(close)
+        finally:
+            if self._executor is not None:
+                self._executor.shutdown(wait=False)
+                self._executor = None
+
+    async def _call(self, method: Callable[..., Any], *args: Any) -> Any:
+        if inspect.iscoroutinefunction(method):
+            return await method(*args)
+        if self._executor is None:
+            self._executor = ThreadPoolExecutor(self._threads, thread_name_prefix="landed sink")
+        result = await asyncio.get_running_loop().run_in_executor(self._executor, method, *args)
+        return await result if inspect.isawaitable(result) else result
+
+
+# --- Outgoing Standard Webhooks. Each attempt has the same message id and a new signature.
+
+_RESPONSE_BYTES_MAX: Final = 16 * 1024
+"""The body is read only so that the connection can be reused."""
+RETRY_AFTER_MAX_S: Final = 86_400.0
+_THROTTLING: Final = frozenset({429, 502, 503, 504})
+_THROTTLE_S: Final = 5.0
+
+
+class HttpSink:
+    """An HTTP endpoint. A 2xx response confirms delivery, and 410 pauses the outbox.
+
+    Redirects are not followed.
+
+    Args:
+        url: The endpoint's ``https://`` or ``http://`` URL.
+        keys: Signing keys. Every valid key signs, so keys can be rotated. Without keys, messages are
+            not signed.
+        timeout_s: The time limit in seconds for connecting, and for each read and write.
+        clock: The source of timestamps, which also determines the valid keys.
+    """
+
+    def __init__(
+        self,
+        url: str,
+        *,
+        keys: tuple[SigningKey, ...] = (),
+        timeout_s: float = 15.0,
+        clock: Clock | None = None,
+    ) -> None:
+        if urlsplit(url).scheme not in ("http", "https"):
+            raise ConfigurationError(
+                f"An outbox URL must start with http:// or https://, not {redacted(url)!r}. "
+                "For a broker, pass a sink."
+            )
+        for key in keys:
+            check_secret(key.standard_secret, f"HttpSink, key {key.id}: secret=")
+        self._url = url
+        self._keys = keys
+        self._clock = SystemClock() if clock is None else clock
+        self._pools = ConnectionPools()
+        self._client = httpx.AsyncClient(
+            transport=BufferingTransport(
+                self._pools, reuse=True, max_response_bytes=_RESPONSE_BYTES_MAX
+            ),
+            headers={"accept-encoding": "identity"},
+            timeout=timeout_s,
+            trust_env=False,
+        )
+
+    async def send(self, message: OutgoingMessage) -> SendResult:
+        """Send one message once."""
+        body = message.cloudevent()
+        headers = self._headers(message.message_id, body)
+        try:
+            response = await self._client.post(self._url, content=body, headers=headers)
+        except ResponseTooLargeError as e:
+            response = e.response
+        status = response.status_code
+        if 200 <= status < 300:
+            return Delivered({"status": status})
+        if status == 410:
+            return Gone("HTTP 410: the endpoint is gone")
+        wait = parse_retry_after(response.headers)
+        if wait is not None:
+            wait = min(wait, RETRY_AFTER_MAX_S)
+        elif status in _THROTTLING:
+            wait = _THROTTLE_S
+        if 300 <= status < 400:
+            return NotDelivered(f"HTTP {status}; redirects are not followed", wait)
+        return NotDelivered(f"HTTP {status}", wait)
+
+    async def close(self) -> None:
+        """Close the connections. A later ``send`` opens new ones."""
+        await self._pools.aclose()
+
+    def _headers(self, message_id: str, body: bytes) -> dict[str, str]:
+        now_ms = self._clock.wall_ms()
+        stamp = str(now_ms // 1000)
+        headers = {
+            "content-type": CLOUDEVENT,
+            "webhook-id": message_id,
+            "webhook-timestamp": stamp,
+        }
+        signed = f"{message_id}.{stamp}.".encode() + body
+        signatures = [
+            "v1,"
+            + base64.b64encode(hmac.digest(key.standard_secret, signed, hashlib.sha256)).decode()
+            for key in self._keys
+            if key.is_valid_at(now_ms * 1000)
+        ]
+        if self._keys and not signatures:
+            raise ConfigurationError(f"no signing key for {redacted(self._url)} is valid now")
+        if signatures:
+            headers["webhook-signature"] = " ".join(signatures)
+        return headers
+
+
+# --- A sink that writes to the process's log. It receives alerts if no incident hook is registered.
+
+_LOG: Final = logging.getLogger("landed.alerts")
+
+
+class LogSink:
+    """Writes each message to the logger ``landed.alerts``."""
+
+    async def send(self, message: OutgoingMessage) -> SendResult:
+        _LOG.warning("%s %s", message.type, message.data.decode())
+        return Delivered({"log": _LOG.name})
+
+    async def close(self) -> None:
+        return
+
+
+# --- Alerts go to every sink that was declared for them.
+
+_REMEMBERED_MAX: Final = 10_000
+
+
+class AllSinks:
+    """Hands a message to several sinks; it is done when all of them have it.
+
+    Which of them have it is remembered in this process, so that one that is down does not make the
+    others repeat themselves for ever.
+    """
+
+    def __init__(self, sinks: Sequence[AsyncSink]) -> None:
+        self._sinks = tuple(sinks)
+        self._taken: OrderedDict[tuple[str, int], dict[str, Json] | None] = OrderedDict()
+
+    async def send(self, message: OutgoingMessage) -> SendResult:
+        handed = await asyncio.gather(
+            *(self._one(message, index, sink) for index, sink in enumerate(self._sinks))
+        )
+        proofs: list[Json] = []
+        for answer in handed:
+            if not isinstance(answer, Delivered):
+                # One that says "never" must not keep the others from repeats of other alerts.
+                return answer if isinstance(answer, NotDelivered) else NotDelivered(answer.error)
+            proofs.append(answer.proof)
+        for index in range(len(self._sinks)):
+            self._taken.pop((message.message_id, index), None)
+        return Delivered({"sinks": proofs})
+
+    async def close(self) -> None:
+        for sink in self._sinks:
+            await sink.close()
+
+    async def _one(self, message: OutgoingMessage, index: int, sink: AsyncSink) -> SendResult:
+        taken_by = (message.message_id, index)
+        if taken_by in self._taken:
+            return Delivered(self._taken[taken_by])
+        try:
+            answer = await sink.send(message)
+        except Exception as e:  # noqa: BLE001  # one sink's failure is that sink's
+            return NotDelivered(f"{type(e).__name__}: {e}")
+        if isinstance(answer, Delivered):
+            self._taken[taken_by] = answer.proof
+            while len(self._taken) > _REMEMBERED_MAX:
+                self._taken.popitem(last=False)
+        return answer

@@ -1,0 +1,221 @@
+"""``landed.outbox``: messages that are stored in your transaction and published after its commit."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import os
+import re
+from collections.abc import Awaitable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any, Final, Literal, cast, overload
+from uuid import UUID
+
+import msgspec
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
+
+from landed._internal.errors import ConfigurationError
+from landed._internal.fingerprint import Json, NotExactError, canonical_json
+from landed._internal.keys import SigningKey
+from landed.db.sessions import within
+from landed.outbox.publisher import PublishingSettings
+from landed.outbox.sinks import (
+    AsyncSink,
+    CustomSink,
+    HttpSink,
+    LogSink,
+    OutgoingMessage,
+    SendResult,
+    Sink,
+)
+from landed.worker import tasks
+from landed.worker.functions import LimitOptions, Limits
+from landed.worker.registry import Destination, Registry
+from landed.worker.runtime import Runtime
+from landed.worker.transactions import Tx
+
+_DOMAIN: Final = "events"
+
+
+class Topic:
+    """One destination of the transactional outbox. Create it with :meth:`Landed.outbox`."""
+
+    def __init__(
+        self,
+        runtime: Runtime,
+        name: str,
+        url_or_sink: str | Sink | None,
+        *,
+        secret: str | Sequence[str] | None,
+        on_failure: Literal["block", "skip"],
+        limits: LimitOptions,
+    ) -> None:
+        if not re.fullmatch(r"[A-Za-z][\w.-]*", name, re.ASCII):
+            raise ConfigurationError(
+                f"Outbox name {name!r} is invalid. Start with a letter, and use letters, digits, "
+                "'.', '-' and '_'. The URL is the second argument."
+            )
+        if on_failure not in ("block", "skip"):
+            raise ConfigurationError(
+                f'Outbox {name}: on_failure={on_failure!r} is invalid. Pass "block" or "skip".'
+            )
+        self.name = name
+        self._runtime = runtime
+        self._on_failure = on_failure
+        self._secrets = [secret] if isinstance(secret, str) else secret
+        self._url = url_or_sink if isinstance(url_or_sink, str) else None
+        self._limits = Limits.parse(f"Outbox {name}", limits)
+        self.sink: AsyncSink | None = None
+        """Where messages go. For a URL, ``load`` sets it. Tests and development mode replace it."""
+        if url_or_sink is not None and not isinstance(url_or_sink, str):
+            self._check_sink(url_or_sink)
+            threads = self._limits.concurrency or 1  # few synchronous clients are thread-safe
+            if not inspect.iscoroutinefunction(url_or_sink.send):
+                self._limits = replace(self._limits, concurrency=threads)
+            self.sink = CustomSink(url_or_sink, threads=threads)
+
+    @overload
+    def publish(
+        self, db: AsyncSession, /, type: str, data: object, key: str | int | UUID | None = None
+    ) -> Awaitable[UUID]: ...
+    @overload
+    def publish(
+        self, db: Session, /, type: str, data: object, key: str | int | UUID | None = None
+    ) -> UUID: ...
+    def publish(self, db: Any, /, type: str, data: object, key: object = None) -> Any:
+        """Store a message in the session's transaction, and return its id. Await it with an ``AsyncSession``.
+
+        A worker sends the message after the commit, at least once, always with the same id and body.
+
+        Args:
+            db: Any session of the application. A rollback discards the message.
+            type: The event type, such as ``"order.placed"``.
+            data: JSON, a dataclass, a msgspec struct or a Pydantic model.
+            key: Messages with the same key are sent one at a time, in commit order. Other transactions
+                that publish with this key wait until this one ends.
+
+        Raises:
+            TypeError: ``data`` cannot be stored as JSON, or ``type`` or ``key`` has the wrong type.
+        """
+        if not (type and isinstance(type, str)):
+            raise TypeError(f'{self.name}.publish: type must be a string such as "order.placed".')
+        if not isinstance(key, str | int | UUID | None):
+            raise TypeError(f"{self.name}.publish: key must be a string, an integer or a UUID.")
+        try:
+            body = canonical_json(_to_json(data))  # the caller may change data before the commit
+        except NotExactError as e:
+            raise TypeError(f"{self.name}.publish: data cannot be stored as JSON ({e}).") from None
+        order_key = None if key is None else str(key)
+
+        def store(session: Session) -> UUID:
+            tx = self._runtime.join(session)
+            return tx.run(lambda: self._store(tx, type, body, order_key))
+
+        return within(db, store)
+
+    def _store(self, tx: Tx, type: str, body: bytes, key: str | None) -> UUID:
+        message_id, order_seq = tx.db.new_id(), None
+        if key is not None:
+            order_seq = tasks.next_seq(tx.conn, domain=f"{self.name}:{_DOMAIN}", key=key)
+        message = tasks.OutboxMessage(
+            kind="event",
+            destination=self.name,
+            message_id=str(message_id),
+            cause_kind=tx.cause.kind,
+            cause_id=None if tx.event is None else tx.event.receipt_id,
+            type=type,
+            body=body,
+            queue=f"publish:{self.name}",
+            headers=json.dumps({"source": f"{self._runtime.name}/{_DOMAIN}"}),
+            order_domain=None if key is None else _DOMAIN,
+            order_key=key,
+            order_seq=order_seq,
+            origin=tx.cause.origin,
+        )
+        tasks.add(tx.db, [message])
+        return message_id
+
+    def load(self, environ: Mapping[str, str]) -> None:
+        """Read the URL and the signing secrets at startup.
+
+        Raises:
+            ConfigurationError: One of them is missing or invalid.
+        """
+        if self.sink is not None:
+            return
+        prefix = re.sub(r"\W", "_", self.name).upper()
+        url = self._url or environ.get(f"{prefix}_URL")
+        if not url:
+            raise ConfigurationError(
+                f"Outbox {self.name} has no destination. Set {prefix}_URL, or pass a URL or a sink."
+            )
+        secrets = self._secrets or [
+            environ[name]
+            for name in (f"{prefix}_SECRET", f"{prefix}_SECRET_OLD")
+            if environ.get(name)
+        ]
+        # Without the prefix, verifiers disagree on whether the secret is base64.
+        is_valid = bool(secrets) and all(secret.startswith("whsec_") for secret in secrets)
+        if not is_valid and url.startswith(("http:", "https:")):
+            raise ConfigurationError(
+                f"Outbox {self.name} needs a signing secret that starts with whsec_. Set {prefix}_SECRET "
+                "or pass secret=. To create one: echo whsec_$(openssl rand -base64 32)"
+            )
+        keys = tuple(SigningKey(id=self.name, secret=secret.encode()) for secret in secrets)
+        timeout_s = self._limits.timeout_s or PublishingSettings().timeout_s
+        self.sink = HttpSink(url, keys=keys, timeout_s=timeout_s)
+
+    def use_fake(self) -> None:
+        """Log the messages instead of sending them, for development mode."""
+        self.sink = LogSink()
+
+    def declare(self, registry: Registry) -> None:
+        """Add the outbox to the registry."""
+        registry.destinations[self.name] = Destination(
+            name=self.name,
+            sink=_CurrentSink(self),
+            blocks_on_failure=self._on_failure == "block",
+            limits=self._limits,
+        )
+
+    def _check_sink(self, sink: object) -> None:
+        if inspect.isclass(sink) or not callable(getattr(sink, "send", None)):
+            raise ConfigurationError(
+                f"Outbox {self.name}: pass a URL, or an instance with a send(message) method."
+            )
+        if self._secrets is not None:
+            raise ConfigurationError(
+                f"Outbox {self.name}: secret= signs HTTP requests and does not apply to a sink. Remove it."
+            )
+
+
+class _CurrentSink:
+    """Forwards to ``Topic.sink``, which is set after the registry is built."""
+
+    def __init__(self, topic: Topic) -> None:
+        self._topic = topic
+
+    @property
+    def dedup_window_s(self) -> float | None:
+        return getattr(self._topic.sink, "dedup_window_s", None)
+
+    async def send(self, message: OutgoingMessage) -> SendResult:
+        self._topic.load(os.environ)
+        assert self._topic.sink is not None
+        return await self._topic.sink.send(message)
+
+    async def close(self) -> None:
+        if self._topic.sink is not None:
+            await self._topic.sink.close()
+
+
+def _to_json(value: object) -> Json:
+    """Convert a dataclass, attrs class, msgspec struct, Pydantic model or plain value to JSON."""
+    dump = getattr(value, "model_dump", None)
+    if dump is not None:
+        return cast("Json", dump(mode="json"))
+    try:
+        return cast("Json", msgspec.to_builtins(value, str_keys=True))
+    except TypeError as e:
+        raise NotExactError("syntax", str(e)) from None

@@ -1,0 +1,424 @@
+"""Webhook providers for payments, shops, messaging, support and code hosting."""
+
+from __future__ import annotations
+
+import base64
+import json
+from dataclasses import replace
+from typing import Any, Final
+from urllib.parse import parse_qs, parse_qsl, urlencode, urlsplit
+
+from landed._internal.errors import ConfigurationError
+from landed._internal.keys import SigningKey
+from landed.effects.api import Api
+from landed.inbox import signatures
+from landed.inbox.events import QUERY, RejectedDelivery, Verified
+from landed.inbox.provider import Headers, Provider, ProviderEvent, digest, form, text
+from landed.inbox.signatures import Authentication, HmacScheme
+from landed.providers.stripe import StripeApi
+
+# --- Payments and shops.
+
+
+class Stripe(Provider):
+    """Events are known by their ``id``."""
+
+    name = "stripe"
+    object_path = ("data", "object")
+    version_member = "api_version"
+    time_member = "created"
+    subjects = ("{client_reference_id}", "{metadata.order_id}")
+    volatile_paths = (("pending_webhooks",),)
+
+    @staticmethod
+    def api(
+        key: str | None = None, *, rate_limit: float | None = None, concurrency: int | None = None
+    ) -> Api:
+        """Return Stripe's API for ``@landed.effect``. The key defaults to ``STRIPE_API_KEY``.
+
+        ``rate_limit`` and ``concurrency`` are those of :class:`Api`.
+        """
+        return StripeApi(key, rate_limit=rate_limit, concurrency=concurrency)
+
+    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+        return HmacScheme(keys=keys, header="stripe-signature")
+
+
+class Square(Provider):
+    """Events are known by their ``event_id``. The secret is the subscription's signature key.
+
+    Square signs the address that it sends to and no time: a captured delivery can come again, and is
+    known again by its id.
+    """
+
+    name = "square"
+    id_member = "event_id"
+    time_member = "created_at"
+    version_header = "square-version"
+    stored_headers = ("square-version", "square-environment", "square-subscription-id")
+    object_path = ("data", "object")
+    subjects = ("{payment.reference_id}", "{payment.order_id}")
+    signs_url = True
+
+    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+        return HmacScheme(
+            keys=keys,
+            header="x-square-hmacsha256-signature",
+            prefixes=("",),
+            timestamp_prefix=None,
+            intro=self.url.encode(),
+            encoding="base64",
+        )
+
+
+class Paystack(Provider):
+    """The secret is the one of its API, ``sk_live_…``.
+
+    Paystack signs no time and gives events no id: the body identifies an event, so two deliveries of
+    the same bytes are one.
+    """
+
+    name = "paystack"
+    id_member = ""
+    type_member = "event"
+    object_path = ("data",)
+    subjects = ("{reference}",)
+
+    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+        return HmacScheme(
+            keys=keys,
+            header="x-paystack-signature",
+            prefixes=("",),
+            timestamp_prefix=None,
+            algorithm="sha512",
+        )
+
+
+class Shopify(Provider):
+    """Shopify signs the body only: a captured delivery can be sent again under another id."""
+
+    name = "shopify"
+    id_headers = ("x-shopify-event-id", "x-shopify-webhook-id")
+    type_header = "x-shopify-topic"
+    version_header = "x-shopify-api-version"
+    time_header = "x-shopify-triggered-at"
+    stored_headers = (
+        *id_headers,
+        type_header,
+        version_header,
+        time_header,
+        "x-shopify-shop-domain",
+        "x-shopify-test",
+    )
+    subjects = ("{name}",)
+
+    def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:
+        # One action of a merchant triggers several topics with the same event id.
+        event = super()._identify(headers, data, document)
+        return event._replace(source=f"{self.name}/{event.type[:200]}")
+
+    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+        return HmacScheme(
+            keys=keys,
+            header="x-shopify-hmac-sha256",
+            prefixes=("",),
+            timestamp_prefix=None,
+            encoding="base64",
+        )
+
+
+# --- Messages, support and code.
+
+
+class GitHub(Provider):
+    """GitHub signs the body only: a captured delivery can be sent again under another id."""
+
+    name = "github"
+    id_headers = ("x-github-delivery",)
+    type_header = "x-github-event"
+    stored_headers = (
+        *id_headers,
+        type_header,
+        "x-github-hook-id",
+        "x-github-hook-installation-target-id",
+        "x-github-hook-installation-target-type",
+        "x-github-enterprise-host",
+    )
+    ignored = ("ping",)
+    max_body_bytes = 25 * 1024 * 1024
+    subjects = (
+        "{repository.full_name}#{issue.number}",
+        "{repository.full_name}#{pull_request.number}",
+        "{repository.full_name}",
+    )
+
+    def document(self, data: bytes) -> Any:
+        """Parse the body, which is JSON or a form with JSON in the field ``payload``."""
+        return json.loads(form(data)["payload"] if data.startswith(b"payload=") else data)
+
+    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+        return HmacScheme(
+            keys=keys, header="x-hub-signature-256", prefixes=("sha256=",), timestamp_prefix=None
+        )
+
+
+class Slack(Provider):
+    """Events, clicks and commands; all may have one address. The secret is the application's signing secret.
+
+    Types are Slack's: ``app_mention``, ``block_actions``; of a command its name, ``/deploy``. Clicks and
+    commands have no id: their bytes identify them.
+    """
+
+    name = "slack"
+    object_path = ("event",)
+    time_member = "event_time"
+    challenge_type = "url_verification"
+
+    def document(self, data: bytes) -> Any:
+        """An event; of a click what Slack calls its payload, of a command its fields."""
+        try:
+            return json.loads(data)
+        except ValueError:
+            fields = form(data)
+        return json.loads(fields["payload"]) if "payload" in fields else fields
+
+    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+        return HmacScheme(
+            keys=keys,
+            header="x-slack-signature",
+            prefixes=("v0=",),
+            timestamp_header="x-slack-request-timestamp",
+            intro=b"v0:",
+            joiner=b":",
+        )
+
+    def _event(self, data: bytes, document: Any) -> ProviderEvent:
+        if "event_id" in document:
+            return ProviderEvent(text(document["event_id"]), text(document["event"]["type"]))
+        # Also a notice of Slack's own, such as app_rate_limited.
+        return ProviderEvent(
+            digest(data), text(document["command" if "command" in document else "type"])
+        )
+
+    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
+        if "command" in document:
+            return {}, urlencode({**document, "test_id": id}).encode()
+        if "event" not in document:
+            return {}, urlencode({"payload": json.dumps({**document, "test_id": id})}).encode()
+        event = {**document["event"], "type": type}
+        made = {"type": "event_callback", **document, "event_id": id, "event": event}
+        return {}, json.dumps(made).encode()
+
+
+class Twilio(Provider):
+    """Messages and calls; the secret is the account's auth token.
+
+    Types are made of the status: ``message.received``, ``message.delivered``, ``call.completed``. Twilio
+    signs the address that it sends to and no time, and gives events no id: what they say identifies
+    them, so two that say the same are one. It hears ``<Response/>``: answer a message by an effect.
+    """
+
+    name = "twilio"
+    id_member = ""
+    signs_url = True
+    reply = ("text/xml", b"<Response/>")
+
+    def document(self, data: bytes) -> Any:
+        """The fields; of Event Streams, which are JSON, the event."""
+        return json.loads(data) if _is_json(data) else form(data)
+
+    def verify(
+        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+    ) -> Verified | RejectedDelivery:
+        """Check the signature over the configured URL with the request's query string, as Twilio's SDK does."""
+        scheme = self.authentication
+        assert isinstance(scheme, HmacScheme), "made by _scheme"
+        url, signed = urlsplit(self.url), self._signed(body)
+        for query in headers.get(QUERY, ())[:1]:
+            url = url._replace(query=query)
+            if parse_qs(query).get("bodySHA256") == [digest(body)]:
+                signed = b""  # the signed URL covers the body
+        # Twilio signs the URL with its port for some products, and without it for others.
+        host = url.netloc if url.port is None else url.netloc.rpartition(":")[0]
+        port = url.port or (443 if url.scheme == "https" else 80)
+
+        def check(netloc: str) -> Verified | RejectedDelivery:
+            return signatures.verify(
+                replace(scheme, intro=url._replace(netloc=netloc).geturl().encode()),
+                namespace=self.name,
+                headers=headers,
+                body=signed,
+                now_us=now_us,
+                is_stale_approved=is_stale_approved,
+            )
+
+        found = check(host)
+        return found if isinstance(found, Verified) else check(f"{host}:{port}")
+
+    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+        return HmacScheme(
+            keys=keys,
+            header="x-twilio-signature",
+            prefixes=("",),
+            timestamp_prefix=None,
+            intro=self.url.encode(),
+            algorithm="sha1",
+            encoding="base64",
+        )
+
+    def _signed(self, body: bytes) -> bytes:
+        if _is_json(body):
+            return f"{'&' if '?' in self.url else '?'}bodySHA256={digest(body)}".encode()
+        try:
+            fields = parse_qsl(body.decode(), keep_blank_values=True)
+        except ValueError:
+            return body  # no form, so no signature fits
+        return "".join(name + value for name, value in sorted(set(fields))).encode()
+
+    def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:
+        if _is_json(data):
+            return ProviderEvent(text(document["id"]), text(document["type"]))
+        if not document:
+            raise ValueError("a form has fields")
+        # What the signature covers, not the bytes: those can be put in another order by anybody.
+        id = digest("".join(headers.get(QUERY, ())[:1]).encode() + self._signed(data))
+        for field, subject in _TWILIO_STATUS.items():
+            if field in document:
+                return ProviderEvent(id, f"{subject}.{document[field]}")
+        return ProviderEvent(id, document.get("EventType") or "other")
+
+    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
+        subject, _, status = type.partition(".")
+        field = next((field for field, of in _TWILIO_STATUS.items() if of == subject), "EventType")
+        fields = {**document, field: status if field != "EventType" else type, "test_id": id}
+        return {"content-type": "application/x-www-form-urlencoded"}, urlencode(fields).encode()
+
+
+_TWILIO_STATUS: Final = {
+    "MessageStatus": "message",
+    "SmsStatus": "message",
+    "RecordingStatus": "recording",
+    "TranscriptionStatus": "transcription",
+    "CallStatus": "call",
+}
+"""Which field says what happened, the more special one first."""
+
+
+class Zendesk(Provider):
+    """Events are known by their ``id``; types begin with ``zen:event-type:``.
+
+    What a trigger or an automation sends is written in Zendesk: give its JSON an ``id``, such as
+    ``{{ticket.id}}/{{ticket.updated_at_with_timestamp}}``, and a ``type``.
+    """
+
+    name = "zendesk"
+    time_member = "time"
+    version_member = "zendesk_event_version"
+    object_path = ("detail",)
+
+    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+        return HmacScheme(
+            keys=keys,
+            header="x-zendesk-webhook-signature",
+            prefixes=("",),
+            timestamp_header="x-zendesk-webhook-signature-timestamp",
+            joiner=b"",
+            encoding="base64",
+        )
+
+
+class SendGrid(Provider):
+    """Many events in one delivery, each known by its ``sg_event_id``: each is handled on its own.
+
+    The secret is the verification key of the signed event webhook. It is a public one, so a test that
+    signs deliveries takes the key of ``with_test_secret``.
+    """
+
+    name = "sendgrid"
+    id_member = "sg_event_id"
+    type_member = "event"
+    time_member = "timestamp"
+
+    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+        for key in keys:
+            _public_key(key.secret)
+        return HmacScheme(
+            keys=keys,
+            header="x-twilio-email-event-webhook-signature",
+            prefixes=("",),
+            timestamp_header="x-twilio-email-event-webhook-timestamp",
+            joiner=b"",
+            encoding="base64",
+            public_key=_Ecdsa(),
+            # It repeats a delivery for a day, and does not say whether it signs it anew.
+            tolerance_s=86_400,
+        )
+
+    def _made_up_secret(self) -> str:
+        from cryptography.hazmat.primitives import serialization  # noqa: PLC0415  # an extra
+        from cryptography.hazmat.primitives.asymmetric import ec  # noqa: PLC0415
+
+        made = ec.generate_private_key(ec.SECP256R1()).private_bytes(
+            serialization.Encoding.DER,
+            serialization.PrivateFormat.PKCS8,
+            serialization.NoEncryption(),
+        )
+        return base64.b64encode(made).decode()
+
+    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
+        headers, event = super()._delivery(type, document, id)
+        return headers, b"[" + event + b"]\r\n"
+
+
+class _Ecdsa:
+    """ECDSA with SHA-256. A private key, as tests have, stands for both halves."""
+
+    def sign(self, secret: bytes, message: bytes) -> bytes:
+        from cryptography.hazmat.primitives import hashes  # noqa: PLC0415
+        from cryptography.hazmat.primitives.asymmetric import ec  # noqa: PLC0415
+
+        private = _private_key(secret)
+        if private is None:
+            raise ConfigurationError(
+                "sendgrid: its verification key cannot sign: a test takes SendGrid().with_test_secret()"
+            )
+        made: bytes = private.sign(message, ec.ECDSA(hashes.SHA256()))
+        return made
+
+    def verify(self, public: bytes, signature: bytes, message: bytes) -> bool:
+        from cryptography.exceptions import InvalidSignature  # noqa: PLC0415
+        from cryptography.hazmat.primitives import hashes  # noqa: PLC0415
+        from cryptography.hazmat.primitives.asymmetric import ec  # noqa: PLC0415
+
+        try:
+            _public_key(public).verify(signature, message, ec.ECDSA(hashes.SHA256()))
+        except InvalidSignature:
+            return False
+        return True
+
+
+def _private_key(key: bytes) -> Any:
+    from cryptography.hazmat.primitives import serialization  # noqa: PLC0415
+
+    try:
+        return serialization.load_der_private_key(base64.b64decode(key), None)
+    except ValueError:
+        return None
+
+
+def _public_key(key: bytes) -> Any:
+    from cryptography.hazmat.primitives import serialization  # noqa: PLC0415
+
+    private = _private_key(key)
+    if private is not None:
+        return private.public_key()
+    try:
+        return serialization.load_der_public_key(base64.b64decode(key))
+    except ValueError:
+        raise ConfigurationError(
+            "sendgrid: this is no verification key; copy it from Settings, Mail Settings, Event Webhooks"
+        ) from None
+
+
+def _is_json(body: bytes) -> bool:
+    return body.lstrip()[:1] in (b"{", b"[")

@@ -1,0 +1,243 @@
+"""Standards that many senders follow, and a sender of your own."""
+
+from __future__ import annotations
+
+import base64
+import json
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final
+
+from landed._internal.errors import ConfigurationError
+from landed._internal.keys import SigningKey
+from landed.inbox import events as cloudevents
+from landed.inbox import signatures
+from landed.inbox.events import RejectedDelivery, Verified
+from landed.inbox.provider import Headers, Provider, ProviderEvent, line, members, text, unparseable
+from landed.inbox.signatures import Authentication
+
+_TYPE_FIELDS: Final = ("type", "event_type", "eventType")
+
+
+class StandardWebhooks(Provider):
+    """A sender that follows standardwebhooks.com, such as Svix. The secret has the form ``whsec_…``.
+
+    Args:
+        secret: See ``Provider``. For asymmetric signatures, the public key in the form ``whpk_…``.
+        type_field: The top-level field that holds the event type. By default, the first of ``type``,
+            ``event_type`` and ``eventType`` that the body has.
+        subject: See ``Provider``.
+        name: See ``Provider``.
+        headers: See ``Provider``.
+    """
+
+    name = "webhooks"
+    object_path = ("data",)
+    time_member = "timestamp"
+    stored_headers = ("svix-id",)
+
+    def __init__(
+        self,
+        secret: str | Sequence[str] | None = None,
+        *,
+        type_field: str | None = None,
+        subject: str | Sequence[str] = (),
+        name: str | None = None,
+        headers: Sequence[str] = (),
+    ) -> None:
+        super().__init__(secret, subject=subject, name=name, headers=headers)
+        self._type_fields = _TYPE_FIELDS if type_field is None else (type_field,)
+
+    def verify(
+        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+    ) -> Verified | RejectedDelivery:
+        return super().verify(_standard(headers), body, now_us, is_stale_approved=is_stale_approved)
+
+    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+        # Anyone could forge an HMAC whose secret is a public key.
+        keys = tuple(
+            SigningKey(id=key.id, public=key.secret) if key.secret.startswith(b"whpk_") else key
+            for key in keys
+        )
+        if any(key.public for key in keys):
+            self._check_ed25519 = signatures.find_ed25519_check()
+            if self._check_ed25519 is None:
+                raise ConfigurationError(
+                    f"{self.name}: a whpk_ key needs the package cryptography. Install it."
+                )
+        return signatures.StandardScheme(keys=keys)
+
+    def _split(self, body: bytes) -> tuple[bytes, ...]:
+        return (body,)
+
+    def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:  # noqa: ARG002
+        field = next((name for name in self._type_fields if name in document), None)
+        if field is None:
+            raise ValueError(f"the body has no field {self._type_fields[0]!r}; set type_field=")
+        return ProviderEvent(line(_standard(headers), "webhook-id"), text(document[field]))
+
+    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
+        return {}, json.dumps({**document, "id": id, self._type_fields[0]: type}).encode()
+
+
+Svix = StandardWebhooks
+
+
+class CloudEvents(StandardWebhooks):
+    """A sender of CloudEvents 1.0, singly or in batches, signed as Standard Webhooks.
+
+    Args:
+        secret: See ``Provider``.
+        binary: Also accept binary mode. Its ``ce-`` headers are not signed, so a captured delivery can be sent
+            again with another id or type for five minutes. Without this option such a delivery is quarantined.
+        origins: The values of ``WebHook-Request-Origin`` for which the validation handshake succeeds.
+        subject: See ``Provider``. By default, the event's ``subject``.
+        name: See ``Provider``.
+        headers: See ``Provider``.
+    """
+
+    name = "cloudevents"
+    time_member = "time"
+
+    def __init__(
+        self,
+        secret: str | Sequence[str] | None = None,
+        *,
+        binary: bool = False,
+        origins: Sequence[str] = (),
+        subject: str | Sequence[str] = (),
+        name: str | None = None,
+        headers: Sequence[str] = (),
+    ) -> None:
+        super().__init__(secret, subject=subject, name=name, headers=headers)
+        self._accepts_binary = binary
+        self.origins = frozenset([origins] if isinstance(origins, str) else origins)
+
+    def read(self, headers: Headers, body: bytes) -> tuple[ProviderEvent, ...]:
+        if not cloudevents.is_binary(headers):
+            return super().read(headers, body)
+        try:
+            return super().read(headers, self._structured(headers, body))
+        except (ValueError, RecursionError) as e:
+            return (unparseable(body, e),)
+
+    def _structured(self, headers: Headers, body: bytes) -> bytes:
+        """Convert binary mode to structured mode, so that handlers see one shape."""
+        if not self._accepts_binary:
+            raise ValueError("binary mode is not signed; accept it with CloudEvents(binary=True)")
+        found = cloudevents.read(headers, body)
+        if isinstance(found, RejectedDelivery):
+            raise ValueError(found.detail)  # noqa: TRY004
+        document: dict[str, Any] = {
+            name.removeprefix("ce-"): cloudevents.header_value(lines[0])
+            for name, lines in headers.items()
+            if name.startswith("ce-")
+        }
+        content_type = document["datacontenttype"] = found[0].content_type
+        if body and cloudevents.is_json(content_type or "application/json"):
+            document["data"] = json.loads(body)
+        elif body:
+            document["data_base64"] = base64.b64encode(body).decode()
+        return json.dumps(document, sort_keys=True).encode()
+
+    def _split(self, body: bytes) -> tuple[bytes, ...]:
+        return members(body)
+
+    def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:  # noqa: ARG002
+        found = cloudevents.read({"content-type": [cloudevents.STRUCTURED]}, data)
+        if isinstance(found, RejectedDelivery):
+            raise ValueError(found.detail)  # noqa: TRY004
+        (event,) = found
+        subject = self.subject_of(self.document(data)) if self._subjects else None
+        return [
+            ProviderEvent(
+                event.id,
+                event.type,
+                source=event.source,
+                data=data,
+                subject=subject or event.subject,
+                version=event.schema_version,
+                occurred_us=event.occurred_us,
+                sequence=event.sequence,
+            )
+        ]
+
+    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
+        event = {"specversion": "1.0", "source": "/", **document, "id": id, "type": type}
+        return {"content-type": cloudevents.STRUCTURED}, json.dumps(event).encode()
+
+
+class Webhook(Provider):
+    """Any other sender, defined by two functions of the headers (by lower-case name) and the raw body.
+
+    Args:
+        name: The source's name. It must not change after deployment.
+        verify: Returns ``True`` if the delivery is authentic. Any other value rejects it with status 401.
+        read: Returns the event's id and type, both taken from data that ``verify`` covers. For a batch it returns
+            a list of ``ProviderEvent``, each with its own ``data``. If it raises, the delivery is quarantined.
+        headers: Names of the request headers to store and to pass to handlers. Include those that ``read`` uses,
+            so that a quarantined delivery can be parsed again.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        *,
+        verify: Callable[[Mapping[str, str], bytes], bool],
+        read: Callable[[Mapping[str, str], bytes], tuple[str, str] | list[ProviderEvent]],
+        headers: Sequence[str] = (),
+    ) -> None:
+        super().__init__(name=name, headers=headers)
+        self._verify, self._read = verify, read
+
+    def load(self, environ: Mapping[str, str]) -> None:
+        """Do nothing: the functions have their own secrets."""
+
+    def verify(
+        self,
+        headers: Headers,
+        body: bytes,
+        now_us: int,  # noqa: ARG002
+        *,
+        is_stale_approved: bool = False,  # noqa: ARG002
+    ) -> Verified | RejectedDelivery:
+        if self._verify(_joined(headers), body) is True:
+            return Verified(namespace=self.name, key_id="own", method="own")
+        return RejectedDelivery(
+            status=401, reason="unauthenticated", detail="its verify function did not return True"
+        )
+
+    def document(self, data: bytes) -> Any:
+        """Parse the body as JSON. Return the bytes if it is not JSON."""
+        try:
+            return json.loads(data)
+        except (ValueError, RecursionError):
+            return data
+
+    def _split(self, body: bytes) -> tuple[bytes, ...]:
+        return (body,)
+
+    def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:
+        found = self._read(_joined(headers), data)
+        events = found if isinstance(found, list) else [ProviderEvent(*found)]
+        return [self._checked(event, data) for event in events]
+
+    @staticmethod
+    def _checked(event: ProviderEvent, body: bytes) -> ProviderEvent:
+        try:
+            return event._replace(id=text(event.id), type=text(event.type))
+        except ValueError as e:
+            return unparseable(event.data or body, e)
+
+
+def _standard(headers: Headers) -> Headers:
+    """Svix' names for the three headers, as the standard has them; never a mixture of both."""
+    if "svix-id" not in headers:
+        return headers
+    return {f"webhook-{name}": headers.get(f"svix-{name}", ()) for name in _SIGNED}
+
+
+_SIGNED = ("id", "timestamp", "signature")
+
+
+def _joined(headers: Headers) -> dict[str, str]:
+    return {name: ", ".join(lines) for name, lines in headers.items()}

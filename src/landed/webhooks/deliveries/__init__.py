@@ -1,4 +1,0 @@
-"""Who sent a webhook, and what it says.
-
-Pure functions. Start with signatures.py, then classify.py.
-"""

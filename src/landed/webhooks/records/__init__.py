@@ -1,4 +1,0 @@
-"""Receipts, quarantine, replays and retention as rows.
-
-Start with receipts.py.
-"""

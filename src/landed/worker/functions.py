@@ -1,0 +1,549 @@
+"""Inspects the signature of an application's function, and validates its arguments and limits.
+
+Its arguments are kept as JSON from the moment it is asked for until it is called, perhaps by another
+release, and come back as the types that its annotations name.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import dis
+import inspect
+import json
+import random
+import types
+import typing
+from collections.abc import Callable, Iterator, Mapping, MutableMapping, Sequence
+from dataclasses import dataclass
+from datetime import date, datetime, timedelta
+from decimal import Decimal
+from enum import Enum
+from functools import cached_property
+from string import Formatter
+from typing import Any, Final, NamedTuple, TypeAlias, TypedDict
+from uuid import UUID
+
+import msgspec
+from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
+from sqlalchemy.orm import Session, scoped_session
+
+from landed._internal.errors import ConfigurationError
+from landed._internal.fingerprint import Json, canonical_json
+from landed._internal.json_values import accepts_field_names, is_model, to_plain
+
+# --- Conversion of one argument of an effect or job to JSON and back, without changing its value.
+
+
+class Encoded(NamedTuple):
+    """An argument as it is stored."""
+
+    value: Json
+    unset: Json = None
+    """For each Pydantic model in the value, the fields that were not set. ``None`` if all were."""
+
+
+class Codec:
+    """The converter for one parameter: Pydantic if its annotation mentions Pydantic, otherwise msgspec."""
+
+    def __init__(self, annotation: Any) -> None:
+        self._annotation = annotation
+
+    def encode(self, value: Any) -> Encoded:
+        """Return the JSON form of ``value``, after verifying that ``decode`` restores the value.
+
+        Raises:
+            TypeError: The value cannot be stored, or would be changed. The message does not quote it.
+        """
+        problem = ""
+        # Defaults are stored if possible, because a default factory returns another value next time.
+        # A default need not pass its own field's validation, though; then it is left out.
+        for omit_defaults in (False, True):
+            try:
+                encoded = self.dump(value, omit_defaults=omit_defaults)
+                restored = self.decode(
+                    Encoded(json.loads(canonical_json(encoded.value)), encoded.unset)
+                )
+            except (TypeError, ValueError, ConfigurationError) as e:
+                problem = problem or f"cannot be stored as JSON ({describe(e)})"
+                continue
+            lost_enum = self._annotation is Any and isinstance(value, Enum)
+            if is_same(value, restored) and not lost_enum:
+                return encoded
+            problem = problem or f"would not arrive unchanged. {self._advice(value, restored)}"
+        raise TypeError(f"this {type(value).__name__} {problem}")
+
+    def decode(self, encoded: Encoded) -> Any:
+        """Return the stored argument as the annotated type.
+
+        Raises:
+            TypeError: The annotation is not supported.
+            ValueError: The stored value does not match the annotation.
+        """
+        if self._adapter is None:
+            return msgspec.convert(encoded.value, type=self._annotation, str_keys=True)
+        options = {"by_name": True, "by_alias": False} if accepts_field_names() else {}
+        value = self._adapter.validate_json(json.dumps(encoded.value), **options)
+        unset: Any = encoded.unset or ()
+        for model, names in zip(_models(value), unset, strict=False):
+            model.model_fields_set.difference_update(names)
+        return value
+
+    def dump(self, value: Any, *, omit_defaults: bool = False) -> Encoded:
+        """Return the JSON form of ``value`` without verifying it."""
+        if self._adapter is None:
+            builtins = msgspec.to_builtins(
+                value, str_keys=True, order="deterministic", enc_hook=to_plain
+            )
+            return Encoded(builtins)
+        unset = [
+            {n: f for n, f in type(model).model_fields.items() if n not in model.model_fields_set}
+            for model in _models(value)
+        ]
+        constant = (None, list, dict, set)
+        if omit_defaults and any(
+            f.default_factory not in constant for u in unset for f in u.values()
+        ):
+            raise ValueError("a default factory's value cannot be left out")
+        dumped = self._adapter.dump_python(
+            value,
+            mode="json",
+            by_alias=not accepts_field_names(),
+            exclude_unset=omit_defaults,
+            round_trip=True,
+            warnings=False,
+        )
+        return Encoded(dumped, [sorted(names) for names in unset] if any(unset) else None)
+
+    def _advice(self, value: Any, restored: Any) -> str:
+        if type(restored) is not type(value):
+            return (
+                f"It would arrive as {type(restored).__name__}. Annotate the parameter with the type that "
+                "you pass, or convert the value first"
+            )
+        if self._adapter is None:
+            return "Annotate the parameter with the types of the values inside it"
+        return (
+            "Secrets, excluded fields and private attributes are not stored, and validators run again. "
+            "Pass plain values or an id instead"
+        )
+
+    @cached_property
+    def _adapter(self) -> Any:
+        if not _mentions_pydantic(self._annotation, set()):
+            return None
+        from pydantic import TypeAdapter  # noqa: PLC0415  # optional dependency
+
+        return TypeAdapter(self._annotation)
+
+
+def describe(error: Exception) -> str:
+    """Format a conversion error without the input values that Pydantic quotes."""
+    errors = getattr(error, "errors", None)
+    if not callable(errors):
+        return str(error)
+    return "; ".join(f"{'.'.join(map(str, one['loc']))}: {one['msg']}" for one in errors()[:3])
+
+
+def is_same(passed: Any, restored: Any) -> bool:
+    """Compare by value, also for classes without ``__eq__``. A plain tuple may arrive as a list."""
+    fields = _fields(passed)
+    if fields is not None:
+        return type(restored) is type(passed) and is_same(fields, _fields(restored))
+    if isinstance(passed, Mapping):
+        return (
+            isinstance(restored, Mapping)
+            and passed.keys() == restored.keys()
+            and all(is_same(item, restored[name]) for name, item in passed.items())
+        )
+    if isinstance(passed, list | tuple):
+        return (
+            isinstance(restored, list | tuple)
+            and len(passed) == len(restored)
+            and all(map(is_same, passed, restored))
+        )
+    if isinstance(passed, datetime) and isinstance(restored, datetime):
+        # In the hour that daylight saving time repeats, == is always False across time zones.
+        return passed.isoformat() == restored.isoformat()
+    return bool(passed == restored)
+
+
+def _fields(value: Any) -> Mapping[str, Any] | None:
+    """Return the state of a model, dataclass, struct or named tuple; ``None`` for other values."""
+    if is_model(value):
+        return {
+            **{name: getattr(value, name, None) for name in type(value).model_fields},
+            "$extra": value.model_extra,
+            "$private": value.__pydantic_private__,
+            "$set": value.model_fields_set,
+        }
+    if dataclasses.is_dataclass(value):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    if isinstance(value, msgspec.Struct):
+        return msgspec.structs.asdict(value)
+    return value._asdict() if isinstance(value, tuple) and hasattr(value, "_asdict") else None
+
+
+def _models(value: Any) -> Iterator[Any]:
+    """Yield the Pydantic models in a value, in an order that survives storage."""
+    if is_model(value):
+        yield value
+    inner = _fields(value) or value
+    if isinstance(inner, Mapping):
+        inner = [inner[name] for name in sorted(inner, key=str)]
+    if isinstance(inner, list | tuple):
+        for item in inner:
+            yield from _models(item)
+
+
+def _mentions_pydantic(annotation: Any, seen: set[int]) -> bool:
+    if id(annotation) in seen:
+        return False
+    seen.add(id(annotation))
+    if hasattr(annotation, "__get_pydantic_core_schema__") or hasattr(
+        annotation, "__pydantic_fields__"
+    ):
+        return True
+    inner = typing.get_args(annotation)
+    if dataclasses.is_dataclass(annotation) or typing.is_typeddict(annotation):
+        inner = tuple(typing.get_type_hints(annotation).values())
+    return any(_mentions_pydantic(one, seen) for one in inner)
+
+
+# --- The ``retries``, ``backoff``, ``timeout`` and ``concurrency`` options of handlers, jobs and effects.
+
+Duration: TypeAlias = timedelta | float
+"""A ``timedelta``, or a number of seconds."""
+
+BACKOFF_MAX_S: Final = 600.0
+_JITTER: Final = 0.25
+# PostgreSQL stores its timeouts as 32-bit milliseconds, which is just under 25 days.
+_DURATION_MAX: Final = timedelta(days=24)
+
+
+class LimitOptions(TypedDict, total=False):
+    """The keywords accepted as ``**limits``. Omit one, or pass ``None``, for its default.
+
+    Attributes:
+        retries: Retries after the first failed attempt, 0 or more. When they are exhausted, Landed opens
+            an incident.
+        backoff: Delay before the first retry, as a ``timedelta`` or seconds, 0 or more. The delay doubles
+            with each retry, up to 10 minutes (or ``backoff``, if longer), plus up to 25% of jitter.
+        timeout: Time limit of one attempt, as a ``timedelta`` or seconds, more than 0.
+        concurrency: Attempts of this function that may run at once in one worker process, 1 or more.
+            Three worker processes may run three times as many.
+    """
+
+    retries: int | None
+    backoff: Duration | None
+    timeout: Duration | None
+    concurrency: int | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Limits:
+    """Validated :class:`LimitOptions`. ``None`` means that the worker's default applies."""
+
+    retries: int | None = None
+    backoff_s: float | None = None
+    timeout_s: float | None = None
+    concurrency: int | None = None
+
+    @classmethod
+    def parse(cls, owner: str, options: Mapping[str, object]) -> Limits:
+        """Validate the ``**limits`` of a decorator. ``owner`` names the function in error messages.
+
+        Raises:
+            ConfigurationError: A keyword is unknown, or a value has the wrong type or is out of range.
+        """
+        for keyword in options:
+            if keyword not in LimitOptions.__optional_keys__:
+                raise ConfigurationError(
+                    f"{owner}: unknown option {keyword}=. The limits are retries, backoff, timeout "
+                    "and concurrency."
+                )
+        return cls(
+            retries=_parse_count(owner, "retries", options.get("retries"), minimum=0),
+            backoff_s=_parse_seconds(owner, "backoff", options.get("backoff"), allow_zero=True),
+            timeout_s=_parse_seconds(owner, "timeout", options.get("timeout"), allow_zero=False),
+            concurrency=_parse_count(owner, "concurrency", options.get("concurrency"), minimum=1),
+        )
+
+    def retry_delay_us(self, previous_retries: int, rng: random.Random) -> int | None:
+        """Return the delay before the next retry in microseconds, or ``None`` if ``backoff`` is not set."""
+        if self.backoff_s is None:
+            return None
+        step_s = min(
+            self.backoff_s * (1 << min(previous_retries, 32)), max(self.backoff_s, BACKOFF_MAX_S)
+        )
+        return int(step_s * (1 + _JITTER * rng.random()) * 1_000_000)
+
+
+def _parse_count(owner: str, keyword: str, value: object, *, minimum: int) -> int | None:
+    if value is None:
+        return None
+    if isinstance(value, bool) or not isinstance(value, int) or value < minimum:
+        raise ConfigurationError(
+            f"{owner}: {keyword}={value!r} is invalid. Pass an integer of {minimum} or more."
+        )
+    return value
+
+
+def _parse_seconds(owner: str, keyword: str, value: object, *, allow_zero: bool) -> float | None:
+    if value is None:
+        return None
+    seconds = value.total_seconds() if isinstance(value, timedelta) else value
+    if (
+        isinstance(seconds, bool)
+        or not isinstance(seconds, int | float)
+        or not 0 <= seconds <= _DURATION_MAX.total_seconds()
+        or (seconds == 0 and not allow_zero)
+    ):
+        raise ConfigurationError(
+            f"{owner}: {keyword}={value!r} is invalid. Pass a timedelta or a number of seconds, "
+            f"{'0 or more' if allow_zero else 'more than 0'} and at most {_DURATION_MAX.days} days."
+        )
+    return float(seconds)
+
+
+# --- What a function of the program takes: read when it is declared, so that a mistake stops the start.
+
+RESERVED = {"after": "how long it waits first", "wait": "how long its answer is waited for"}
+"""The keywords that ``later`` and ``now`` take for themselves."""
+_SESSIONS = (Session, AsyncSession, scoped_session, async_scoped_session)
+_UNSET = "$unset"
+"""The member of a stored document that lists the unset fields of its Pydantic models."""
+
+
+@dataclass(frozen=True)
+class Taken:
+    """A function and its parameters: the session apart, which we open."""
+
+    function: Callable[..., Any]
+    name: str
+    is_async: bool
+    session: str | None
+    parameters: tuple[inspect.Parameter, ...]
+    """All others, with resolved annotations."""
+    limits: Limits
+    session_class: type | None = None
+    """The class that the session parameter is annotated with."""
+
+    def call(self, session: object, *first: Any, **given: Any) -> Any:
+        """Call it; ``first`` are its first parameters besides the session."""
+        names = (parameter.name for parameter in self.parameters)
+        arguments = {**dict(zip(names, first, strict=False)), **given}
+        if self.session is not None:
+            arguments[self.session] = session
+        return self.function(**arguments)
+
+
+def taken(
+    function: Callable[..., Any],
+    *,
+    name: str | None = None,
+    limits: Mapping[str, object] | None = None,
+) -> Taken:
+    """Inspect a function's signature, and validate the ``**limits`` of its decorator."""
+    hints = typing.get_type_hints(function)
+    parameters = [
+        p.replace(annotation=hints.get(p.name, Any))
+        for p in inspect.signature(function).parameters.values()
+    ]
+    sessions = [p for p in parameters if session_class(p.annotation)]
+    inner = inspect.unwrap(function)
+    if inspect.isgeneratorfunction(inner) or inspect.isasyncgenfunction(inner):
+        raise ConfigurationError(
+            f"{function.__name__} is a generator, so its body would never run. Remove `yield`"
+        )
+    # A decorator's synchronous wrapper may return the coroutine of an `async def`.
+    is_async = inspect.iscoroutinefunction(function) or (
+        inspect.iscoroutinefunction(inner)
+        and any(issubclass(session_class(p.annotation) or Session, AsyncSession) for p in sessions)
+    )
+    for session in sessions:
+        if issubclass(session_class(session.annotation) or Session, AsyncSession) != is_async:
+            raise ConfigurationError(
+                f"{function.__name__} is {'an `async def`' if is_async else 'a plain `def`'}, so its "
+                f"session is `{session.name}: {'AsyncSession' if is_async else 'Session'}`"
+            )
+    return Taken(
+        function=function,
+        name=name or function.__name__,
+        is_async=is_async,
+        session=sessions[0].name if sessions else None,
+        session_class=session_class(sessions[0].annotation) if sessions else None,
+        parameters=tuple(p for p in parameters if p not in sessions),
+        limits=Limits.parse(name or function.__name__, limits or {}),
+    )
+
+
+def uses_parameter(function: Callable[..., Any], name: str) -> bool:
+    """Return whether a function's body reads a parameter, or ``True`` if its code is unavailable."""
+    code = getattr(inspect.unwrap(function), "__code__", None)
+    if code is None or name in code.co_cellvars:
+        return True
+    loads = [one.argval for one in dis.get_instructions(code) if "LOAD_FAST" in one.opname]
+    return any(name in (names if isinstance(names, tuple) else (names,)) for names in loads)
+
+
+class Arguments:
+    """The arguments that a function is asked for with, and the key among them.
+
+    Args:
+        name: of the function, for messages.
+        parameters: what it is asked for with.
+        key: how the key is made of them, as ``{order}/{part}``; None: it is the first one.
+
+    Raises:
+        ConfigurationError: they cannot be kept as they are declared.
+    """
+
+    def __init__(
+        self, name: str, parameters: Sequence[inspect.Parameter], key: str | None = None
+    ) -> None:
+        self._name = name
+        self._types = {parameter.name: Codec(parameter.annotation) for parameter in parameters}
+        variable = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
+        if not parameters or any(p.kind in variable for p in parameters):
+            raise ConfigurationError(
+                f"{name} must name what it is about, and everything it needs: `{name}(…, order: int)`; "
+                "the first is its key"
+            )
+        for reserved in self._types.keys() & RESERVED:
+            raise ConfigurationError(
+                f"{name}: `{reserved}` says {RESERVED[reserved]}; give the parameter another name"
+            )
+        self.about = parameters[0].name
+        """What its key is about, for people: ``order`` in ``order/77``."""
+        self._key = f"{{{parameters[0].name}}}" if key is None else key
+        self._signature = inspect.Signature(parameters)
+        self._in_key = self.parse_template("key", self._key)
+        self._always_stored = list(self._in_key)
+
+    def parse_template(self, option: str, template: object) -> list[str]:
+        """Return the parameters that a template such as ``"{order}/{part}"`` names.
+
+        Raises:
+            ConfigurationError: It is not a template over the function's parameters.
+        """
+        names = ", ".join(self._types)
+        if not isinstance(template, str) or not template or template in self._types:
+            example = template if isinstance(template, str) and template else self.about
+            raise ConfigurationError(
+                f'{self._name}: {option}={template!r} is not a template. Write {option}="{{{example}}}"'
+            )
+        try:
+            template.format(**dict.fromkeys(self._types, ""))
+        except (KeyError, IndexError, AttributeError, ValueError):
+            raise ConfigurationError(
+                f'{self._name}: {option}="{template}" names what is no parameter of it; there are {names}'
+            ) from None
+        return [name for _, name, _, _ in Formatter().parse(template) if name]
+
+    def template(self, option: str, template: str) -> Callable[[Mapping[str, Json]], str]:
+        """Return a function that fills in a template from a document that ``kept`` has returned."""
+        names = self.parse_template(option, template)
+        self._always_stored += names
+
+        def fill(document: Mapping[str, Json]) -> str:
+            values = self.typed({name: document[name] for name in names})
+            return template.format(**{name: _in_key(value) for name, value in values.items()})
+
+        return fill
+
+    def kept(self, args: Sequence[Any], given: Mapping[str, Any]) -> tuple[str, dict[str, Json]]:
+        """Return the key, and the arguments as a JSON document.
+
+        Raises:
+            TypeError: The function does not accept the arguments, or one would not arrive unchanged.
+        """
+        try:
+            bound = self._signature.bind(*args, **given).arguments
+        except TypeError as e:
+            asked = f"{self._name}({', '.join(self._types)})"
+            raise TypeError(f"{asked}: {e}; `later` takes the session before these") from None
+        for name in self._always_stored:  # another release may change its default
+            bound.setdefault(name, self._signature.parameters[name].default)
+        document: dict[str, Json] = {}
+        unset: dict[str, Json] = {}
+        for name, value in bound.items():
+            try:
+                document[name], unset[name] = self._types[name].encode(value)
+            except TypeError as e:
+                raise TypeError(f"{self._name}({name}=…): {e}") from None
+        if any(unset.values()):
+            document[_UNSET] = {name: fields for name, fields in unset.items() if fields}
+        named = {name: _in_key(value) for name, value in bound.items()}
+        return self._key.format(**named), document
+
+    def in_key(self, document: Mapping[str, Json]) -> dict[str, str]:
+        """The arguments that the key is made of: together no other key has them."""
+        return {name: str(document[name]) for name in self._in_key}
+
+    def typed(self, document: Mapping[str, Json]) -> dict[str, Any]:
+        """Return the stored arguments as their annotated types.
+
+        Raises:
+            TypeError: An argument does not match its annotation, which another release may have changed.
+        """
+        found = {}
+        unset: Any = document.get(_UNSET, {})
+        for name, value in document.items():
+            if name == _UNSET:
+                continue
+            try:
+                codec = self._types.get(name) or Codec(Any)
+                found[name] = codec.decode(Encoded(value, unset.get(name)))
+            except Exception as e:  # noqa: BLE001  # the application's validators may raise anything
+                raise TypeError(f"{self._name}({name}=…): {describe(e)}") from None
+        return found
+
+    def mismatch(self, stored: bytes) -> str | None:
+        """Return why this release cannot call the function with stored arguments, or ``None`` if it can."""
+        try:
+            self._signature.bind(**self.typed(json.loads(stored)))
+        except TypeError as e:
+            return (
+                f"The stored arguments do not match {self._name}({', '.join(self._types)}): {e}. Give a new "
+                "parameter a default value, and keep an old one until the waiting work is done"
+            )
+        return None
+
+
+def delay(given: MutableMapping[str, Any]) -> timedelta | None:
+    """Take ``after`` out of what ``later`` was given.
+
+    Raises:
+        TypeError: it is no length of time.
+    """
+    after = given.pop("after", None)
+    if after is None or isinstance(after, timedelta):
+        return after
+    raise TypeError(f"after={after!r} is no length of time: write after=timedelta(minutes=10)")
+
+
+class _NoKey:
+    """What would be another text in another process."""
+
+    def __format__(self, _: str) -> str:
+        raise TypeError("a key is made of texts, numbers, ids and dates")
+
+
+def _in_key(value: object) -> object:
+    if isinstance(value, Enum):
+        return value.value
+    return value if isinstance(value, str | int | UUID | date | Decimal) else _NoKey()
+
+
+def session_class(annotation: Any) -> type | None:
+    """Return the session class that an annotation names, through ``Annotated``, ``NewType`` and aliases."""
+    if isinstance(annotation, type) and issubclass(annotation, _SESSIONS):
+        return annotation
+    origin = typing.get_origin(annotation)
+    if origin in (typing.Union, types.UnionType):
+        members = [member for member in typing.get_args(annotation) if member is not type(None)]
+        return session_class(members[0]) if len(members) == 1 else None
+    for inner in ("__supertype__", "__origin__", "__value__"):
+        if hasattr(annotation, inner):
+            return session_class(getattr(annotation, inner))
+    return None

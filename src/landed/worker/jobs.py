@@ -1,0 +1,367 @@
+"""``@landed.job``: a function that a worker runs in one transaction of the application's database."""
+
+from __future__ import annotations
+
+import json
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from enum import Enum
+from functools import partial
+from inspect import Parameter
+from typing import (
+    Any,
+    Concatenate,
+    Final,
+    Generic,
+    Literal,
+    ParamSpec,
+    TypeVar,
+    overload,
+)
+
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
+
+from landed._internal.errors import ConfigurationError
+from landed._internal.fingerprint import canonical_json
+from landed._internal.task_errors import PayloadMismatchError, ScheduleMismatchError
+from landed.db.connection import AppConnection
+from landed.db.sessions import within
+from landed.worker import incidents, tasks
+from landed.worker.functions import Arguments, LimitOptions, Taken, delay, taken
+from landed.worker.registry import CronSchedule, Handler, Registry
+from landed.worker.runtime import Runtime
+from landed.worker.transactions import Tx, in_transaction
+
+P = ParamSpec("P")
+S = TypeVar("S")
+D = TypeVar("D", AsyncSession, Session)
+JobState = Literal["pending", "done", "cancelled", "parked"]
+
+_STATES: Final[dict[str, JobState]] = {
+    "queued": "pending",
+    "done": "done",
+    "cancelled": "cancelled",
+    "parked": "parked",
+}
+_MICROSECOND: Final = timedelta(microseconds=1)
+_SAME_TIME_US: Final = 60_000_000
+_TICK: Final = (Parameter("tick", Parameter.POSITIONAL_OR_KEYWORD, annotation=datetime),)
+"""The stored argument of a cron job, in UTC, whether or not its function takes it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Enqueued:
+    """The result of ``later``.
+
+    Attributes:
+        key: The key of the job or effect, as a string.
+        created: ``False`` if the key had been enqueued before. It is then not executed again.
+        state: For a job, see ``JobStatus``. For an effect, ``pending``, ``sending``, ``retry``,
+            ``accepted``, ``unknown``, ``parked``, or one of the final states of ``Result``.
+    """
+
+    key: str
+    created: bool
+    state: str
+
+
+class Task(ABC, Generic[S]):
+    """The base of jobs and effects: a function that runs after a commit, once for each key."""
+
+    def __init__(self, runtime: Runtime, function: Taken, arguments: Arguments) -> None:
+        self._runtime = runtime
+        self._arguments = arguments
+        self.function = function
+        self.name = self.__name__ = function.name
+        self.__doc__ = function.function.__doc__ or type(self).__doc__
+        self.about = arguments.about
+        self.mismatch = arguments.mismatch
+
+    @overload
+    def cancel(self, db: AsyncSession, key: object, /) -> Awaitable[bool]: ...
+    @overload
+    def cancel(self, db: Session, key: object, /) -> bool: ...
+    def cancel(self, db: Any, key: object, /) -> Any:
+        """Cancel a job or effect in the session's transaction. With an ``AsyncSession``, await the call.
+
+        Returns ``True`` if it will never be executed. The key cannot be used again, and an effect's
+        ``done`` function is not called. Returns ``False`` if the key does not exist, or if it was or may
+        have been executed.
+
+        An effect's attempt in progress is not retried if it fails, and an unknown outcome is resolved
+        with the ``tombstone`` function if there is one. ``done`` reports how these end.
+        """
+        stored = self._stored_key(key)
+        return within(db, lambda session: self._cancel(self._runtime.join(session), stored))
+
+    @overload
+    def reschedule(
+        self, db: AsyncSession, key: object, /, *, after: timedelta
+    ) -> Awaitable[bool]: ...
+    @overload
+    def reschedule(self, db: Session, key: object, /, *, after: timedelta) -> bool: ...
+    def reschedule(self, db: Any, key: object, /, *, after: timedelta) -> Any:
+        """Move the next attempt to ``after`` from now. With an ``AsyncSession``, await the call.
+
+        Returns ``False``, and changes nothing, unless the state is ``pending`` or ``retry``. If a job is
+        running, the call waits for its transaction to end.
+
+        Raises:
+            ScheduleMismatchError: A job tried to reschedule itself.
+        """
+        stored, wait = self._stored_key(key), delay({"after": after}) or timedelta(0)
+        return within(
+            db, lambda session: self._reschedule(self._runtime.join(session), stored, wait)
+        )
+
+    async def get(self, key: object, /) -> S | None:
+        """Return the committed state for a key, or ``None`` if the key was never enqueued."""
+        return await self._runtime.query(partial(self._find, self._stored_key(key)))
+
+    def get_sync(self, key: object, /) -> S | None:
+        """Run :meth:`get` without an event loop."""
+        return self._runtime.query_sync(partial(self._find, self._stored_key(key)))
+
+    def _stored_key(self, key: object) -> str:
+        return str(key.value if isinstance(key, Enum) else key)
+
+    @abstractmethod
+    def _cancel(self, tx: Tx, key: str) -> bool: ...
+
+    @abstractmethod
+    def _reschedule(self, tx: Tx, key: str, after: timedelta) -> bool: ...
+
+    @abstractmethod
+    def _find(self, key: str, db: AppConnection) -> S | None: ...
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class JobStatus:
+    """The state of one job, as returned by :meth:`Job.get`.
+
+    Attributes:
+        key: The job's key, as a string.
+        state: ``pending`` (waiting, running or between retries), ``done``, ``cancelled``, or ``parked``
+            (its retries are exhausted, and an incident is open).
+        scheduled_at: The earliest time of its first attempt, in UTC.
+        failures: The number of failed attempts.
+    """
+
+    key: str
+    state: JobState
+    scheduled_at: datetime
+    failures: int
+
+
+class Job(Task[JobStatus], Generic[P]):
+    """A function that takes a session, calls no other system, and commits once for each key."""
+
+    def __init__(
+        self,
+        runtime: Runtime,
+        function: Callable[Concatenate[D, P], Any],
+        *,
+        name: str | None = None,
+        key: str | None = None,
+        schedule: CronSchedule | None = None,
+        limits: LimitOptions | None = None,
+    ) -> None:
+        spec = taken(function, name=name, limits=limits)
+        self.schedule = schedule
+        parameters = spec.parameters
+        if spec.session is None:
+            raise ConfigurationError(
+                f"Job {spec.name} needs a session: `{spec.name}(db: AsyncSession, …)`. To call another "
+                "system, use an effect."
+            )
+        if schedule is not None:
+            is_tick = [parameter.annotation in (datetime, Any) for parameter in parameters]
+            if key is not None or is_tick not in ([], [True]):
+                raise ConfigurationError(
+                    f"The key of cron job {spec.name} is its tick, and it gets no other argument. Write "
+                    f"`{spec.name}(db)` or `{spec.name}(db, tick: datetime)`, without key=."
+                )
+            parameters = _TICK
+        super().__init__(runtime, spec, Arguments(spec.name, parameters, key))
+
+    def __call__(self, db: Any, /, *args: P.args, **kwargs: P.kwargs) -> Any:
+        """Call the function directly, as in a unit test."""
+        return self.function.function(db, *args, **kwargs)
+
+    @overload
+    def later(
+        self, db: AsyncSession, /, *args: P.args, **kwargs: P.kwargs
+    ) -> Awaitable[Enqueued]: ...
+    @overload
+    def later(self, db: Session, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
+    @overload
+    def later(
+        self, db: AsyncSession, /, *args: Any, after: timedelta, **kwargs: Any
+    ) -> Awaitable[Enqueued]: ...
+    @overload
+    def later(self, db: Session, /, *args: Any, after: timedelta, **kwargs: Any) -> Enqueued: ...
+    def later(self, db: Any, /, *args: Any, **kwargs: Any) -> Any:
+        """Enqueue the job in the session's transaction. With an ``AsyncSession``, await the call.
+
+        A worker runs the job after the commit. Repeating the call for the same key does nothing.
+
+        Args:
+            db: Your session. A rollback discards the job.
+            args: The function's arguments, without its session. By default, the first is the key. A cron
+                job takes a tick, which need not be on its schedule.
+            kwargs: Further arguments, and ``after``, a ``timedelta`` to wait before the first attempt.
+
+        Raises:
+            PayloadMismatchError: The key was enqueued with other arguments.
+            ScheduleMismatchError: The key was enqueued for another time, or is that of the running job.
+            TypeError: The function does not accept the arguments.
+        """
+        after = delay(kwargs)
+        if self.schedule is not None:
+            args, kwargs = _tick_in_utc(self.name, [*args, *kwargs.values()]), {}
+        key, document = self._arguments.kept(args, kwargs)
+
+        def enqueue(session: Session) -> Enqueued:
+            tx = self._runtime.join(session)
+            found, created = _enqueue(tx, self.name, key, canonical_json(document), after=after)
+            return Enqueued(key=key, created=created, state=_STATES[found.state])
+
+        return within(db, enqueue)
+
+    def _cancel(self, tx: Tx, key: str) -> bool:
+        return _cancel(tx, self.name, key)
+
+    def _reschedule(self, tx: Tx, key: str, after: timedelta) -> bool:
+        return _reschedule(tx, self.name, key, after=after)
+
+    def declare(self, registry: Registry) -> None:
+        """Add the job and its schedule to the registry."""
+        run = in_transaction(self.function, self._runtime.sessions, self.run)
+        registry.jobs[self.name] = Handler(name=self.name, function=run, mismatch=self.mismatch)
+        registry.abouts[self.name] = self.about
+        if self.schedule is not None:
+            registry.schedules[self.name] = self.schedule
+
+    def run(self, session: Any, arguments: bytes) -> Any:
+        """Call the function with stored arguments."""
+        typed = self._arguments.typed(json.loads(arguments))
+        if self.schedule is not None:
+            return self.function.call(session, typed["tick"].astimezone(self.schedule.timezone))
+        return self.function.call(session, **typed)
+
+    def _stored_key(self, key: object) -> str:
+        if self.schedule is not None and isinstance(key, datetime):
+            key = key.astimezone(UTC)
+        return super()._stored_key(key)
+
+    def _find(self, key: str, db: AppConnection) -> JobStatus | None:
+        row = tasks.find(db.conn, destination=f"handler:{self.name}", message_id=key)
+        if row is None:
+            return None
+        scheduled_at = datetime.fromtimestamp((row.not_before or row.created_at) / 1_000_000, UTC)
+        return JobStatus(
+            key=key, state=_STATES[row.state], scheduled_at=scheduled_at, failures=row.attempts
+        )
+
+
+def enqueue_tick(tx: Tx, job: str, tick: datetime) -> None:
+    """Enqueue one tick (in UTC) of a cron job, unless it exists or was cancelled."""
+    key, document = Arguments(job, _TICK).kept([tick], {})
+    # Another worker may have enqueued the tick, or an operator by hand and with a delay.
+    if tasks.find(tx.conn, destination=f"handler:{job}", message_id=key) is None:
+        _enqueue(tx, job, key, canonical_json(document), after=None)
+
+
+def _tick_in_utc(job: str, given: list[object]) -> tuple[datetime]:
+    match given:
+        case [datetime() as tick] if tick.tzinfo is not None:
+            return (tick.astimezone(UTC),)
+        case _:
+            raise TypeError(f"{job}.later takes the session and one datetime with a time zone.")
+
+
+def _enqueue(
+    tx: Tx, job: str, key: str, arguments: bytes, *, after: timedelta | None
+) -> tuple[tasks.OutboxRow, bool]:
+    """Find or create the job with this name and key. Return its row, and whether it is new.
+
+    Raises:
+        PayloadMismatchError: The key was enqueued with other arguments.
+        ScheduleMismatchError: The key was enqueued for another time, or is that of the running job.
+    """
+    _reject_running_job(tx, job, key)
+    digest = tx.db.context.content_digest(arguments)
+    after_us = 0 if after is None else after // _MICROSECOND
+    message = tasks.OutboxMessage(
+        kind="job",
+        destination=f"handler:{job}",
+        message_id=key,
+        cause_kind=tx.cause.kind,
+        cause_id=None,
+        type=job,
+        body=arguments,
+        queue="handle",
+        headers=json.dumps({"digest": digest.hex(), "after_us": after_us}),
+    )
+    found, is_new = tx.run(lambda: tasks.add_once(tx.db, message, after_us=after_us or None))
+    first = json.loads(found.headers)
+    if first["digest"] != digest.hex():
+        recorded = bytes.fromhex(first["digest"])
+        raise PayloadMismatchError(job, key, recorded=recorded, requested=digest)
+    if first["after_us"] != after_us and found.state in ("queued", "cancelled"):
+        _reject_another_time(tx, found, first["after_us"], after_us)
+    return found, is_new
+
+
+def _reject_another_time(tx: Tx, found: tasks.OutboxRow, first_us: int, after_us: int) -> None:
+    """Accept a duplicate that computed its delay from a fixed time, as in ``after=visit - now``."""
+    now_us = tx.db.now_us()
+    requested_us = now_us + max(0, after_us)
+    for due_us in (found.created_at + first_us, found.not_before or found.created_at):
+        if abs(max(due_us, now_us) - requested_us) <= _SAME_TIME_US:
+            return
+    fix = (
+        "It was cancelled since, so use a new key."
+        if found.state == "cancelled"
+        else f"To move it, call {found.type}.reschedule(db, key, after=…)."
+    )
+    raise ScheduleMismatchError(
+        f"Job {found.type} {found.message_id!r} was already enqueued for another time. {fix}"
+    )
+
+
+def _reject_running_job(tx: Tx, job: str, key: str) -> None:
+    if (tx.cause.kind, tx.cause.id) == ("job", f"{job}/{key}"):
+        raise ScheduleMismatchError(
+            f"Job {job} {key!r} runs once and cannot schedule itself again. Enqueue the next run "
+            "with a new key, or use cron=."
+        )
+
+
+def _reschedule(tx: Tx, job: str, key: str, *, after: timedelta) -> bool:
+    """Move a pending job to ``after`` from now. Return whether there was one."""
+    _reject_running_job(tx, job, key)
+    return tx.run(
+        lambda: tasks.reschedule(
+            tx.db,
+            destination=f"handler:{job}",
+            message_id=key,
+            after_us=after // _MICROSECOND,
+        )
+    )
+
+
+def _cancel(tx: Tx, job: str, key: str) -> bool:
+    """Cancel a job. Return whether it will never run."""
+    found = tasks.find(tx.conn, destination=f"handler:{job}", message_id=key)
+    if found is None or found.state == "done":
+        return False
+    if found.state != "cancelled":
+        ids = [found.outbox_id]
+        if not tasks.give_up(tx.conn, ids, why="cancelled by the program"):
+            return False
+        incidents.close_subjects(tx.db, ids)
+    return True

@@ -1,0 +1,318 @@
+"""The registry: an application's sources, handlers, jobs, effects and outboxes, by name.
+
+The features above this module add their entries. Their types are imported only for annotations.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field
+from datetime import UTC, datetime, tzinfo
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic
+from uuid import UUID
+from zoneinfo import ZoneInfo
+
+from landed._internal.errors import ConfigurationError, missing_extra_error
+from landed._internal.retention_periods import InstallationDelays, RetentionLimits
+from landed.worker.functions import Limits
+from landed.worker.tasks import Subscription
+
+if TYPE_CHECKING:
+    from landed.effects.contracts import Contract
+    from landed.effects.effect import Effect
+    from landed.inbox.classification import Producer
+    from landed.inbox.events import DeliveredEvent as Delivered
+
+
+# --- A cron expression in a time zone.
+
+_FIELDS: Final = 5
+
+
+@dataclass(frozen=True, slots=True)
+class CronSchedule:
+    """The ticks of a job. Daylight saving time is handled as in Debian's cron."""
+
+    expression: str
+    timezone: tzinfo
+    catch_up: bool
+    """Run every tick that was missed while no worker ran, instead of only the latest."""
+
+    @classmethod
+    def parse(
+        cls, job: str, expression: str | None, timezone: str | tzinfo | None, *, catch_up: bool
+    ) -> CronSchedule | None:
+        """Validate the options of ``@landed.job``. Return ``None`` for a job without a schedule.
+
+        Raises:
+            ConfigurationError: The expression or the time zone is invalid.
+        """
+        if expression is None:
+            if timezone is not None or catch_up:
+                raise ConfigurationError(f"{job}: timezone= and catch_up= require cron=.")
+            return None
+        try:
+            from cronsim import CronSim, CronSimError  # noqa: PLC0415  # optional dependency
+        except ModuleNotFoundError as e:
+            raise missing_extra_error(e) from None
+        try:
+            # Parsers disagree on whether a sixth field is the first or the last.
+            if not isinstance(expression, str) or len(expression.split()) != _FIELDS:  # type: ignore[redundant-expr]
+                raise CronSimError("Wrong number of fields")  # noqa: TRY301
+            next(CronSim(expression, datetime(2000, 1, 1, tzinfo=UTC)))
+        except (CronSimError, StopIteration) as e:
+            raise ConfigurationError(
+                f"{job}: cron={expression!r} is invalid ({str(e).lower() or 'it never matches'}). Pass "
+                'minute, hour, day of month, month and day of week, as in "30 9 * * MON-FRI".'
+            ) from None
+        return cls(expression, _parse_timezone(job, timezone), catch_up)
+
+    def ticks_after(self, moment: datetime) -> Iterator[datetime]:
+        """Yield the ticks after an aware datetime, in UTC and strictly increasing."""
+        from cronsim import CronSim  # noqa: PLC0415  # optional dependency
+
+        for local in CronSim(self.expression, moment.astimezone(self.timezone)):
+            # From within a repeated hour, the parser also yields the first occurrence of a time.
+            if (tick := local.astimezone(UTC)) > moment:
+                yield tick
+                moment = tick
+
+
+def _parse_timezone(job: str, timezone: str | tzinfo | None) -> tzinfo:
+    if timezone is None or isinstance(timezone, tzinfo):
+        return timezone or UTC
+    try:
+        return ZoneInfo(timezone)
+    except (KeyError, ValueError, TypeError, OSError):
+        raise ConfigurationError(
+            f'{job}: timezone={timezone!r} is unknown. Pass an IANA name such as "Europe/Berlin". On a '
+            "system without time zone data, install tzdata."
+        ) from None
+
+
+# --- An event as a handler sees it.
+
+if TYPE_CHECKING:  # whose default makes `event: ReceivedEvent` enough for type checkers
+    from typing_extensions import TypeVar
+
+    T = TypeVar("T", default=Any)
+else:
+    from typing import TypeVar
+
+    T = TypeVar("T")
+
+
+class TransportRef(str):
+    """A broker's offset, tag or sequence: evidence, and never an identity.
+
+    A type of its own, so that it can be refused as an effect key.
+    """
+
+    __slots__ = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReceivedEvent(Generic[T]):
+    """A verified and stored event, as its handler receives it. Times are microseconds since 1970.
+
+    Annotate a handler's parameter as ``ReceivedEvent[Model]`` to have ``object`` validated into ``data``.
+
+    Attributes:
+        type: The sender's name for the event, such as ``checkout.session.completed``.
+        id: The sender's id of the event. A redelivery has the same id.
+        data: ``object`` as an instance of the handler's model. Without a model, the same as ``body``.
+        object: The part of the body that the event is about, such as ``data.object`` for Stripe. It is the
+            whole body if the provider has no such part.
+        body: The whole parsed body. Of a batch, only this event's member.
+        headers: The provider's own request headers by lower-case name, such as ``x-shopify-shop-domain``.
+            Signatures and credentials are never included. Most providers do not sign their headers.
+        query: The parameters of the request's query string. Only Twilio signs them.
+        source: The scope in which ``id`` is unique, such as a CloudEvent's ``source``.
+        namespace: The name of the source that received the event.
+        schema_version: The sender's version of the payload, such as Stripe's ``api_version``, or ``None``.
+        subject: The business key under which the event is shown and found, such as ``order/77``, or ``None``.
+        receipt_id: Landed's id of the event, as shown in the dashboard and by ``landed explain``.
+        received_us: The time at which the event was stored.
+        occurred_us: The sender's time of the event, or ``None``.
+        origin: ``live``, ``backfill:<run>`` or ``reprocess:<run>``.
+        transport_ref: The event's position in a transport other than HTTP.
+    """
+
+    is_unique_occurrence: ClassVar[bool] = False
+    """Whether ``id`` may be an effect's key. A provider can report one occurrence under several ids."""
+
+    namespace: str
+    source: str
+    id: str
+    type: str
+    schema_version: str | None
+    subject: str | None
+    data: T
+    receipt_id: UUID
+    received_us: int
+    occurred_us: int | None
+    origin: str
+    transport_ref: TransportRef | None = None
+    object: Any = None
+    body: Any = None
+    headers: Mapping[str, str] = field(default_factory=dict)
+    query: Mapping[str, str] = field(default_factory=dict)
+
+
+# --- The registry: an application's sources, handlers, jobs, effects and outboxes, by name.
+
+_NO_LIMITS: Final = Limits()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Handler:
+    """An event handler, job or ``done`` function. Its work is stored under ``name``."""
+
+    name: str
+    function: Callable[..., object]
+    """The result of ``in_transaction``."""
+    namespace: str | None = None
+    event_type: str | None = None
+    schema_version: str | None = None
+    """The only version that it handles. ``None`` means all versions."""
+    decode: Callable[[ReceivedEvent[Any]], ReceivedEvent[Any]] | None = None
+    """Turns an event with raw bytes into the function's argument. Raises ``Invalid``."""
+    mismatch: Callable[[bytes], str | None] | None = None
+    """For a job: returns why this release cannot call it with stored arguments, or ``None``."""
+    aliases: tuple[str, ...] = ()
+    """Former names. Work that is stored under them is handled too."""
+
+    @property
+    def destinations(self) -> list[str]:
+        """The destinations of the outbox rows that it handles."""
+        return [f"handler:{name}" for name in (self.name, *self.aliases)]
+
+    @property
+    def limits(self) -> Limits:
+        """The limits that ``in_transaction`` attached to the function."""
+        return getattr(self.function, "limits", _NO_LIMITS)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Destination:
+    """The registry entry of an outbox."""
+
+    name: str
+    sink: object
+    """An ``AsyncSink``, which is defined in a higher layer."""
+    blocks_on_failure: bool = True
+    """Whether an undeliverable message blocks later ones with its key. Otherwise it is skipped."""
+    limits: Limits = field(default_factory=Limits)
+
+
+@dataclass(slots=True)
+class Registry:
+    """Everything that one application has registered."""
+
+    producers: dict[str, Producer] = field(default_factory=dict)
+    handlers: dict[str, Handler] = field(default_factory=dict)
+    jobs: dict[str, Handler] = field(default_factory=dict)
+    """By job name."""
+    schedules: dict[str, CronSchedule] = field(default_factory=dict)
+    """The schedules of cron jobs, by job name."""
+    agent_factories: list[Callable[[Any], Any]] = field(default_factory=list)
+    """Each builds a further worker loop from a ``WorkerContext``."""
+    installation: InstallationDelays = field(default_factory=InstallationDelays)
+    """The longest delays of this installation, from which retention periods are computed."""
+    limits: RetentionLimits = field(default_factory=RetentionLimits)
+    """Explicit retention periods. A worker does not start if one is too short."""
+    subscriptions: list[Subscription] = field(default_factory=list)
+    """The handlers, in the form in which other releases learn of them."""
+    abouts: dict[str, str] = field(default_factory=dict)
+    """The subject of each effect's and job's key, such as ``order``, by function name."""
+    recipients: dict[str, Contract] = field(default_factory=dict)
+    """The contract of each provider that effects write to."""
+    effect_types: dict[tuple[str, str], Effect[Any]] = field(default_factory=dict)
+    """By (recipient, name)."""
+    destinations: dict[str, Destination] = field(default_factory=dict)
+    alert_sinks: list[object] = field(default_factory=list)
+    """The sinks that receive alerts. Without any, alerts are logged."""
+    warnings: list[str] = field(default_factory=list)
+    contracts: dict[bytes, Contract] = field(default_factory=dict)
+    """By digest, including earlier contracts that open effects are bound to. Filled at startup."""
+
+    def add_producer(self, producer: Producer) -> None:
+        """Add a source."""
+        if producer.namespace in self.producers:
+            raise ConfigurationError(
+                f"Source {producer.namespace} is declared twice. Rename one of them."
+            )
+        self.producers[producer.namespace] = producer
+
+    def add_handler(self, handler: Handler) -> None:
+        """Add an event handler."""
+        for name in (handler.name, *handler.aliases):
+            if self.handler_named(name) is not None:
+                raise ConfigurationError(
+                    f"Handler {name} is declared twice. Give one of them another name=."
+                )
+        self.handlers[handler.name] = handler
+
+    def handlers_of(self, namespace: str, event_type: str) -> tuple[Handler, ...]:
+        """Return the handlers of one source's event type, in order of registration."""
+        return tuple(
+            handler
+            for handler in self.handlers.values()
+            if handler.namespace == namespace and handler.event_type == event_type
+        )
+
+    def handler_named(self, name: str) -> Handler | None:
+        """Return the handler with this name or alias (rule H23)."""
+        found = self.handlers.get(name)
+        if found is not None:
+            return found
+        return next((h for h in self.handlers.values() if name in h.aliases), None)
+
+    def handlers_for(self, namespace: str, event_type: str, version: str | None) -> list[Handler]:
+        """Return the handlers of an event type that accept a schema version."""
+        handlers = self.handlers_of(namespace, event_type)
+        return [handler for handler in handlers if handler.schema_version in (None, version)]
+
+    def routes(self, namespace: str) -> Callable[[Delivered], tuple[str, ...]]:
+        """Return a function that names this process's handlers for an event of one source."""
+
+        def _routes(event: Delivered) -> tuple[str, ...]:
+            handlers = self.handlers_for(namespace, event.type, event.schema_version)
+            return tuple(handler.name for handler in handlers)
+
+        return _routes
+
+    def all_handlers(self) -> list[Handler]:
+        """Return the event handlers, jobs and ``done`` functions."""
+        return [*self.handlers.values(), *self.jobs.values(), *self.settled_handlers().values()]
+
+    def settled_handlers(self) -> Mapping[str, Handler]:
+        """Return the ``done`` functions of all effects, by name."""
+        return {
+            name: Handler(name=name, function=function)
+            for effect_type in self.effect_types.values()
+            for name, function in effect_type.settled_handlers.items()
+        }
+
+    def add_effect_type(self, effect_type: Effect[Any], warnings: tuple[str, ...]) -> None:
+        name = (effect_type.recipient, effect_type.name)
+        if name in self.effect_types:
+            raise ConfigurationError(f"effect {'.'.join(name)} is declared twice")
+        self.effect_types[name] = effect_type
+        self.warnings += [f"{effect_type.recipient}: {warning}" for warning in warnings]
+
+    def effect_types_of(self, recipient: str) -> list[Effect[Any]]:
+        """Return the effect types of one recipient."""
+        return [kind for kind in self.effect_types.values() if kind.recipient == recipient]
+
+    def freeze(self) -> None:
+        """Validate the entries, and index the contracts by digest."""
+        for recipient, contract in self.recipients.items():
+            for event in contract.evidence_events:
+                if (recipient, event.proves) not in self.effect_types:
+                    raise ConfigurationError(
+                        f"Api {recipient}: its event {event.type} proves {event.proves!r}, but it has no "
+                        "such effect. Set proves= to the name of one"
+                    )
+        for effect in self.effect_types.values():
+            self.contracts[effect.contract.digest()] = effect.contract

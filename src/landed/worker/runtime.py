@@ -1,0 +1,342 @@
+"""The state that an application's handlers, jobs, effects and outboxes share in one process.
+
+The runtime knows none of these features. Each adds its own callbacks to it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import random
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import contextmanager
+from functools import cached_property, partial
+from threading import Lock
+from typing import Any, Final, NamedTuple, TypeVar
+
+from sqlalchemy import Connection, Engine, event
+from sqlalchemy.ext.asyncio import AsyncEngine
+from sqlalchemy.orm import Session
+from sqlalchemy.util.concurrency import await_only, in_greenlet
+
+from landed._internal.clock import Clock, SystemClock
+from landed._internal.config import environment_flag
+from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.instrumentation import EventCallback
+from landed._internal.keys import load_digest_key
+from landed.db import migrations
+from landed.db.connection import (
+    AppConnection,
+    AppContext,
+    close_engine,
+    open_engine,
+    read,
+    transact,
+)
+from landed.db.database import WorkerDatabase
+from landed.db.engines import (
+    check_worker_engine,
+    derive_engine,
+    refuse_autocommit,
+    sync_engine_of,
+    use_running_loop,
+    watch_errors,
+)
+from landed.db.migrations import migrate
+from landed.worker.loops import Wakeup
+from landed.worker.registry import Registry
+from landed.worker.transactions import Cause, Sessions, Tx, lent
+
+R = TypeVar("R")
+
+CLOCK_BEHIND_US: Final = 5_000_000
+"""The clocks of one host's processes differ by less than this, unless the clock was set back."""
+_LOG: Final = logging.getLogger("landed")
+
+
+class Secrets(NamedTuple):
+    """How to load the secrets of one source, API or outbox."""
+
+    load: Callable[[Mapping[str, str]], None]
+    """Reads them from the environment. Raises ``ConfigurationError`` if one is missing."""
+    use_fake: Callable[[], None]
+    """Called in development mode if ``load`` fails."""
+    is_outbound: bool
+    """Whether only a process that sends needs them."""
+
+
+class Runtime:
+    """An application's registry, its own connection pool, and its startup.
+
+    Nothing is opened and no secret is read until the first use.
+
+    Args:
+        name: The application's name.
+        sessions: The application's session factory.
+        auto_migrate: Create missing tables.
+        worker_engine: Opens Landed's own connections instead of the engine of ``sessions``.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        sessions: Sessions,
+        *,
+        auto_migrate: bool = True,
+        worker_engine: Engine | AsyncEngine | None = None,
+    ) -> None:
+        if not 1 <= len(name) <= 200:
+            raise ConfigurationError(
+                f"The application's name has {len(name)} characters. Use 1 to 200."
+            )
+        self.name = name
+        self.sessions = sessions
+        self.auto_migrate = auto_migrate
+        self.is_dev = environment_flag("LANDED_DEV")
+        """Development mode: missing secrets are faked, and the dashboard is open to localhost."""
+        self.clock: Clock = SystemClock()
+        self.chance = random.Random()  # noqa: S311  # only for jitter
+        self.note: EventCallback = _log_event
+        self.wakeup = Wakeup()
+        self.declarations: list[Callable[[Registry], object]] = []
+        """Callbacks that fill the registry. They are deferred because decorators add to a feature later."""
+        self.secrets: dict[object, Secrets] = {}
+        """By the object that needs them."""
+        self.on_open: list[Callable[[AppConnection, Registry], None]] = []
+        """Callbacks that ``open`` runs in one transaction."""
+        self.on_prepare: list[Callable[[AppConnection, Registry], None]] = []
+        """Callbacks that ``prepare`` runs in one transaction. Operator commands skip them."""
+        self.run_queue: Callable[[str], Awaitable[object]] | None = None
+        """Set by tests that have no background worker. Runs the due work of the named queue."""
+        self.borrowed: WorkerDatabase | None = None
+        """A test's connection, which replaces the pool. See ``borrow``."""
+        self.has_secrets = False
+        self._worker_engine = worker_engine
+        self._is_open = self._is_prepared = False
+        self._preparing = Lock()
+
+    # --- Startup and shutdown ---------------------------------------------------------------------
+
+    @cached_property
+    def registry(self) -> Registry:
+        """Everything that the application has registered. Later registrations are rejected."""
+        registry = Registry()
+        for declare in self.declarations:
+            declare(registry)
+        return registry
+
+    def check_not_started(self, name: str) -> None:
+        """Raise ``ConfigurationError`` if it is too late to register ``name``."""
+        if "registry" in vars(self):
+            raise ConfigurationError(
+                f"{name} is registered after the application has started. Register it at import time."
+            )
+
+    @cached_property
+    def engine(self) -> Engine:
+        """Landed's own connection pool. On SQLite, each of its transactions begins as a writer."""
+        if self.borrowed is not None:
+            return open_engine(self.borrowed.engine.url.render_as_string(hide_password=False))
+        bind = self.sessions.kw.get("bind")
+        if bind is None or not hasattr(bind, "url"):
+            raise ConfigurationError(
+                "The sessionmaker that Landed was given has no engine. Write sessionmaker(engine)."
+            )
+        if bind.url.get_backend_name() == "sqlite" and bind.url.database in (None, "", ":memory:"):
+            raise ConfigurationError(
+                "Events and effects must outlive the process, so they cannot be stored in a database in "
+                "memory. Use a file, such as sqlite+aiosqlite:///app.sqlite."
+            )
+        watch_errors(sync_engine_of(bind))  # the bind may have been configured late
+        if self._worker_engine is None:
+            return derive_engine(bind)
+        check_worker_engine(self._worker_engine, bind)
+        return derive_engine(self._worker_engine, is_dedicated=True)
+
+    @cached_property
+    def app_context(self) -> AppContext:
+        """The application's name, digest key and clock."""
+        key = load_digest_key(None) or migrations.digest_key(self.engine)
+        return AppContext(self.name, key, self.clock)
+
+    def load_secrets(self, environ: Mapping[str, str], *, is_sending: bool = True) -> None:
+        """Load the secrets of all sources, and those of APIs and outboxes if this process sends.
+
+        Raises:
+            ConfigurationError: Secrets are missing. The message names all of them.
+        """
+        self.has_secrets = True
+        missing = []
+        for secrets in sorted(self.secrets.values(), key=lambda one: one.is_outbound):
+            if secrets.is_outbound and not is_sending:
+                continue
+            try:
+                secrets.load(environ)
+            except ConfigurationError as e:
+                if self.is_dev:
+                    secrets.use_fake()
+                else:
+                    missing.append(str(e))
+        if missing:
+            hint = "For local development, `landed dev MODULE:APP` runs without these secrets."
+            raise ConfigurationError("\n".join([*missing, hint]))
+
+    def open(self, *, auto_migrate: bool) -> None:
+        """Validate the registry and the database. This does not record the release as deployed.
+
+        Raises:
+            ConfigurationError: A registration cannot work. Or the database belongs to another
+                application or digest key, or may lose acknowledged commits.
+            StorageError: The database failed.
+        """
+        if self._is_open:
+            return
+        engine = self.engine
+        self.registry.freeze()
+        with self._closing_on_error():
+            if auto_migrate:
+                migrate(engine)
+            migrations.prepare(engine, self.app_context, auto_migrate=False)
+            transact(engine, partial(self._run_callbacks, self.on_open))
+            behind_us = transact(engine, lambda conn: migrations.resume(self.app_context.on(conn)))
+        for warning in self.registry.warnings:
+            self.note("app.warned", {"message": warning})
+        if behind_us > CLOCK_BEHIND_US:
+            seconds = behind_us / 1_000_000
+            message = (
+                f"The host's clock is {seconds:.0f} s behind the newest record. Landed continues from "
+                "that record's time, so its timestamps are ahead of the clock."
+            )
+            self.note("app.clock_behind", {"seconds": seconds, "message": message})
+        self._is_open = True
+
+    @property
+    def is_prepared(self) -> bool:
+        """Whether ``prepare`` has nothing left to do."""
+        return self._is_prepared or self.borrowed is not None
+
+    def prepare(self) -> None:
+        """Call ``open``, then the ``on_prepare`` callbacks. Does nothing the second time."""
+        if self.is_prepared:
+            return
+        if in_greenlet():
+            # Called from an AsyncSession. Blocking here would stop the loop that the connections need.
+            await_only(self.off_loop(self.prepare))
+            return
+        with self._preparing:
+            if self._is_prepared:
+                return
+            self.open(auto_migrate=self.auto_migrate)
+            with self._closing_on_error():
+                transact(self.engine, partial(self._run_callbacks, self.on_prepare))
+            self._is_prepared = True
+
+    def close(self) -> None:
+        """Close the pool's connections. One that is in use is closed when it is returned."""
+        if "engine" in vars(self):
+            close_engine(self.engine)
+
+    @contextmanager
+    def borrow(self, database: WorkerDatabase) -> Iterator[None]:
+        """Run on a test's connection within the block, with a new registry that the test may patch."""
+        self._reset()
+        self.borrowed, self.app_context = database, database.context
+        try:
+            self.registry.freeze()
+            yield
+        finally:
+            self._reset()
+            self.borrowed = self.run_queue = None
+
+    def _reset(self) -> None:
+        self._is_open = self._is_prepared = False
+        for name in ("registry", "engine", "app_context"):
+            vars(self).pop(name, None)
+
+    def _run_callbacks(
+        self, callbacks: list[Callable[[AppConnection, Registry], None]], conn: Connection
+    ) -> None:
+        for callback in callbacks:
+            callback(self.app_context.on(conn), self.registry)
+
+    @contextmanager
+    def _closing_on_error(self) -> Iterator[None]:
+        try:
+            yield
+        except BaseException:
+            self.close()
+            raise
+
+    # --- Transactions -----------------------------------------------------------------------------
+
+    def notify(self) -> None:
+        """Wake the workers of this process after a commit."""
+        self.wakeup.notify()
+
+    def join(self, session: Session) -> Tx:
+        """Return the transaction of one of the application's sessions, and begin it if necessary."""
+        found = lent(session)
+        if found is not None:
+            session.connection()  # otherwise the session's rollback would not cover the write
+            return found
+        try:
+            self.prepare()
+        except StorageError as e:
+            if not session.in_transaction():
+                raise
+            raise ConfigurationError(
+                f"Landed's tables cannot be created while this session is in a transaction ({e}). Start "
+                "Landed first, with `landed.lifespan` or `await landed.start()`."
+            ) from e
+        conn = session.connection()
+        refuse_autocommit(conn)
+        event.listen(session, "after_commit", lambda _: self.notify(), once=True)
+        return self._begin(self.app_context.on(conn), "local", session)
+
+    async def transact(self, work: Callable[[Tx], R], *, cause: str) -> R:
+        """Run ``work`` in a new transaction, commit it, and wake the workers."""
+        if self.borrowed is not None:
+            return await self.borrowed.transact(lambda db: work(self._begin(db, cause)))
+
+        def run() -> R:
+            self.prepare()
+            context = self.app_context
+            return transact(self.engine, lambda conn: work(self._begin(context.on(conn), cause)))
+
+        result = await self.off_loop(run)
+        self.notify()
+        return result
+
+    async def query(self, work: Callable[[AppConnection], R]) -> R:
+        """Read committed data in a new transaction."""
+        if self.borrowed is not None:
+            return await self.borrowed.read(lambda conn: work(self.app_context.on(conn)))
+        return await self.off_loop(partial(self.query_sync, work))
+
+    def query_sync(self, work: Callable[[AppConnection], R]) -> R:
+        """Run ``query`` without an event loop."""
+        self.prepare()
+        run = self.borrowed.transact_blocking if self.borrowed else partial(read, self.engine)
+        return run(lambda conn: work(self.app_context.on(conn)))
+
+    async def off_loop(self, function: Callable[[], R]) -> R:
+        """Run blocking database work on a thread. Its connections may use this event loop."""
+        if isinstance(engine := self._worker_engine or self.sessions.kw.get("bind"), AsyncEngine):
+            use_running_loop(engine)
+        return await asyncio.to_thread(function)
+
+    def _begin(self, db: AppConnection, cause: str, session: Session | None = None) -> Tx:
+        caused_by = Cause(kind=cause, id=str(db.context.new_id()))
+        return Tx(db, cause=caused_by, session=session)
+
+
+def _log_event(name: str, fields: Mapping[str, Any]) -> None:
+    """Write the events that an operator must see to the ``landed`` logger."""
+    if name == "handling.failed":
+        fields["error"].log(_LOG, fields["handler"])
+    elif name == "intake.failed":
+        _LOG.error(
+            "A webhook was not stored, and its sender was asked to retry: %s", fields["error"]
+        )
+    elif name == "worker.loop_failed":
+        _LOG.warning("%s", fields)

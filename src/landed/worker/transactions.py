@@ -1,0 +1,310 @@
+"""A transaction of ours that a session of the program writes in.
+
+The session is put onto a connection whose commit comes last, so the program's own ``commit()`` and
+``rollback()`` end a savepoint there and work as written. Async code reaches all this through
+``AsyncSession.run_sync``.
+"""
+
+from __future__ import annotations
+
+import copy
+import functools
+import inspect
+from collections.abc import Callable, Coroutine, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Any, Final, TypeVar, cast
+from uuid import UUID
+
+from msgspec import Struct
+from sqlalchemy import Connection, Engine, or_, update
+from sqlalchemy.exc import DBAPIError
+from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
+from sqlalchemy.orm import Session, sessionmaker
+
+from landed._internal.errors import ConfigurationError
+from landed._internal.task_errors import CeilingReachedError
+from landed.db.connection import AppConnection, as_retry
+from landed.db.tables import runs
+from landed.worker.functions import Limits, Taken
+from landed.worker.registry import ReceivedEvent
+
+# --- Where a row comes from: ``live``, or one run, which is counted and bounded.
+
+LIVE: Final = "live"
+
+
+def origin_of(kind: str, replay_id: UUID) -> str:
+    """The label of everything that a run causes."""
+    return f"{kind}:{replay_id}"
+
+
+def run_of(origin: str) -> UUID | None:
+    """The run behind a label; None for live traffic."""
+    _, colon, run = origin.partition(":")
+    return UUID(run) if colon else None
+
+
+def count_effect(conn: Connection, origin: str) -> None:
+    """Count one new effect of a run, in the transaction that creates it.
+
+    Raises:
+        CeilingReachedError: it would be one too many; the caller's transaction must roll back.
+    """
+    replay_id = run_of(origin)
+    if replay_id is None:
+        return
+    counted = conn.execute(
+        update(runs)
+        .where(
+            runs.c.replay_id == replay_id,
+            or_(runs.c.effects_max.is_(None), runs.c.new_effects < runs.c.effects_max),
+        )
+        .values(new_effects=runs.c.new_effects + 1)
+    )
+    if counted.rowcount != 1:
+        raise CeilingReachedError(f"run {replay_id} may cause no more new effects")
+
+
+# --- A transaction that effects, jobs and outbox messages are enqueued in. It is never committed here.
+
+R = TypeVar("R")
+
+
+class Cause(Struct, frozen=True, kw_only=True):
+    """The origin of enqueued work, such as an event, a job, a local change or an operator."""
+
+    kind: str
+    id: str
+    handler: str | None = None
+    origin: str = "live"
+
+
+class Tx:
+    """A transaction in progress, with the cause of the work that is enqueued in it."""
+
+    def __init__(
+        self,
+        db: AppConnection,
+        *,
+        cause: Cause,
+        event: ReceivedEvent[Any] | None = None,
+        session: Session | None = None,
+    ) -> None:
+        self.conn = db.conn
+        self._session = session
+        self.db = db
+        self.cause = cause
+        self.event = event
+
+    def run(self, work: Callable[[], R]) -> R:
+        """Run statements of Landed's. A deadlock or serialization failure raises ``RetryTransactionError``."""
+        try:
+            if self._session is not None and self._session.in_nested_transaction():
+                self._session.connection()  # only now it sets the savepoint that is to undo this
+            return work()
+        except DBAPIError as e:
+            raise (as_retry(e) or e) from e.__cause__
+
+
+# --- A transaction of ours that a session of the program writes in.
+
+Sessions = sessionmaker[Session] | async_sessionmaker[AsyncSession]
+"""The application's session factory."""
+
+_TX: Final = "landed.tx"
+_OPEN: Final[ContextVar[bool]] = ContextVar("landed_transaction_is_open", default=False)
+
+
+class UnderSession:
+    """One transaction: begun here, kept by ``commit``, and over with ``end``.
+
+    On a session that is bound to a connection, as in a test that will undo everything, it is a savepoint.
+
+    Args:
+        session: with no transaction open.
+    """
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._own = session.bind, session.join_transaction_mode
+        bind = session.get_bind()
+        self._is_connected_here = isinstance(bind, Engine)
+        self.conn: Connection = bind.connect() if isinstance(bind, Engine) else bind
+        is_inner = self.conn.in_transaction()
+        self._transaction = self.conn.begin_nested() if is_inner else self.conn.begin()
+        session.bind, session.join_transaction_mode = self.conn, "create_savepoint"
+        pin_connection(session, self.conn, bind)
+
+    def commit(self) -> None:
+        """Keep everything."""
+        self._transaction.commit()
+
+    def end(self) -> None:
+        """Undo what was not committed, also what the session has committed; the session is as it was."""
+        has_failed = self.conn.get_transaction() is not None and not self.conn.in_transaction()
+        try:
+            if has_failed and (savepoint := self._session.get_transaction()) is not None:
+                savepoint.close()  # a commit that failed took it along: there is nothing to roll back
+            self._session.rollback()
+        finally:
+            self._session.bind, self._session.join_transaction_mode = self._own
+            vars(self._session).pop("get_bind", None)
+            if self._is_connected_here:
+                self.conn.close()
+            elif self._transaction.is_active:
+                self._transaction.rollback()
+
+
+def session_factory(sessions: Any, kind: type | None) -> Any:
+    """Return a sessionmaker whose sessions are instances of ``kind``, such as SQLModel's ``Session``.
+
+    That is ``sessions`` itself if possible. Otherwise it has the same settings, and a sync one also the same
+    event listeners.
+    """
+    if kind is None or issubclass(sessions.class_, kind):
+        return sessions
+    if isinstance(sessions, sessionmaker) and issubclass(kind, Session):
+        derived = copy.copy(sessions)
+        derived.class_ = _combined_class(cast("Any", sessions.class_), cast("Any", kind))
+        return derived
+    if issubclass(kind, sessions.class_):
+        derived = copy.copy(sessions)
+        derived.class_ = kind
+        return derived
+    return sessions
+
+
+@functools.cache
+def _combined_class(own: Any, kind: Any) -> Any:
+    return type(kind.__name__, (own, kind), {})
+
+
+@contextmanager
+def session_in(tx: Tx, sessions: sessionmaker[Session]) -> Iterator[Session]:
+    """A plain session of the program in a handler's transaction, committed with the end of the block."""
+    with sessions(bind=tx.conn, join_transaction_mode="create_savepoint") as session:
+        pin_connection(session, tx.conn, sessions.kw["bind"])
+        lend(session, tx)
+        yield session
+        commit_session(session)
+
+
+def commit_session(session: Session) -> None:
+    """Commit what the program has left open; with ``autobegin=False`` and nothing open that would raise."""
+    if session.autobegin or session.in_transaction():
+        session.commit()
+
+
+def pin_connection(session: Session, conn: Connection, own: Engine | Connection) -> None:
+    """Give a session this connection for its ``own`` engine, also if its class ignores ``bind``."""
+    chosen = session.get_bind
+
+    def get_bind(*given: Any, **named: Any) -> Connection:
+        if chosen(*given, **named).engine not in (conn.engine, own.engine):
+            raise ConfigurationError(
+                "This session uses a second engine, which Landed's transaction does not cover. Use a "
+                "session with one engine here."
+            )
+        return conn
+
+    vars(session)["get_bind"] = get_bind
+
+
+def is_open() -> bool:
+    """Say whether this code was called within a transaction of ours."""
+    return _OPEN.get()
+
+
+@contextmanager
+def opened() -> Iterator[None]:
+    """The program's code within the block is called within a transaction of ours."""
+    before = _OPEN.set(True)
+    try:
+        yield
+    finally:
+        _OPEN.reset(before)
+
+
+def lend(session: Session, tx: Tx) -> None:
+    """Let effects that are asked for through this session say what they were asked for by."""
+    session.info[_TX] = tx
+
+
+def lent(session: Session) -> Tx | None:
+    """The transaction that the session was given; None for a session of the program's own."""
+    found = session.info.get(_TX)
+    return found if isinstance(found, Tx) else None
+
+
+@dataclass(frozen=True)
+class InSession:
+    """An async handler of (session, argument)."""
+
+    function: Callable[[AsyncSession, Any], Coroutine[Any, Any, object]]
+    sessions: async_sessionmaker[AsyncSession]
+    limits: Limits
+
+    def __call__(self, *_: object) -> None:
+        raise AssertionError("run_in_session runs it")
+
+
+def in_transaction(
+    function: Taken, sessions: Sessions, call: Callable[[Any, Any], Any]
+) -> Callable[..., Any]:
+    """Wrap ``call(session, argument)`` so that a worker can run it in a session of the application.
+
+    Raises:
+        ConfigurationError: The function is async and the sessions are not, or the reverse.
+    """
+    sessions = session_factory(sessions, function.session_class)
+    if isinstance(sessions, async_sessionmaker):
+        if not function.is_async:
+            raise _other_kind(function, "async", "async def")
+
+        async def run_async(session: AsyncSession, argument: Any) -> None:
+            returned = call(session, argument)
+            while inspect.isawaitable(returned):  # including `return helper(db)` without `await`
+                returned = await returned
+            _check_finished(returned)
+
+        return InSession(run_async, sessions, function.limits)
+    if function.is_async:
+        raise _other_kind(function, "plain", "def")
+    return _SyncHandler(call, sessions, function.limits)
+
+
+@dataclass(frozen=True)
+class _SyncHandler:
+    """Calls a synchronous function with a session of the application, in the handler's transaction."""
+
+    call: Callable[[Any, Any], Any]
+    sessions: sessionmaker[Session]
+    limits: Limits
+
+    def __call__(self, tx: Tx, argument: Any) -> None:
+        with session_in(tx, self.sessions) as session, opened():
+            _check_finished(self.call(session, argument))
+
+
+def _check_finished(returned: object) -> None:
+    """Raise if a function returned its work instead of doing it, so that it is not marked as done."""
+    if inspect.iscoroutine(returned):
+        returned.close()
+    if (
+        inspect.isawaitable(returned)
+        or inspect.isgenerator(returned)
+        or inspect.isasyncgen(returned)
+    ):
+        raise TypeError(
+            f"The function returned an unfinished {type(returned).__name__}, so its work was not done. "
+            "Remove `yield`. With a synchronous session, write the function and its helpers with `def`."
+        )
+
+
+def _other_kind(function: Taken, kind: str, write: str) -> ConfigurationError:
+    return ConfigurationError(
+        f"{function.name}: Landed was given {'an' if kind == 'async' else 'a'} {kind} sessionmaker, so "
+        f"write `{write} {function.name}`"
+    )
