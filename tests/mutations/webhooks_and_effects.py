@@ -166,7 +166,7 @@ def unsupported_is_ignored(swap: Swap) -> None:
     caught_by="the_stored_records_are_consistent",
 )
 def nobody_is_told(swap: Swap) -> None:
-    swap(reviews, "open_review", lambda db, review: None)
+    swap(reviews, "open_incident", lambda db, review: None)
 
 
 # --- what a handler does
@@ -187,7 +187,7 @@ def done_mark_left_out(swap: Swap) -> None:
     caught_by="an_event_that_ends_its_worker_is_set_aside",
 )
 def lost_claims_not_counted(swap: Swap) -> None:
-    swap(outbox, "count_lost", lambda conn, claims: None)
+    swap(outbox, "count_expired_leases", lambda conn, claims: None)
 
 
 @_rule(

@@ -161,7 +161,7 @@ def _tell_refused(db: AppConnection, move: Moved) -> None:
             kind,
             f"{effect.recipient} refused it, and no function of the program hears of that",
             severity="warning",
-            cause=incidents.cause_of(kind, effect.recipient, effect.effect_type),
+            cause=incidents.cause_digest(kind, effect.recipient, effect.effect_type),
         )
     if _may_need_person(effect):
         id = effect.effect_id
@@ -213,7 +213,7 @@ def _shared_cause(effect: EffectView, answer: AttemptAnswer | None) -> str:
     if not isinstance(answer, Ambiguous) or answer.halt not in grouped:
         return ""
     error_type, line = answer.detail.partition(":")[0], answer.detail.rpartition(", at ")[2]
-    return incidents.cause_of(
+    return incidents.cause_digest(
         str(answer.halt), effect.recipient, effect.effect_type, error_type, answer.code, line
     )
 
@@ -234,9 +234,9 @@ def review(
     cause: str = "",
 ) -> bool:
     """Have a person look at an effect. Returns whether that is news."""
-    return incidents.open_review(
+    return incidents.open_incident(
         db,
-        incidents.Review(
+        incidents.NewIncident(
             kind=kind,
             subject_kind=EFFECT,
             subject_id=str(effect.effect_id),
@@ -359,7 +359,7 @@ def _come_again(
         queue=queue,
         delay_us=delay_us,
         # Only an attempt that came back shows that its sender does not end its process.
-        has_ended_process=None if answer is None else isinstance(answer, Abandoned),
+        is_crash=None if answer is None else isinstance(answer, Abandoned),
     )
 
 
@@ -395,7 +395,7 @@ def _park(db: AppConnection, effect: EffectView) -> None:
         EffectReason.RETRIES_EXHAUSTED.value,
         "every attempt was proven not to have acted; it needs a person",
         severity="warning",
-        cause=incidents.cause_of("not done", effect.recipient, effect.effect_type),
+        cause=incidents.cause_digest("not done", effect.recipient, effect.effect_type),
     )
 
 

@@ -59,7 +59,14 @@ from landed.effects.rate_limit import Slot
 from landed.effects.records import EffectView, effect_queue, view_by_key
 from landed.effects.sdk_errors import RESULT_BYTES_MAX, classify_error
 from landed.effects.transitions import OrderPolicy
-from landed.worker.functions import Arguments, LimitOptions, Taken, delay, taken, uses_parameter
+from landed.worker.functions import (
+    Arguments,
+    FunctionSpec,
+    LimitOptions,
+    inspect_function,
+    pop_delay,
+    uses_parameter,
+)
 from landed.worker.jobs import Enqueued, Task
 from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime
@@ -119,7 +126,7 @@ class Effect(Task[Result], Generic[P]):
         latest_wins: bool = False,
         **limits: Unpack[LimitOptions],
     ) -> None:
-        spec = taken(function, name=name, limits=limits)
+        spec = inspect_function(function, name=name, limits=limits)
         if spec.session is not None:
             raise ConfigurationError(
                 f"effect {spec.name} takes a session, but no transaction may be open while another system "
@@ -139,11 +146,11 @@ class Effect(Task[Result], Generic[P]):
         )
         self._version = None if version is None else self._arguments.template("version", version)
         self._latest_wins = latest_wins
-        self._lookup: Taken | None = None
+        self._lookup: FunctionSpec | None = None
         self._final_after_s: float | None = None
-        self._tombstone: Taken | None = None
+        self._tombstone: FunctionSpec | None = None
         self._check_function()
-        self.handlers: list[Taken] = []
+        self.handlers: list[FunctionSpec] = []
         self.settled_handlers: dict[str, Callable[..., object]] = {}
         """The ``done`` functions as the worker calls them, by stored name. Set at startup."""
 
@@ -237,13 +244,13 @@ class Effect(Task[Result], Generic[P]):
             TypeError: The function does not accept the arguments, or one would not arrive unchanged.
         """
         after, deadline, replaces = (
-            delay(kwargs),
+            pop_delay(kwargs),
             kwargs.pop("deadline", None),
             kwargs.pop("replaces", None),
         )
         if deadline is not None and (not isinstance(deadline, datetime) or deadline.tzinfo is None):
             raise TypeError(f"deadline={deadline!r} must be a datetime with a time zone")
-        key, document = self._arguments.kept(args, kwargs)
+        key, document = self._arguments.encode(args, kwargs)
         enqueue = partial(
             self._enqueue,
             key=key,
@@ -351,7 +358,7 @@ class Effect(Task[Result], Generic[P]):
                 f"{self.name}.now waits for another system, and a transaction is open here: use "
                 f"`{self.name}.later(db, …)`, or call it before or after"
             )
-        key, document = self._arguments.kept(args, kwargs)
+        key, document = self._arguments.encode(args, kwargs)
         runtime, order = self._runtime, self._order_of(document)
         await runtime.transact(
             partial(self._enqueue, key=key, document=document, order=order), cause=completion.CALL
@@ -443,12 +450,12 @@ class Effect(Task[Result], Generic[P]):
         return function
 
     def _inspect_companion(
-        self, role: str, function: Callable[..., Any], known: Taken | None
-    ) -> Taken:
+        self, role: str, function: Callable[..., Any], known: FunctionSpec | None
+    ) -> FunctionSpec:
         self._runtime.check_not_started(f"@{self.name}.{role}")
         if known is not None:
             raise ConfigurationError(f"@{self.name}.{role} is used twice. Remove one")
-        found = taken(function)
+        found = inspect_function(function)
         own = [parameter.name for parameter in self.function.parameters]
         if found.session is not None or [p.name for p in found.parameters[1:]] != own[1:]:
             raise ConfigurationError(
@@ -468,7 +475,7 @@ class Effect(Task[Result], Generic[P]):
 
         def register(found: F) -> F:
             self._runtime.check_not_started(f"@{self.name}.done")
-            self.handlers.append(taken(found, limits=limits))
+            self.handlers.append(inspect_function(found, limits=limits))
             return found
 
         return register if function is None else register(function)
@@ -489,7 +496,7 @@ class Effect(Task[Result], Generic[P]):
         self._check_options(contract, registry.recipients.setdefault(self.recipient, shared))
         registry.add_effect_type(self, warnings)
         self.settled_handlers = {}
-        registry.abouts[self.name] = self.about
+        registry.key_subjects[self.name] = self.about
         for function in self.handlers:
             name, call = f"{self.name}.{function.name}", partial(self._call_done, function)
             if name in self.settled_handlers:
@@ -499,7 +506,7 @@ class Effect(Task[Result], Generic[P]):
             self.settled_handlers[name] = in_transaction(function, self._runtime.sessions, call)
             registry.subscriptions.append(Subscription(effect_topic(self.name), name, name))
 
-    def _call_done(self, function: Taken, session: object, ended: EffectView) -> Any:
+    def _call_done(self, function: FunctionSpec, session: object, ended: EffectView) -> Any:
         return function.call(session, self.result(ended))
 
     def _contract(self) -> Contract:
@@ -596,7 +603,7 @@ class Effect(Task[Result], Generic[P]):
         Raises:
             TypeError: They do not match the function of this release.
         """
-        return self._arguments.typed(json.loads(stored))
+        return self._arguments.decode(json.loads(stored))
 
     async def attempt(
         self,
@@ -674,7 +681,7 @@ class Effect(Task[Result], Generic[P]):
                 return self._unusable("tombstone", other, "Tombstoned() or Found(value)")
 
     async def _run_companion(
-        self, role: str, function: Taken | None, effect: EffectView, contract: Contract
+        self, role: str, function: FunctionSpec | None, effect: EffectView, contract: Contract
     ) -> object:
         if function is None:
             raise LookupError(f"this release has no @{self.name}.{role} function")
@@ -712,13 +719,13 @@ class Effect(Task[Result], Generic[P]):
             _LOG.error("%s %s fails", self.name, effect.effect_key, exc_info=error)
 
 
-def _client_for(function: Taken, recorder: Recorder) -> ApiClient | SyncApiClient:
+def _client_for(function: FunctionSpec, recorder: Recorder) -> ApiClient | SyncApiClient:
     # A decorator may hide an `async def`, or run a `def` in a thread.
     is_async = inspect.iscoroutinefunction(inspect.unwrap(function.function))
     return ApiClient(recorder) if is_async else SyncApiClient(recorder)
 
 
-async def _invoke(function: Taken, client: object, arguments: Mapping[str, Any]) -> Any:
+async def _invoke(function: FunctionSpec, client: object, arguments: Mapping[str, Any]) -> Any:
     call = partial(function.call, None, client, **arguments)
     # Not in a pool, which a provider that hangs would fill for everyone else.
     returned = (

@@ -25,7 +25,7 @@ from landed.effects.sending import Attempts
 from landed.effects.transitions import OrderPolicy
 from landed.worker import incidents, queue
 from landed.worker.incidents import wait_for_key
-from landed.worker.loops import QueueAgent
+from landed.worker.loops import QueueRunner
 
 if TYPE_CHECKING:
     from landed.effects.effect import Effect
@@ -69,7 +69,7 @@ class AttemptToSend(Struct, frozen=True, gc=False):
     is_host_blocked: bool = False
 
 
-class RecipientAgent(QueueAgent[W]):
+class RecipientAgent(QueueRunner[W]):
     """An agent that calls one recipient, in as many slots as its contract allows."""
 
     queue_of: Callable[[str], str]
@@ -103,7 +103,7 @@ class RecipientAgent(QueueAgent[W]):
         self, db: AppConnection, limit: int, excluded: tuple[str, ...] = ()
     ) -> list[ClaimedEffect]:
         """Claim and read the oldest due effects of the queue, except those with an excluded name."""
-        if queue.why_stopped(db.conn, self.name) is not None:
+        if queue.pause_reason_of(db.conn, self.name) is not None:
             return []
         claims = queue.claim(
             db,
@@ -268,7 +268,7 @@ class Executor(RecipientAgent[AttemptToSend]):
         # Soon at first: during a rolling deploy, a worker of the other release can execute it.
         longest_us = min(WAIT_US << min(claim.claims - 1, 32), UNDECLARED_US)
         delay_us = self._worker_context.chance.randint(longest_us // 2, longest_us)
-        return queue.rearm(db, claim, delay_us=delay_us)
+        return queue.requeue(db, claim, delay_us=delay_us)
 
     def _reschedule(self, db: AppConnection, attempt: AttemptToSend, seen: EffectView) -> None:
         """Say where claimed work belongs that could not be begun, by what stands now."""
@@ -284,25 +284,25 @@ class Executor(RecipientAgent[AttemptToSend]):
         ):
             return
         if effect.state in (EffectState.UNKNOWN, EffectState.ACCEPTED):
-            queue.rearm(db, claim, delay_us=0, queue=reconcile_queue(effect.recipient))
+            queue.requeue(db, claim, delay_us=0, queue=reconcile_queue(effect.recipient))
         elif effect.state is EffectState.SENDING:
             # The end of its attempt moves this row; else the rescuer does.
             until_us = max(0, (effect.send_deadline or now_us) - now_us) + GRACE_US
-            queue.rearm(db, claim, delay_us=until_us, is_untouched=True)
+            queue.requeue(db, claim, delay_us=until_us, is_untouched=True)
         elif effect.not_before is not None and effect.not_before > now_us:
             # A schedule that was made anew knows no delays.
-            queue.rearm(db, claim, delay_us=effect.not_before - now_us)
+            queue.requeue(db, claim, delay_us=effect.not_before - now_us)
         elif effect.held_by is not None:
             # In place; the release makes it due.
-            queue.rearm(db, claim, delay_us=None)
+            queue.requeue(db, claim, delay_us=None)
         elif contract is not None and completion.is_overtaken(db.conn, effect, contract):
             # The reconciler seals it.
-            queue.rearm(db, claim, delay_us=0, queue=reconcile_queue(effect.recipient))
+            queue.requeue(db, claim, delay_us=0, queue=reconcile_queue(effect.recipient))
         elif isinstance(effect.payload, UnreadablePayload):
             wait_for_key(db, claim, effect.payload.why)
         elif attempt.mismatch is not None or attempt.is_host_blocked:
             if attempt.mismatch is not None:
-                cause = incidents.cause_of(MISMATCH, effect.recipient, effect.effect_type)
+                cause = incidents.cause_digest(MISMATCH, effect.recipient, effect.effect_type)
                 completion.review(
                     db, effect, MISMATCH, attempt.mismatch, severity="warning", cause=cause
                 )
@@ -310,7 +310,7 @@ class Executor(RecipientAgent[AttemptToSend]):
         else:
             if contract is not None and contract.tombstone is not None:
                 completion.wake_older(db, effect)
-            queue.rearm(db, claim, delay_us=WAIT_US)
+            queue.requeue(db, claim, delay_us=WAIT_US)
 
 
 def _within_limits(
@@ -333,7 +333,7 @@ def _within_limits(
 def report_undeclared(db: AppConnection, effect: EffectView) -> None:
     """Open an incident for an effect that this release does not have. Effects of one type share it."""
     note = f"This release has no effect {effect.effect_type} for {effect.recipient}. Deploy one that has it"
-    cause = incidents.cause_of(MISMATCH, effect.recipient, effect.effect_type)
+    cause = incidents.cause_digest(MISMATCH, effect.recipient, effect.effect_type)
     completion.review(db, effect, MISMATCH, note, severity="warning", cause=cause)
 
 

@@ -104,7 +104,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
 
     def _wake_proven(self, db: AppConnection) -> None:
         ids = self._new_evidence.doubts(db.conn)
-        queue.due_now(db, EFFECT, ids)
+        queue.make_due(db, EFFECT, ids)
 
     async def work(self, claimed: ClaimedEffect) -> None:
         """Ask once about one effect."""
@@ -121,7 +121,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             )
             return
         contract = doubt.contract
-        if claimed.claim.expired_leases >= queue.LOST_MAX:
+        if claimed.claim.expired_leases >= queue.EXPIRED_LEASES_MAX:
             await self._worker_context.transact(lambda db: self._set_aside(db, claimed, doubt))
             return
         if doubt.is_overtaken:
@@ -155,12 +155,12 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             return None
         if effect.state is EffectState.SENDING:
             # Its end, or the rescuer, moves this row.
-            queue.rearm(db, claim, delay_us=_LATER_US, is_untouched=True)
+            queue.requeue(db, claim, delay_us=_LATER_US, is_untouched=True)
             return None
         is_blocked = effect.reason == EffectReason.BLOCKED_WRITE.value
         if effect.state is EffectState.UNKNOWN and is_blocked:
             # Evidence of the first write says nothing about the blocked one. The incident is open.
-            queue.rearm(db, claim, delay_us=None)
+            queue.requeue(db, claim, delay_us=None)
             return None
         contract = worker_context.contract(db.conn, effect)
         effect_type = worker_context.effect_type(effect)
@@ -172,10 +172,10 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             and completion.is_overtaken(db.conn, effect, contract)
         )
         if is_sendable and not is_overtaken:
-            queue.rearm(db, claim, delay_us=0, queue=effect_queue(effect.recipient))
+            queue.requeue(db, claim, delay_us=0, queue=effect_queue(effect.recipient))
             return None
         if contract is None or effect_type is None:
-            queue.rearm(db, claim, delay_us=UNDECLARED_US)
+            queue.requeue(db, claim, delay_us=UNDECLARED_US)
             return None
         return OpenDoubt(
             effect=effect,
@@ -185,7 +185,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             newer_confirmed_us=completion.newer_confirmed_us(db.conn, effect),
             is_newer_waiting=completion.is_newer_waiting(db.conn, effect),
             is_overtaken=is_overtaken,
-            is_paused=queue.why_stopped(db.conn, effect_queue(effect.recipient)) is not None,
+            is_paused=queue.pause_reason_of(db.conn, effect_queue(effect.recipient)) is not None,
             proof=evidence.proof_of(db.conn, effect, contract.evidence_of(effect.effect_type)),
         )
 
@@ -295,7 +295,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
                 subject_id=claimed.claim.subject_id,
                 queue=self.name,
                 delay_us=self._worker_context.question_us(effect),
-                has_ended_process=None,
+                is_crash=None,
             )
         )
         return True
@@ -330,9 +330,9 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         completion.ask_person(
             db,
             doubt.effect,
-            why=f"{queue.ENDED_ITS_PROCESS}, {claimed.claim.expired_leases} times in a row",
+            why=f"{queue.WORKER_DIED}, {claimed.claim.expired_leases} times in a row",
         )
-        queue.rearm(db, claimed.claim, delay_us=None)
+        queue.requeue(db, claimed.claim, delay_us=None)
 
     def _left(
         self, db: AppConnection, claimed: ClaimedEffect, doubt: OpenDoubt, *, has_asked: bool
@@ -353,7 +353,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             # is no look-up.
             if not has_asked:
                 delay_us = min(worker_context.worker_settings.question_max_us, _HELD_US)
-                queue.rearm(db, claimed.claim, delay_us=delay_us)
+                queue.requeue(db, claimed.claim, delay_us=delay_us)
             return
         if completion.is_key_forgotten(effect, doubt.contract, now_us=now_us):
             completion.report_forgotten_key(db, effect, doubt.contract)
@@ -367,7 +367,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
             later_us = worker_context.worker_settings.question_max_us
         elif doubt.contract.tombstone is not None:
             later_us = None  # a newer effect wakes it, for its tombstone
-        queue.rearm(db, claimed.claim, delay_us=later_us)
+        queue.requeue(db, claimed.claim, delay_us=later_us)
 
     def _note_asked(
         self, doubt: OpenDoubt, method: Method, answer: str, asked: evidence.QuestionResult
@@ -396,7 +396,7 @@ class Rescuer:
     """The agent of the queue ``rescue``."""
 
     name = "rescue"
-    is_timed = True
+    ignores_wakeups = True
 
     def __init__(self, worker_context: WorkerContext) -> None:
         self._worker_context = worker_context

@@ -371,7 +371,7 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
         )
     transactions.count_effect(db.conn, intent.cause.origin)
     group = _group(intent.order)
-    work = queue.ScheduledWork(
+    work = queue.QueueEntry(
         effect_queue(intent.recipient),
         EFFECT,
         effect_id,

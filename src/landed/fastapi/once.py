@@ -44,7 +44,7 @@ from landed.idempotency.held import has_written_to_sqlite
 from landed.idempotency.once import OnceFunction, missing_session, unwrap_session
 from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
 from landed.worker.functions import session_class
-from landed.worker.transactions import opened
+from landed.worker.transactions import in_managed_transaction
 
 # --- Find the session of a route that has no parameter annotated as one.
 
@@ -374,7 +374,7 @@ class _SessionRoute(_Route):
             if not await db.run_sync(exchange.begin, given):
                 return Response()
             try:
-                with opened():
+                with in_managed_transaction():
                     value = await function(**given)
             except Exception as e:
                 await db.run_sync(lambda _, error: self._raised(exchange, error), e)
@@ -394,7 +394,7 @@ class _SessionRoute(_Route):
                 if not exchange.begin(exchange.db, given):
                     return Response()
                 try:
-                    with opened():
+                    with in_managed_transaction():
                         value = function(**given)
                 except Exception as e:
                     self._raised(exchange, e)
@@ -437,7 +437,7 @@ class _SessionRoute(_Route):
         if not must_run:
             return Response()
         try:
-            with opened():
+            with in_managed_transaction():
                 value = await self._without_waiting_after_commit(
                     self.once.function(**given), exchange.transaction
                 )

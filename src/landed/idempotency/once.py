@@ -41,7 +41,7 @@ from landed.idempotency.transaction import (
     is_transient,
 )
 from landed.worker.functions import Codec, Encoded, session_class
-from landed.worker.transactions import opened
+from landed.worker.transactions import in_managed_transaction
 
 Key = str | int | UUID | tuple[str | int | UUID, ...]
 """An idempotency key that the application chooses."""
@@ -418,7 +418,7 @@ class _Call:
         once, error = self.once, None
         arguments = self.arguments if once.session is None else {**self.arguments, once.session: db}
         try:
-            with opened():
+            with in_managed_transaction():
                 returned = once.function(**arguments)
                 if once.is_async:
                     returned = await_only(returned)

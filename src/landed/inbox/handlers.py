@@ -46,17 +46,17 @@ from landed.inbox.receipts import HANDLE_QUEUE
 from landed.inbox.tasks import FailedJobs, HandlingSettings, Job, load
 from landed.worker import incidents, queue, tasks
 from landed.worker.jobs import enqueue_tick
-from landed.worker.loops import Leases, QueueAgent, WorkerRun
+from landed.worker.loops import Leases, QueueRunner, WorkerRun
 from landed.worker.queue import Destinations
 from landed.worker.registry import CronSchedule, Handler, Registry
 from landed.worker.transactions import (
+    AsyncHandler,
     Cause,
-    InSession,
+    OuterTransaction,
     Tx,
-    UnderSession,
+    attach_tx,
     commit_session,
-    lend,
-    opened,
+    in_managed_transaction,
 )
 
 # --- The ``concurrency`` limit of handlers, jobs and ``done`` functions within one worker process.
@@ -219,15 +219,15 @@ async def run_in_session(
     handler: Any = job.handler.function
     session: AsyncSession = handler.sessions()
     is_committing = False
-    under: UnderSession | None = None
+    under: OuterTransaction | None = None
 
-    def begin(sync: Session) -> tuple[UnderSession, HandlerTransaction, bool]:
+    def begin(sync: Session) -> tuple[OuterTransaction, HandlerTransaction, bool]:
         nonlocal under
-        under = UnderSession(sync)
+        under = OuterTransaction(sync)
         db = app_context.on(under.conn)
         transaction = HandlerTransaction(db, job)
         is_new = transaction.begin(timeout_s)
-        lend(sync, Tx(db, cause=job.cause, event=job.event, session=sync))
+        attach_tx(sync, Tx(db, cause=job.cause, event=job.event, session=sync))
         return under, transaction, is_new
 
     try:
@@ -259,17 +259,17 @@ async def run_discarded(
     ``work`` gets the connection, and a function ``(handler, tx, argument)`` that runs an async handler on it.
     """
     session = sessions()
-    under: UnderSession | None = None
+    under: OuterTransaction | None = None
 
     def start(sync: Session) -> None:
         nonlocal under
-        under = UnderSession(sync)
+        under = OuterTransaction(sync)
         conn = under.conn
         # Python's SQLite driver begins a transaction at the first write. An earlier savepoint would commit.
         conn.execute(delete(schedule).where(false()))
 
-        def call(handler: InSession, tx: Tx, argument: Any) -> None:
-            lend(sync, tx)
+        def call(handler: AsyncHandler, tx: Tx, argument: Any) -> None:
+            attach_tx(sync, tx)
             try:
                 await_only(_call(handler, conn, session, argument))
             except HandlerError as e:
@@ -286,9 +286,11 @@ async def run_discarded(
         await asyncio.shield(asyncio.ensure_future(_close(session, lambda: under)))
 
 
-async def _call(handler: InSession, conn: Connection, session: AsyncSession, argument: Any) -> None:
+async def _call(
+    handler: AsyncHandler, conn: Connection, session: AsyncSession, argument: Any
+) -> None:
     try:
-        with opened(), KeptOpen(conn):
+        with in_managed_transaction(), KeptOpen(conn):
             await handler.function(session, argument)
             await session.run_sync(commit_session)  # of its savepoint
     except (SQLAlchemyError, RetryTransactionError, asyncio.CancelledError):
@@ -297,7 +299,7 @@ async def _call(handler: InSession, conn: Connection, session: AsyncSession, arg
         raise HandlerError(e) from e
 
 
-async def _close(session: AsyncSession, under: Callable[[], UnderSession | None]) -> None:
+async def _close(session: AsyncSession, under: Callable[[], OuterTransaction | None]) -> None:
     found = under()
     if found is not None:
         await session.run_sync(lambda _: found.end())
@@ -328,7 +330,7 @@ class HandlerRunner:
             StorageError: The database failed. If that was during the commit, the outcome is unknown.
         """
         async with self._database.turn:
-            if isinstance(job.handler.function, InSession):
+            if isinstance(job.handler.function, AsyncHandler):
                 has_run = await run_in_session(
                     job,
                     self._database.context,
@@ -438,7 +440,7 @@ _SCAN_PAUSE_FACTOR: Final = 4
 """A filtered claim that finds nothing has scanned the whole backlog. Pause this many times as long."""
 
 
-class HandlerAgent(QueueAgent[Job]):
+class HandlerAgent(QueueRunner[Job]):
     """Claims work from the ``handle`` queue and runs each item in a transaction of its own."""
 
     def __init__(
@@ -599,7 +601,7 @@ class Scheduler:
     """
 
     name = "cron"
-    is_timed = True
+    ignores_wakeups = True
 
     def __init__(self, database: WorkerDatabase, registry: Registry) -> None:
         self._database = database

@@ -394,10 +394,10 @@ def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
     return positions
 
 
-def placeholder(receipt_id: UUID, position: Position) -> queue.ScheduledWork:
+def placeholder(receipt_id: UUID, position: Position) -> queue.QueueEntry:
     """Return a queue row that is never due. It blocks later events until a quarantined one is resolved."""
     group = tasks.handler_group(position.domain, position.key)
-    return queue.ScheduledWork(HANDLE_QUEUE, RECEIPT, receipt_id, group, position.seq, None)
+    return queue.QueueEntry(HANDLE_QUEUE, RECEIPT, receipt_id, group, position.seq, None)
 
 
 def _quarantine(db: AppConnection, fresh: _Stored, positions: Mapping[UUID, Position]) -> None:
@@ -424,16 +424,16 @@ def _quarantine(db: AppConnection, fresh: _Stored, positions: Mapping[UUID, Posi
     queue.put(db, [placeholder(id, held) for id, _, _, held in quarantined if held is not None])
     for receipt_id, a, disposition, _ in quarantined:
         kind, namespace = disposition.reason.value, a.verified.namespace
-        incidents.open_review(
+        incidents.open_incident(
             db,
-            incidents.Review(
+            incidents.NewIncident(
                 kind=kind,
                 subject_kind=RECEIPT,
                 subject_id=str(receipt_id),
                 severity="warning",
                 owner=a.owner,
                 note=f"{namespace} sent {a.event.type[:200]}: {disposition.detail}",
-                cause=incidents.cause_of(kind, namespace, a.event.type),
+                cause=incidents.cause_digest(kind, namespace, a.event.type),
             ),
         )
 
@@ -598,12 +598,12 @@ def _repeat(db: AppConnection, arrival: NewReceipt, known: _Known) -> ReceiptRes
         .returning(receipt_conflicts.c.conflict_id)
     ).first()
     if recorded is not None:
-        incidents.open_review(db, _conflict_incident(arrival, known))
+        incidents.open_incident(db, _conflict_incident(arrival, known))
     return Conflicting(known.receipt_id, is_new=recorded is not None)
 
 
-def _conflict_incident(arrival: NewReceipt, known: _Known) -> incidents.Review:
-    incident = incidents.Review(
+def _conflict_incident(arrival: NewReceipt, known: _Known) -> incidents.NewIncident:
+    incident = incidents.NewIncident(
         kind=_CONFLICT,
         subject_kind=RECEIPT,
         subject_id=str(known.receipt_id),
@@ -620,7 +620,7 @@ def _conflict_incident(arrival: NewReceipt, known: _Known) -> incidents.Review:
         incident,
         severity="warning",
         note=f"{namespace} sends events in versions {' and '.join(versions)}; the first to arrive is used",
-        cause=incidents.cause_of(_CONFLICT, namespace, *versions),
+        cause=incidents.cause_digest(_CONFLICT, namespace, *versions),
     )
 
 

@@ -81,7 +81,7 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
     if runtime.is_dev:  # no other release runs at the same time
         tasks.remove(conn)
     tasks.register(conn, registry.subscriptions)
-    remember_abouts(conn, registry.abouts)
+    remember_abouts(conn, registry.key_subjects)
     if declared and not runtime.has_secrets and migrations.read(conn, migrations.NEWEST) is None:
         _LOG.warning(
             "Enqueued work will wait, because no worker has ever run. Call landed.install(app), or "
@@ -173,7 +173,7 @@ def report_unclaimed(db: AppConnection, known: Collection[str], *, limit: int) -
             f"No running worker has {name}. Deploy a release that has it. If it was deleted on purpose, "
             f'run `landed admin remove-handler "{name}"` and discard this work.'
         )
-        tasks.note_failure(db.conn, outbox_id, error, attempts=0)
+        tasks.record_failure(db.conn, outbox_id, error, attempts=0)
         report_unrunnable(db, outbox_id, found, error)
     return len(overdue)
 
@@ -220,14 +220,14 @@ def _is_overdue_and_unreported(db: AppConnection, kind: str) -> ColumnElement[bo
 
 def report_unrunnable(db: AppConnection, outbox_id: UUID, destination: str, error: str) -> None:
     """Open an incident for one outbox row. All rows of one function share it."""
-    incidents.open_review(
+    incidents.open_incident(
         db,
-        incidents.Review(
+        incidents.NewIncident(
             kind=UNREADABLE,
             subject_kind=tasks.OUTBOX,
             subject_id=str(outbox_id),
             severity="warning",
             note=f"{release()}: {error}",
-            cause=incidents.cause_of(UNREADABLE, destination),
+            cause=incidents.cause_digest(UNREADABLE, destination),
         ),
     )

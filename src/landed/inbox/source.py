@@ -34,7 +34,7 @@ from landed.inbox.classification import (
 from landed.inbox.events import DeliveredEvent, split_query
 from landed.inbox.provider import Provider
 from landed.inbox.receiver import Receiver
-from landed.worker.functions import LimitOptions, Taken, taken
+from landed.worker.functions import FunctionSpec, LimitOptions, inspect_function
 from landed.worker.registry import Handler, ReceivedEvent, Registry
 from landed.worker.runtime import Runtime, Secrets
 from landed.worker.tasks import Subscription, event_topic
@@ -125,7 +125,7 @@ class WebhookResponse:
 class _Handler:
     """One function's registration for one event type and schema version."""
 
-    function: Taken
+    function: FunctionSpec
     type: str
     version: str | None
     check: SchemaCheck | None
@@ -216,7 +216,7 @@ class Source:
             raise ConfigurationError(f"{self.name}: versions= is empty. Omit it to accept all.")
 
         def declare(function: F) -> F:
-            spec = taken(function, name=name, limits=limits)
+            spec = inspect_function(function, name=name, limits=limits)
             self._intake.runtime.check_not_started(spec.name)
             if len(spec.parameters) != 1:
                 raise ConfigurationError(
@@ -423,7 +423,7 @@ def _check_sync_function(source: str, option: str, given: object) -> None:
         )
 
 
-def _model_check(spec: Taken) -> SchemaCheck | None:
+def _model_check(spec: FunctionSpec) -> SchemaCheck | None:
     """Return the conversion to the model in a handler's annotation, or ``None`` if it has no model."""
     annotation = spec.parameters[0].annotation
     if annotation in (Any, object, ReceivedEvent):

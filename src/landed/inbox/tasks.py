@@ -40,10 +40,10 @@ from landed.inbox.events import split_query
 from landed.inbox.receipts import stored_headers
 from landed.inbox.releases import report_unrunnable
 from landed.worker import incidents, queue, tasks
-from landed.worker.incidents import cause_of, wait_for_key
-from landed.worker.loops import TAKEOVER_S
+from landed.worker.incidents import cause_digest, wait_for_key
+from landed.worker.loops import LEASE_S
 from landed.worker.registry import Handler, ReceivedEvent, Registry, TransportRef
-from landed.worker.transactions import Cause, run_of
+from landed.worker.transactions import Cause, replay_id_of
 
 # --- How handlings go: how many, how long, and how often again.
 
@@ -65,7 +65,7 @@ class HandlingSettings:
     """Shared by all functions without ``concurrency=``. SQLite has one writer and runs one at a time."""
     tries_max: int = TRIES_MAX
     limit_s: float = LIMIT_S
-    takeover_s: float = TAKEOVER_S
+    takeover_s: float = LEASE_S
     """How soon others take up the work of a worker that was killed; its leases are renewed till then."""
     backoff_us: int = BACKOFF_US
     backoff_max_us: int = BACKOFF_MAX_US
@@ -199,7 +199,7 @@ def load(
     note: EventCallback,
 ) -> list[Job]:
     """Read all that was claimed; what cannot be handled is put off, with its reason."""
-    tasks.count_lost(db.conn, claims)
+    tasks.count_expired_leases(db.conn, claims)
     rows = {row.outbox_id: row for row in tasks.rows(db.conn, [c.subject_id for c in claims])}
     rows = {outbox_id: row for outbox_id, row in rows.items() if row.state == "queued"}
     queue.finish(db.conn, [claim for claim in claims if claim.subject_id not in rows])
@@ -218,7 +218,7 @@ def load(
             continue
         if row.not_before is not None and row.not_before > now_us:
             # A schedule that was made anew knows no delays.
-            queue.rearm(db, claim, delay_us=row.not_before - now_us)
+            queue.requeue(db, claim, delay_us=row.not_before - now_us)
             continue
         try:
             if row.kind == "job":
@@ -234,8 +234,8 @@ def load(
             # worker may have it; a minute later a person is asked.
             if row.last_error == str(e):
                 report_unrunnable(db, row.outbox_id, row.destination, str(e))
-            tasks.note_failure(db.conn, row.outbox_id, str(e), attempts=0)
-            queue.rearm(db, claim, delay_us=LATER_US)
+            tasks.record_failure(db.conn, row.outbox_id, str(e), attempts=0)
+            queue.requeue(db, claim, delay_us=LATER_US)
             note("handling.deferred", {"row": str(row.outbox_id)})
         else:
             jobs.append(replace(job, claimed_ms=claimed_ms))
@@ -332,13 +332,13 @@ def failure_of(error: BaseException, function: str) -> Failure:
         (frame, line) for frame, line in traceback.walk_tb(error.__traceback__) if _is_own(frame)
     ]
     if not own:
-        return Failure(text, None, cause_of(function, kind))
+        return Failure(text, None, cause_digest(function, kind))
     frame, number = own[-1]
     code = frame.f_code
     # The text of the line, not its number, which another release changes.
     line = linecache.getline(code.co_filename, number).strip() or str(number)
     where = f"{code.co_name}, in {Path(code.co_filename).name} line {number}"
-    return Failure(text, where, cause_of(function, kind, code.co_name, line))
+    return Failure(text, where, cause_digest(function, kind, code.co_name, line))
 
 
 def _is_own(frame: FrameType) -> bool:
@@ -382,7 +382,7 @@ class FailedJobs:
 
     async def ended_its_process(self, job: Job) -> str:
         """A handler ends its process each time."""
-        failure = self._unraised(job, queue.ENDED_ITS_PROCESS)
+        failure = self._unraised(job, queue.WORKER_DIED)
         return await self._set_aside(job, QuarantineReason.HANDLER_POISON, failure)
 
     async def refused(self, job: Job, cause: BaseException) -> str:
@@ -408,7 +408,7 @@ class FailedJobs:
             return await self._set_aside(job, QuarantineReason.HANDLER_POISON, failure)
 
         def _later(db: AppConnection) -> None:
-            tasks.note_failure(db.conn, job.row.outbox_id, failure.error, where=failure.where)
+            tasks.record_failure(db.conn, job.row.outbox_id, failure.error, where=failure.where)
             delay_us = job.handler.limits.retry_delay_us(job.row.attempts, self._chance)
             if delay_us is None:
                 delay_us = self._delay_us(job.row.attempts)
@@ -420,7 +420,7 @@ class FailedJobs:
     def _unraised(self, job: Job, error: str) -> Failure:
         """A failure that raised nothing."""
         self._note_failed(job, error)
-        return Failure(error, None, incidents.cause_of(job.handler.name, error))
+        return Failure(error, None, incidents.cause_digest(job.handler.name, error))
 
     def _note_failed(self, job: Job, error: str, cause: BaseException | None = None) -> None:
         failed = FailedHandling(job.about, error, cause)
@@ -430,7 +430,7 @@ class FailedJobs:
         """Not the handler's fault: it comes again, and no try is counted."""
 
         def _later(db: AppConnection) -> None:
-            tasks.note_failure(db.conn, job.row.outbox_id, error, attempts=0)
+            tasks.record_failure(db.conn, job.row.outbox_id, error, attempts=0)
             self._give_back(db, job, delay_us=self._delay_us(0))
 
         await self._record(_later)
@@ -447,9 +447,9 @@ class FailedJobs:
         """Set it aside: row, review, alert."""
         if not tasks.park(db, job.row.outbox_id, error=failure.error, where=failure.where):
             return
-        incidents.open_review(
+        incidents.open_incident(
             db,
-            incidents.Review(
+            incidents.NewIncident(
                 kind=reason.value,
                 subject_kind=tasks.OUTBOX,
                 subject_id=str(job.row.outbox_id),
@@ -461,10 +461,10 @@ class FailedJobs:
         )
 
     def _pause_run(self, db: AppConnection, job: Job, error: str) -> None:
-        replay_id = run_of(job.row.origin)
+        replay_id = replay_id_of(job.row.origin)
         if replay_id is not None:
             runs.pause(db, replay_id, because=error)
-        tasks.note_failure(db.conn, job.row.outbox_id, error, attempts=0)
+        tasks.record_failure(db.conn, job.row.outbox_id, error, attempts=0)
         self._give_back(db, job, delay_us=LATER_US)
 
     async def give_back(self, job: Job) -> None:
@@ -472,7 +472,7 @@ class FailedJobs:
         await self._record(lambda db: self._give_back(db, job, delay_us=0))
 
     def _give_back(self, db: AppConnection, job: Job, *, delay_us: int) -> None:
-        queue.rearm(db, job.claim, delay_us=delay_us)
+        queue.requeue(db, job.claim, delay_us=delay_us)
 
     def _delay_us(self, tries: int) -> int:
         return jittered_us(

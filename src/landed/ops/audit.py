@@ -191,7 +191,7 @@ def resume_queue(db: AppConnection, action: Action, queue: str) -> ActionResult:
     """``queue.resume``: a queue that was stopped is worked on again."""
 
     def work() -> tuple[Facts, Facts]:
-        why = task_queue.why_stopped(db.conn, queue)
+        why = task_queue.pause_reason_of(db.conn, queue)
         if not task_queue.resume(db.conn, queue):
             raise ActionRejectedError(f"cannot resume {queue}: it is not stopped")
         incidents.close_subject(db, subject_id=queue, by=action.actor, note=action.reason)

@@ -31,7 +31,7 @@ from landed.ops.replay import (
     go,
     keep_judged,
 )
-from landed.worker.transactions import LIVE, Cause, InSession, Tx
+from landed.worker.transactions import LIVE, AsyncHandler, Cause, Tx
 
 # --- Dry runs of backfills and replays: each event is handled in a transaction that is rolled back (rule H33).
 
@@ -107,7 +107,7 @@ class _DryRun:
         """Run ``work`` on the kind of connection that the application's handlers need."""
         context = self._context
         for handler in context.registry.handlers.values():
-            if isinstance(handler.function, InSession):
+            if isinstance(handler.function, AsyncHandler):
                 sessions, bind = handler.function.sessions, context.app_context.on
                 await run_discarded(sessions, lambda conn, call: work(bind(conn), call))  # noqa: B023  # awaited at once
                 return

@@ -79,7 +79,7 @@ def requeue(db: AppConnection, action: Action, target: EffectToChange) -> Action
             {"reason": None, "retry_budget_start": effect.attempt_no},
         )
         _due(db, effect, effect_queue(effect.recipient))
-        incidents.work_again(db.conn, [effect.effect_id], action.action_id)
+        incidents.mark_retrying(db.conn, [effect.effect_id], action.action_id)
         return _states(effect, verdict.to)
 
     return _act(db, action, "effect.requeue", target, work)
@@ -91,7 +91,7 @@ def repeat(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
     def work(effect: EffectView) -> tuple[Facts, Facts]:
         cause = Cause(kind="operator", id=str(action.action_id))
         made = records.repeat(db, effect, cause)
-        incidents.hand_over(db.conn, effect.effect_id, made.effect_id, action.action_id)
+        incidents.transfer(db.conn, effect.effect_id, made.effect_id, action.action_id)
         before, after = _states(effect, effect.state)
         return before, {**after, "repeated_as": str(made.effect_id)}
 
@@ -265,9 +265,9 @@ def _close(db: AppConnection, action: Action, effect: EffectView) -> None:
 
 def _ask(db: AppConnection, effect: EffectView, kind: str, note: str) -> None:
     """What a person did leaves another decision open: it is listed until that is made."""
-    incidents.open_review(
+    incidents.open_incident(
         db,
-        incidents.Review(
+        incidents.NewIncident(
             kind=kind,
             subject_kind=EFFECT,
             subject_id=str(effect.effect_id),

@@ -29,7 +29,7 @@ class Housekeeper:
     """The agent that keeps things in order."""
 
     name = "housekeeping"
-    is_timed = True
+    ignores_wakeups = True
 
     def __init__(
         self, worker_context: WorkerContext, rate_limiters: Sequence[RateLimiter] = ()

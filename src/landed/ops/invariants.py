@@ -54,7 +54,7 @@ def rebuild_schedule(db: AppConnection) -> queue.Rebuilt:
     return queue.replace_all(db, [*outbox_work(db.conn), *effect_work(db.conn)])
 
 
-def outbox_work(conn: Connection) -> list[queue.ScheduledWork]:
+def outbox_work(conn: Connection) -> list[queue.QueueEntry]:
     """What the outbox says is to be done; a parked row of a group blocks it in place."""
     rows = conn.execute(
         select(
@@ -73,7 +73,7 @@ def outbox_work(conn: Connection) -> list[queue.ScheduledWork]:
         if row.state == "parked" and not is_grouped:
             continue
         works.append(
-            queue.ScheduledWork(
+            queue.QueueEntry(
                 tasks.queue_of(row.kind, row.destination),
                 tasks.OUTBOX,
                 row.outbox_id,
@@ -99,7 +99,7 @@ def outbox_work(conn: Connection) -> list[queue.ScheduledWork]:
     return works
 
 
-def effect_work(conn: Connection) -> list[queue.ScheduledWork]:
+def effect_work(conn: Connection) -> list[queue.QueueEntry]:
     """What the effects say is to be done."""
     rows = conn.execute(
         select(
@@ -116,7 +116,7 @@ def effect_work(conn: Connection) -> list[queue.ScheduledWork]:
     for row in rows:
         is_strict = row.order_policy == OrderPolicy.STRICT.value
         works.append(
-            queue.ScheduledWork(
+            queue.QueueEntry(
                 _QUEUES[row.state](row.recipient),
                 EFFECT,
                 row.effect_id,

@@ -576,7 +576,7 @@ class ReplayAgent:
     """
 
     name = "replay"
-    is_timed = True
+    ignores_wakeups = True
 
     def __init__(self, worker_context: WorkerContext) -> None:
         self._database = worker_context.database

@@ -43,7 +43,7 @@ from landed.ops.incidents import VERB, Elsewhere, Json, Todo
 from landed.ops.timeline import subjects_named
 from landed.outbox.sinks import Delivered, OutgoingMessage, SendResult
 from landed.worker import tasks
-from landed.worker.incidents import IS_OPEN, close_subjects, regroup, work_again
+from landed.worker.incidents import IS_OPEN, close_subjects, mark_retrying, regroup
 from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime
 
@@ -262,11 +262,11 @@ class _Acting:
     def _handlings(self, ids: Sequence[UUID], do: str) -> None:
         if do == "discard":
             why = f"left undone by {self._action.actor}: {self._action.reason}"
-            tasks.give_up(self._db.conn, ids, why=why)
+            tasks.cancel(self._db.conn, ids, why=why)
             self._close(ids)
         else:
             tasks.retry(self._db, ids)
-            work_again(self._db.conn, ids, self._action.action_id)
+            mark_retrying(self._db.conn, ids, self._action.action_id)
 
     def _effects(self, ids: Sequence[UUID], do: str) -> None:
         for id in ids:

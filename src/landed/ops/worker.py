@@ -23,7 +23,7 @@ from landed.inbox.tasks import HandlingSettings
 from landed.ops.housekeeping import Housekeeper
 from landed.ops.replay import ReplayAgent
 from landed.outbox.publisher import publishers
-from landed.worker.loops import GRACE_S, Agent, Wakeup, WorkerRun, run
+from landed.worker.loops import GRACE_S, Loop, Wakeup, WorkerRun, run
 from landed.worker.runtime import Runtime
 
 
@@ -49,13 +49,13 @@ def create_worker(
         chance=runtime.chance,
         make_database=WorkerDatabase if borrowed is None else lambda *_: borrowed,
     )
-    agents = agents_of(context, queues=queues, slots=concurrency)
+    agents = create_loops(context, queues=queues, slots=concurrency)
     return Worker(agents, note=runtime.note, grace_s=grace_s, wake_up=runtime.wakeup)
 
 
-def agents_of(
+def create_loops(
     worker_context: WorkerContext, *, queues: Iterable[str] | None = None, slots: int | None = None
-) -> list[Agent]:
+) -> list[Loop]:
     """Return the loops of an application's queues.
 
     Args:
@@ -67,7 +67,7 @@ def agents_of(
         ConfigurationError: a queue that does not exist, or limits that forget too early.
     """
     check_retention(worker_context.registry)
-    agents: list[Agent] = [
+    agents: list[Loop] = [
         HandlerAgent(
             worker_context.database,
             worker_context.registry,
@@ -115,7 +115,7 @@ def agents_of(
     return agents if queues is None else chosen(agents, tuple(queues))
 
 
-def chosen(agents: Sequence[Agent], queues: Sequence[str]) -> list[Agent]:
+def chosen(agents: Sequence[Loop], queues: Sequence[str]) -> list[Loop]:
     """The agents whose queue was named.
 
     Raises:
@@ -128,12 +128,12 @@ def chosen(agents: Sequence[Agent], queues: Sequence[str]) -> list[Agent]:
     return [agent for agent in agents if any(_is_of(agent, queue) for queue in queues)]
 
 
-def queue_of(agent: Agent) -> str:
+def queue_of(agent: Loop) -> str:
     """The queue of an agent, as users name it."""
     return "handle" if agent.name == "handling" else agent.name
 
 
-def _is_of(agent: Agent, queue: str) -> bool:
+def _is_of(agent: Loop, queue: str) -> bool:
     name = queue_of(agent)
     if name == "cron" and queue == "handle":  # a worker that runs jobs also schedules them
         return True
@@ -145,7 +145,7 @@ class Worker:
 
     def __init__(
         self,
-        agents: Sequence[Agent],
+        agents: Sequence[Loop],
         *,
         note: EventCallback,
         grace_s: float = GRACE_S,

@@ -33,7 +33,7 @@ from landed.worker import incidents, tasks
 from landed.worker import queue as task_queue
 from landed.worker.functions import Limits
 from landed.worker.incidents import wait_for_key
-from landed.worker.loops import TAKEOVER_S, Leases
+from landed.worker.loops import LEASE_S, Leases
 from landed.worker.registry import Registry
 
 
@@ -47,7 +47,7 @@ class PublishingSettings:
     """Handed on at once."""
     timeout_s: float = 20.0
     """The time limit of one attempt."""
-    takeover_s: float = TAKEOVER_S
+    takeover_s: float = LEASE_S
     """How soon others take up the work of a worker that was killed; its leases are renewed till then."""
     tries_max: int = 40
     """Failures before a message is set aside; with these delays, after more than a day."""
@@ -131,7 +131,7 @@ class Publisher:
         await self._sink.close()
 
     def _claim(self, db: AppConnection) -> list[tuple[task_queue.Claim, tasks.OutboxRow]]:
-        if task_queue.why_stopped(db.conn, self.queue) is not None:
+        if task_queue.pause_reason_of(db.conn, self.queue) is not None:
             return []
         claims = task_queue.claim(
             db,
@@ -140,13 +140,13 @@ class Publisher:
             limit=self._settings.batch,
             lease_us=int(self._settings.takeover_s * 1_000_000),
         )
-        tasks.count_lost(db.conn, claims)
+        tasks.count_expired_leases(db.conn, claims)
         rows = {row.outbox_id: row for row in tasks.rows(db.conn, [c.subject_id for c in claims])}
         claimed = []
         for claim in claims:
             row = rows.get(claim.subject_id)
             if row is not None and claim.expired_leases and row.attempts >= self._crashes_max:
-                self._park(db, row, task_queue.ENDED_ITS_PROCESS)
+                self._park(db, row, task_queue.WORKER_DIED)
             elif row is not None and isinstance(row.body, UnreadablePayload):
                 wait_for_key(db, claim, row.body.why)
             elif row is not None and row.state == "queued":
@@ -215,7 +215,7 @@ class Publisher:
             for claim, row, handed in sent
             if isinstance(handed, Delivered)
         }
-        tasks.mark_handed_on(db, dict(taken.values()))
+        tasks.mark_delivered(db, dict(taken.values()))
         task_queue.finish(db.conn, list(taken))
         failed = [row for claim, row, _ in sent if claim in taken and row.last_error is not None]
         incidents.close_subjects(db, [row.outbox_id for row in failed])
@@ -227,13 +227,13 @@ class Publisher:
                     if row.attempts + 1 >= self._settings.tries_max:
                         self._park(db, row, error)
                         continue
-                    tasks.note_failure(db.conn, row.outbox_id, error)
-                    task_queue.rearm(db, claim, delay_us=self._delay_us(row.attempts, wait_s))
+                    tasks.record_failure(db.conn, row.outbox_id, error)
+                    task_queue.requeue(db, claim, delay_us=self._delay_us(row.attempts, wait_s))
                 case Undeliverable(error=error):
                     self._park(db, row, error)
                 case Gone(error=error):
-                    tasks.note_failure(db.conn, row.outbox_id, error)
-                    task_queue.rearm(db, claim, delay_us=0)
+                    tasks.record_failure(db.conn, row.outbox_id, error)
+                    task_queue.requeue(db, claim, delay_us=0)
                     self._stop(db, error)
                 case _:
                     assert_never(handed)
@@ -251,9 +251,9 @@ class Publisher:
             return
         if row.kind == "alert":
             return  # an alert about an alert would come here again
-        incidents.open_review(
+        incidents.open_incident(
             db,
-            incidents.Review(
+            incidents.NewIncident(
                 kind="publisher_skipped" if self._is_skipping else "publisher_parked",
                 subject_kind=tasks.OUTBOX,
                 subject_id=str(row.outbox_id),
@@ -265,9 +265,9 @@ class Publisher:
     def _stop(self, db: AppConnection, error: str) -> None:
         if not task_queue.stop(db, self.queue, by="publish", why=error):
             return
-        incidents.open_review(
+        incidents.open_incident(
             db,
-            incidents.Review(
+            incidents.NewIncident(
                 kind="destination_gone",
                 subject_kind="queue",
                 subject_id=self.queue,

@@ -42,7 +42,7 @@ from landed.outbox.topic import Topic
 from landed.testing.checks import is_database_port, watch_network
 from landed.worker import tasks
 from landed.worker.incidents import ALERT_QUEUE
-from landed.worker.loops import Agent, shielded
+from landed.worker.loops import Loop, shielded
 
 # --- ``harness``: the real worker on one test connection, with a simulated clock and no network.
 
@@ -224,7 +224,7 @@ class Harness:
     async def _run_queue(self, queue: str) -> None:
         await self._work([agent for agent in self._agents if agent.name == queue])
 
-    async def _work(self, agents: Sequence[Agent]) -> bool:
+    async def _work(self, agents: Sequence[Loop]) -> bool:
         """Run the loops until none has due work. Return whether there was any."""
         async with self._working:
             for rounds in range(_ROUNDS_MAX):

@@ -315,7 +315,7 @@ _UNSET = "$unset"
 
 
 @dataclass(frozen=True)
-class Taken:
+class FunctionSpec:
     """A function and its parameters: the session apart, which we open."""
 
     function: Callable[..., Any]
@@ -337,12 +337,12 @@ class Taken:
         return self.function(**arguments)
 
 
-def taken(
+def inspect_function(
     function: Callable[..., Any],
     *,
     name: str | None = None,
     limits: Mapping[str, object] | None = None,
-) -> Taken:
+) -> FunctionSpec:
     """Inspect a function's signature, and validate the ``**limits`` of its decorator."""
     hints = typing.get_type_hints(function)
     parameters = [
@@ -366,7 +366,7 @@ def taken(
                 f"{function.__name__} is {'an `async def`' if is_async else 'a plain `def`'}, so its "
                 f"session is `{session.name}: {'AsyncSession' if is_async else 'Session'}`"
             )
-    return Taken(
+    return FunctionSpec(
         function=function,
         name=name or function.__name__,
         is_async=is_async,
@@ -446,12 +446,12 @@ class Arguments:
         self._always_stored += names
 
         def fill(document: Mapping[str, Json]) -> str:
-            values = self.typed({name: document[name] for name in names})
+            values = self.decode({name: document[name] for name in names})
             return template.format(**{name: _in_key(value) for name, value in values.items()})
 
         return fill
 
-    def kept(self, args: Sequence[Any], given: Mapping[str, Any]) -> tuple[str, dict[str, Json]]:
+    def encode(self, args: Sequence[Any], given: Mapping[str, Any]) -> tuple[str, dict[str, Json]]:
         """Return the key, and the arguments as a JSON document.
 
         Raises:
@@ -480,7 +480,7 @@ class Arguments:
         """The arguments that the key is made of: together no other key has them."""
         return {name: str(document[name]) for name in self._in_key}
 
-    def typed(self, document: Mapping[str, Json]) -> dict[str, Any]:
+    def decode(self, document: Mapping[str, Json]) -> dict[str, Any]:
         """Return the stored arguments as their annotated types.
 
         Raises:
@@ -501,7 +501,7 @@ class Arguments:
     def mismatch(self, stored: bytes) -> str | None:
         """Return why this release cannot call the function with stored arguments, or ``None`` if it can."""
         try:
-            self._signature.bind(**self.typed(json.loads(stored)))
+            self._signature.bind(**self.decode(json.loads(stored)))
         except TypeError as e:
             return (
                 f"The stored arguments do not match {self._name}({', '.join(self._types)}): {e}. Give a new "
@@ -510,7 +510,7 @@ class Arguments:
         return None
 
 
-def delay(given: MutableMapping[str, Any]) -> timedelta | None:
+def pop_delay(given: MutableMapping[str, Any]) -> timedelta | None:
     """Take ``after`` out of what ``later`` was given.
 
     Raises:

@@ -37,7 +37,7 @@ _QUIET_US: Final = 3_600_000_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Review:
+class NewIncident:
     """Something that needs a person. One may be open per kind and subject."""
 
     kind: str
@@ -48,17 +48,17 @@ class Review:
     note: str
     owner: str = "installation"
     cause: str = ""
-    """What it has in common with others that one decision ends (``cause_of``); empty: it stands alone."""
+    """What it has in common with others that one decision ends (``cause_digest``); empty: it stands alone."""
     is_known: bool = False
     """A person is at it already: no alert."""
 
 
-def cause_of(*parts: str) -> str:
+def cause_digest(*parts: str) -> str:
     """Name what many subjects have in common, such as a function and the line where it fails."""
     return hashlib.sha256("\n".join(parts).encode()).hexdigest()[:12]
 
 
-def open_review(db: AppConnection, review: Review) -> bool:
+def open_incident(db: AppConnection, review: NewIncident) -> bool:
     """Ask for a person and raise the alert, unless the subject has one already.
 
     Repeats of one cause join one alert, raised again at 1, 10, 100, ....
@@ -95,7 +95,7 @@ def open_review(db: AppConnection, review: Review) -> bool:
     if opened is None:
         return False
     if not review.is_known:
-        _raise(db, review)
+        _enqueue_alert(db, review)
     return True
 
 
@@ -109,7 +109,7 @@ def is_open(conn: Connection, *, kind: str, subject_id: str) -> bool:
     return found.first() is not None
 
 
-def work_again(conn: Connection, subject_ids: Collection[UUID], decision_id: UUID) -> None:
+def mark_retrying(conn: Connection, subject_ids: Collection[UUID], decision_id: UUID) -> None:
     """A person had the work of these subjects done again: it is over when the work is."""
     for page in _pages(subject_ids):
         conn.execute(
@@ -127,7 +127,7 @@ def regroup(conn: Connection, subject_ids: Collection[UUID], cause: str) -> None
         )
 
 
-def hand_over(conn: Connection, subject_id: UUID, to: UUID, decision_id: UUID) -> None:
+def transfer(conn: Connection, subject_id: UUID, to: UUID, decision_id: UUID) -> None:
     """Likewise, where the work is another subject's now: what becomes of that one ends it."""
     conn.execute(
         update(reviews)
@@ -183,7 +183,7 @@ def _pages(subject_ids: Collection[UUID | str]) -> list[list[str]]:
     return [texts[start : start + _PAGE] for start in range(0, len(texts), _PAGE)]
 
 
-def _raise(db: AppConnection, review: Review) -> None:
+def _enqueue_alert(db: AppConnection, review: NewIncident) -> None:
     at = db.now
     key = f"{review.kind}/{review.owner}/{review.cause}"
     # "critical" sorts before "warning": a joined alert keeps the worse of the two.
@@ -243,16 +243,16 @@ _LATER_US: Final = 60_000_000
 def wait_for_key(db: AppConnection, claim: queue.Claim, why: str) -> None:
     """Put claimed work off; it goes on by itself once the program has the key."""
     if claim.kind == tasks.OUTBOX:
-        tasks.note_failure(db.conn, claim.subject_id, why, attempts=0)
-    queue.rearm(db, claim, delay_us=_LATER_US)
-    open_review(
+        tasks.record_failure(db.conn, claim.subject_id, why, attempts=0)
+    queue.requeue(db, claim, delay_us=_LATER_US)
+    open_incident(
         db,
-        Review(
+        NewIncident(
             kind=NO_KEY,
             subject_kind=claim.kind,
             subject_id=str(claim.subject_id),
             severity="critical",
             note=why,
-            cause=cause_of(NO_KEY, claim.kind, why),
+            cause=cause_digest(NO_KEY, claim.kind, why),
         ),
     )

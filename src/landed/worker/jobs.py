@@ -30,7 +30,13 @@ from landed._internal.task_errors import PayloadMismatchError, ScheduleMismatchE
 from landed.db.connection import AppConnection
 from landed.db.sessions import within
 from landed.worker import incidents, tasks
-from landed.worker.functions import Arguments, LimitOptions, Taken, delay, taken
+from landed.worker.functions import (
+    Arguments,
+    FunctionSpec,
+    LimitOptions,
+    inspect_function,
+    pop_delay,
+)
 from landed.worker.registry import CronSchedule, Handler, Registry
 from landed.worker.runtime import Runtime
 from landed.worker.transactions import Tx, in_transaction
@@ -71,7 +77,7 @@ class Enqueued:
 class Task(ABC, Generic[S]):
     """The base of jobs and effects: a function that runs after a commit, once for each key."""
 
-    def __init__(self, runtime: Runtime, function: Taken, arguments: Arguments) -> None:
+    def __init__(self, runtime: Runtime, function: FunctionSpec, arguments: Arguments) -> None:
         self._runtime = runtime
         self._arguments = arguments
         self.function = function
@@ -112,7 +118,7 @@ class Task(ABC, Generic[S]):
         Raises:
             ScheduleMismatchError: A job tried to reschedule itself.
         """
-        stored, wait = self._stored_key(key), delay({"after": after}) or timedelta(0)
+        stored, wait = self._stored_key(key), pop_delay({"after": after}) or timedelta(0)
         return within(
             db, lambda session: self._reschedule(self._runtime.join(session), stored, wait)
         )
@@ -169,7 +175,7 @@ class Job(Task[JobStatus], Generic[P]):
         schedule: CronSchedule | None = None,
         limits: LimitOptions | None = None,
     ) -> None:
-        spec = taken(function, name=name, limits=limits)
+        spec = inspect_function(function, name=name, limits=limits)
         self.schedule = schedule
         parameters = spec.parameters
         if spec.session is None:
@@ -219,10 +225,10 @@ class Job(Task[JobStatus], Generic[P]):
             ScheduleMismatchError: The key was enqueued for another time, or is that of the running job.
             TypeError: The function does not accept the arguments.
         """
-        after = delay(kwargs)
+        after = pop_delay(kwargs)
         if self.schedule is not None:
             args, kwargs = _tick_in_utc(self.name, [*args, *kwargs.values()]), {}
-        key, document = self._arguments.kept(args, kwargs)
+        key, document = self._arguments.encode(args, kwargs)
 
         def enqueue(session: Session) -> Enqueued:
             tx = self._runtime.join(session)
@@ -241,13 +247,13 @@ class Job(Task[JobStatus], Generic[P]):
         """Add the job and its schedule to the registry."""
         run = in_transaction(self.function, self._runtime.sessions, self.run)
         registry.jobs[self.name] = Handler(name=self.name, function=run, mismatch=self.mismatch)
-        registry.abouts[self.name] = self.about
+        registry.key_subjects[self.name] = self.about
         if self.schedule is not None:
             registry.schedules[self.name] = self.schedule
 
     def run(self, session: Any, arguments: bytes) -> Any:
         """Call the function with stored arguments."""
-        typed = self._arguments.typed(json.loads(arguments))
+        typed = self._arguments.decode(json.loads(arguments))
         if self.schedule is not None:
             return self.function.call(session, typed["tick"].astimezone(self.schedule.timezone))
         return self.function.call(session, **typed)
@@ -269,7 +275,7 @@ class Job(Task[JobStatus], Generic[P]):
 
 def enqueue_tick(tx: Tx, job: str, tick: datetime) -> None:
     """Enqueue one tick (in UTC) of a cron job, unless it exists or was cancelled."""
-    key, document = Arguments(job, _TICK).kept([tick], {})
+    key, document = Arguments(job, _TICK).encode([tick], {})
     # Another worker may have enqueued the tick, or an operator by hand and with a delay.
     if tasks.find(tx.conn, destination=f"handler:{job}", message_id=key) is None:
         _enqueue(tx, job, key, canonical_json(document), after=None)
@@ -361,7 +367,7 @@ def _cancel(tx: Tx, job: str, key: str) -> bool:
         return False
     if found.state != "cancelled":
         ids = [found.outbox_id]
-        if not tasks.give_up(tx.conn, ids, why="cancelled by the program"):
+        if not tasks.cancel(tx.conn, ids, why="cancelled by the program"):
             return False
         incidents.close_subjects(tx.db, ids)
     return True

@@ -1,6 +1,6 @@
 """The loop that every background task runs in, wake-ups and lease renewal.
 
-An agent is anything with a ``name`` and ``run_once() -> int``. ``QueueAgent`` is one that claims
+An agent is anything with a ``name`` and ``run_once() -> int``. ``QueueRunner`` is one that claims
 work from a queue of the schedule and does several things at once.
 """
 
@@ -74,7 +74,7 @@ GRACE_S: Final = 10.0
 """After the stop, what is under way may finish within this time."""
 
 
-class Agent(Protocol):
+class Loop(Protocol):
     """Something that works in the background."""
 
     @property
@@ -186,17 +186,17 @@ class IdleBackoff:
         await self._worker_run.rest(idle_s, is_wakeful=self._is_wakeful, since=since)
 
 
-async def run(agent: Agent, worker_run: WorkerRun, *, note: EventCallback) -> None:
+async def run(agent: Loop, worker_run: WorkerRun, *, note: EventCallback) -> None:
     """Run an agent until the stop. A failure of one round is noted, and the next one comes.
 
-    An agent with a ``run`` of its own (``QueueAgent``) is run by that. At the stop, a round that is
+    An agent with a ``run`` of its own (``QueueRunner``) is run by that. At the stop, a round that is
     under way gets the grace, and is then cancelled.
     """
-    if isinstance(agent, QueueAgent):
+    if isinstance(agent, QueueRunner):
         await agent.run(worker_run)
         return
     # What only time brings (deadlines) is not hurried by what others did.
-    rest = IdleBackoff(worker_run, is_wakeful=not getattr(agent, "is_timed", False))
+    rest = IdleBackoff(worker_run, is_wakeful=not getattr(agent, "ignores_wakeups", False))
     while not worker_run.is_stopping:
         done = 0
         rest.looks()
@@ -208,7 +208,7 @@ async def run(agent: Agent, worker_run: WorkerRun, *, note: EventCallback) -> No
             if not worker_run.is_stopping:
                 raise
         except Exception as e:  # noqa: BLE001  # one agent's failure must not stop the others
-            note_failure(note, agent.name, e)
+            report_failure(note, agent.name, e)
         if done:
             rest.found()
             worker_run.nudge()
@@ -236,7 +236,7 @@ async def until_stopped(worker_run: WorkerRun, tasks: set[asyncio.Future[int]]) 
             await asyncio.gather(*left, return_exceptions=True)
 
 
-def note_failure(note: EventCallback, name: str, error: BaseException) -> None:
+def report_failure(note: EventCallback, name: str, error: BaseException) -> None:
     """Note that a round, or an item of work, failed; storage's failures are told from our own.
 
     An error that is not ours is named by its class and its line: its text may hold a payload.
@@ -249,7 +249,7 @@ def note_failure(note: EventCallback, name: str, error: BaseException) -> None:
     note("worker.loop_failed", {"agent": name, "error": type(error).__name__, "at": line})
 
 
-class QueueAgent(ABC, Generic[W]):
+class QueueRunner(ABC, Generic[W]):
     """Claims work of one queue and does up to ``slots`` items at once.
 
     Each queue has its own slots, so that a slow recipient holds up no other.
@@ -340,14 +340,14 @@ class QueueAgent(ABC, Generic[W]):
         try:
             return await self.take(limit)
         except Exception as e:  # noqa: BLE001  # the next round comes
-            note_failure(self._note, self.name, e)
+            report_failure(self._note, self.name, e)
             return ()
 
     async def _guarded(self, item: W) -> None:
         try:
             await self.work(item)
         except Exception as e:  # noqa: BLE001  # one item's failure must not stop the others
-            note_failure(self._note, self.name, e)
+            report_failure(self._note, self.name, e)
 
     async def _until_a_slot_is_free(
         self, running: set[asyncio.Future[None]], worker_run: WorkerRun
@@ -377,7 +377,7 @@ async def shielded(work: Coroutine[object, object, W]) -> W:
 
 # --- Leases that are renewed while their work is under way, so that they can be short.
 
-TAKEOVER_S: Final = 10.0
+LEASE_S: Final = 10.0
 """Length of a renewed lease: how long the work of a killed worker waits for another one."""
 _RENEWALS: Final = 3
 """In the time of one lease, so that one or two may fail."""

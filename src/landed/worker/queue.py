@@ -40,14 +40,14 @@ LEASE_US: Final = 30_000_000
 """Default length of a claim, microseconds; longer than a handler should take."""
 
 
-ENDED_ITS_PROCESS: Final = "the process that worked on it ended without a word"
-LOST_MAX: Final = 10
+WORKER_DIED: Final = "the process that worked on it ended without a word"
+EXPIRED_LEASES_MAX: Final = 10
 """Claims in a row that may never come back before a person is asked."""
 _LOST: Final = schedule.c.expired_leases + case((schedule.c.lease_token.is_(None), 0), else_=1)
 """Lost claims, with the open one: it is claimed again only once its holder is gone."""
 
 
-class ScheduledWork(Struct, frozen=True, gc=False):
+class QueueEntry(Struct, frozen=True, gc=False):
     """A row to be put on the schedule. ``delay_us`` None parks it in place."""
 
     queue: str
@@ -84,7 +84,7 @@ class ExcludedEffects:
     names: tuple[str, ...]
 
 
-def put(db: AppConnection, works: Sequence[ScheduledWork]) -> None:
+def put(db: AppConnection, works: Sequence[QueueEntry]) -> None:
     """Put work on the schedule; work that is there already is left as it is."""
     if not works:
         return
@@ -240,7 +240,7 @@ def finish(conn: Connection, claims: Sequence[Claim]) -> int:
     return _FINISH.execute(conn, **_ours(claims)).rowcount
 
 
-def forget_lost(conn: Connection, claims: Sequence[Claim]) -> None:
+def reset_expired_leases(conn: Connection, claims: Sequence[Claim]) -> None:
     """The lost claims of this work are counted elsewhere from now on."""
     _COUNTED.execute(conn, **_ours(claims))
 
@@ -315,7 +315,7 @@ _DROP: Final = Prepared(
 )
 
 
-def rearm(
+def requeue(
     db: AppConnection,
     claim: Claim,
     *,
@@ -361,15 +361,15 @@ def move(
     delay_us: int | None,
     group_key: str | None = None,
     group_seq: int | None = None,
-    has_ended_process: bool | None = False,
+    is_crash: bool | None = False,
 ) -> None:
     """Put a subject's work in a queue, due after a delay, also if it is claimed.
 
     For transitions that decide what happens next; an old holder's finish no longer matches.
-    ``has_ended_process`` counts a claim that never came back; False forgets those before, None does not.
+    ``is_crash`` counts a claim that never came back; False forgets those before, None does not.
     """
     at = db.now
-    expired_leases = {None: schedule.c.expired_leases, True: _LOST, False: 0}[has_ended_process]
+    expired_leases = {None: schedule.c.expired_leases, True: _LOST, False: 0}[is_crash]
     values = {
         "queue": queue,
         "ready_at": None if delay_us is None else at + delay_us,
@@ -395,7 +395,7 @@ def move(
         )
 
 
-def due_now(db: AppConnection, kind: str, subject_ids: Collection[UUID]) -> None:
+def make_due(db: AppConnection, kind: str, subject_ids: Collection[UUID]) -> None:
     """What these subjects wait for is due at once, if it is not being worked on."""
     if subject_ids:
         _DUE_NOW.execute(db, kind=kind, subjects=list(subject_ids))
@@ -420,7 +420,7 @@ class Rebuilt(NamedTuple):
     total: int
 
 
-def replace_all(db: AppConnection, works: Sequence[ScheduledWork]) -> Rebuilt:
+def replace_all(db: AppConnection, works: Sequence[QueueEntry]) -> Rebuilt:
     """Make the schedule hold exactly this work; claims wait meanwhile.
 
     Rows that are right already keep their claims and due times.
@@ -472,7 +472,7 @@ def resume(conn: Connection, queue: str) -> bool:
     return conn.execute(delete(stopped_queues).where(stopped_queues.c.queue == queue)).rowcount == 1
 
 
-def why_stopped(conn: Connection, queue: str) -> str | None:
+def pause_reason_of(conn: Connection, queue: str) -> str | None:
     """Why a queue is stopped; None if it is not."""
     return _WHY.execute(conn, queue=queue).scalar()
 

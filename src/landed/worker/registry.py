@@ -223,7 +223,7 @@ class Registry:
     """Explicit retention periods. A worker does not start if one is too short."""
     subscriptions: list[Subscription] = field(default_factory=list)
     """The handlers, in the form in which other releases learn of them."""
-    abouts: dict[str, str] = field(default_factory=dict)
+    key_subjects: dict[str, str] = field(default_factory=dict)
     """The subject of each effect's and job's key, such as ``order``, by function name."""
     recipients: dict[str, Contract] = field(default_factory=dict)
     """The contract of each provider that effects write to."""

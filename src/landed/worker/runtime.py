@@ -45,7 +45,7 @@ from landed.db.engines import (
 from landed.db.migrations import migrate
 from landed.worker.loops import Wakeup
 from landed.worker.registry import Registry
-from landed.worker.transactions import Cause, Sessions, Tx, lent
+from landed.worker.transactions import Cause, Sessions, Tx, attached_tx
 
 R = TypeVar("R")
 
@@ -275,7 +275,7 @@ class Runtime:
 
     def join(self, session: Session) -> Tx:
         """Return the transaction of one of the application's sessions, and begin it if necessary."""
-        found = lent(session)
+        found = attached_tx(session)
         if found is not None:
             session.connection()  # otherwise the session's rollback would not cover the write
             return found

@@ -103,7 +103,7 @@ def add(db: AppConnection, messages: Sequence[OutboxMessage]) -> list[UUID]:
     task_queue.put(
         db,
         [
-            task_queue.ScheduledWork(
+            task_queue.QueueEntry(
                 message.queue,
                 OUTBOX,
                 outbox_id,
@@ -141,9 +141,7 @@ def add_once(
     found = find(db.conn, **place)
     assert found is not None, "a row that hindered an insert can be read in the same transaction"
     if is_new:
-        work = task_queue.ScheduledWork(
-            message.queue, OUTBOX, found.outbox_id, delay_us=after_us or 0
-        )
+        work = task_queue.QueueEntry(message.queue, OUTBOX, found.outbox_id, delay_us=after_us or 0)
         task_queue.put(db, [work])
     return found, is_new
 
@@ -311,14 +309,14 @@ def mark_job_done(db: AppConnection, row: OutboxRow) -> bool:
     return _JOB_DONE.execute(db, outbox_id=row.outbox_id, not_before=row.not_before).rowcount == 1
 
 
-def mark_handed_on(db: AppConnection, proofs: Mapping[UUID, str]) -> int:
+def mark_delivered(db: AppConnection, proofs: Mapping[UUID, str]) -> int:
     """Mark rows done, each with the proof of its hand-off; returns how many were still queued."""
     return _HANDED_ON.run(
         db, [{"outbox_id": row, "proof": proof} for row, proof in sorted(proofs.items())]
     )
 
 
-def note_failure(
+def record_failure(
     conn: Connection, outbox_id: UUID, error: str, *, where: str | None = None, attempts: int = 1
 ) -> None:
     """Note why a row stays queued, and where in the program that arose; ``attempts`` is 0 if nothing was tried."""
@@ -333,15 +331,15 @@ def note_failure(
     )
 
 
-def count_lost(conn: Connection, claims: Sequence[task_queue.Claim]) -> None:
+def count_expired_leases(conn: Connection, claims: Sequence[task_queue.Claim]) -> None:
     """Count claims that never came back as tries: each may have ended its process."""
     lost = [claim for claim in claims if claim.expired_leases]
     for claim in lost:
-        note_failure(
-            conn, claim.subject_id, task_queue.ENDED_ITS_PROCESS, attempts=claim.expired_leases
+        record_failure(
+            conn, claim.subject_id, task_queue.WORKER_DIED, attempts=claim.expired_leases
         )
     if lost:
-        task_queue.forget_lost(conn, lost)
+        task_queue.reset_expired_leases(conn, lost)
 
 
 def park(
@@ -367,7 +365,7 @@ def park(
     if parked.rowcount != 1:
         return False
     if is_skipping:
-        return give_up(db.conn, [outbox_id], why=f"skipped: {error}") == 1
+        return cancel(db.conn, [outbox_id], why=f"skipped: {error}") == 1
     row = rows(db.conn, [outbox_id])[0]
     if group_of(row) is None:
         task_queue.drop(db.conn, kind=OUTBOX, subject_id=outbox_id)
@@ -389,11 +387,11 @@ def retry(db: AppConnection, outbox_ids: Collection[UUID]) -> int:
     count = 0
     for page in _pages(outbox_ids):
         found = _RETRY.execute(db.conn, ids=page).all()
-        task_queue.due_now(db, OUTBOX, [row.outbox_id for row in found])
+        task_queue.make_due(db, OUTBOX, [row.outbox_id for row in found])
         task_queue.put(  # what waited for no turn was taken off when it was parked
             db,
             [
-                task_queue.ScheduledWork(queue_of(row.kind, row.destination), OUTBOX, row.outbox_id)
+                task_queue.QueueEntry(queue_of(row.kind, row.destination), OUTBOX, row.outbox_id)
                 for row in found
                 if row.order_key is None
             ],
@@ -402,7 +400,7 @@ def retry(db: AppConnection, outbox_ids: Collection[UUID]) -> int:
     return count
 
 
-def give_up(conn: Connection, outbox_ids: Collection[UUID], *, why: str) -> int:
+def cancel(conn: Connection, outbox_ids: Collection[UUID], *, why: str) -> int:
     """Give up rows that were not handed on, so that their groups go on; returns how many that were."""
     count = 0
     for page in _pages(outbox_ids):

@@ -27,7 +27,7 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.task_errors import CeilingReachedError
 from landed.db.connection import AppConnection, as_retry
 from landed.db.tables import runs
-from landed.worker.functions import Limits, Taken
+from landed.worker.functions import FunctionSpec, Limits
 from landed.worker.registry import ReceivedEvent
 
 # --- Where a row comes from: ``live``, or one run, which is counted and bounded.
@@ -40,7 +40,7 @@ def origin_of(kind: str, replay_id: UUID) -> str:
     return f"{kind}:{replay_id}"
 
 
-def run_of(origin: str) -> UUID | None:
+def replay_id_of(origin: str) -> UUID | None:
     """The run behind a label; None for live traffic."""
     _, colon, run = origin.partition(":")
     return UUID(run) if colon else None
@@ -52,7 +52,7 @@ def count_effect(conn: Connection, origin: str) -> None:
     Raises:
         CeilingReachedError: it would be one too many; the caller's transaction must roll back.
     """
-    replay_id = run_of(origin)
+    replay_id = replay_id_of(origin)
     if replay_id is None:
         return
     counted = conn.execute(
@@ -117,7 +117,7 @@ _TX: Final = "landed.tx"
 _OPEN: Final[ContextVar[bool]] = ContextVar("landed_transaction_is_open", default=False)
 
 
-class UnderSession:
+class OuterTransaction:
     """One transaction: begun here, kept by ``commit``, and over with ``end``.
 
     On a session that is bound to a connection, as in a test that will undo everything, it is a savepoint.
@@ -186,7 +186,7 @@ def session_in(tx: Tx, sessions: sessionmaker[Session]) -> Iterator[Session]:
     """A plain session of the program in a handler's transaction, committed with the end of the block."""
     with sessions(bind=tx.conn, join_transaction_mode="create_savepoint") as session:
         pin_connection(session, tx.conn, sessions.kw["bind"])
-        lend(session, tx)
+        attach_tx(session, tx)
         yield session
         commit_session(session)
 
@@ -218,7 +218,7 @@ def is_open() -> bool:
 
 
 @contextmanager
-def opened() -> Iterator[None]:
+def in_managed_transaction() -> Iterator[None]:
     """The program's code within the block is called within a transaction of ours."""
     before = _OPEN.set(True)
     try:
@@ -227,19 +227,19 @@ def opened() -> Iterator[None]:
         _OPEN.reset(before)
 
 
-def lend(session: Session, tx: Tx) -> None:
+def attach_tx(session: Session, tx: Tx) -> None:
     """Let effects that are asked for through this session say what they were asked for by."""
     session.info[_TX] = tx
 
 
-def lent(session: Session) -> Tx | None:
+def attached_tx(session: Session) -> Tx | None:
     """The transaction that the session was given; None for a session of the program's own."""
     found = session.info.get(_TX)
     return found if isinstance(found, Tx) else None
 
 
 @dataclass(frozen=True)
-class InSession:
+class AsyncHandler:
     """An async handler of (session, argument)."""
 
     function: Callable[[AsyncSession, Any], Coroutine[Any, Any, object]]
@@ -251,7 +251,7 @@ class InSession:
 
 
 def in_transaction(
-    function: Taken, sessions: Sessions, call: Callable[[Any, Any], Any]
+    function: FunctionSpec, sessions: Sessions, call: Callable[[Any, Any], Any]
 ) -> Callable[..., Any]:
     """Wrap ``call(session, argument)`` so that a worker can run it in a session of the application.
 
@@ -269,7 +269,7 @@ def in_transaction(
                 returned = await returned
             _check_finished(returned)
 
-        return InSession(run_async, sessions, function.limits)
+        return AsyncHandler(run_async, sessions, function.limits)
     if function.is_async:
         raise _other_kind(function, "plain", "def")
     return _SyncHandler(call, sessions, function.limits)
@@ -284,7 +284,7 @@ class _SyncHandler:
     limits: Limits
 
     def __call__(self, tx: Tx, argument: Any) -> None:
-        with session_in(tx, self.sessions) as session, opened():
+        with session_in(tx, self.sessions) as session, in_managed_transaction():
             _check_finished(self.call(session, argument))
 
 
@@ -303,7 +303,7 @@ def _check_finished(returned: object) -> None:
         )
 
 
-def _other_kind(function: Taken, kind: str, write: str) -> ConfigurationError:
+def _other_kind(function: FunctionSpec, kind: str, write: str) -> ConfigurationError:
     return ConfigurationError(
         f"{function.name}: Landed was given {'an' if kind == 'async' else 'a'} {kind} sessionmaker, so "
         f"write `{write} {function.name}`"

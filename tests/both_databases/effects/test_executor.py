@@ -23,7 +23,7 @@ from landed.effects.context import WorkerContext, WorkerSettings
 from landed.effects.executor import Executor
 from landed.effects.models import Ambiguous, EffectState, InFlight, NotExecuted, NotSent, Success
 from landed.effects.records import effect_queue
-from landed.ops.worker import agents_of
+from landed.ops.worker import create_loops
 from landed.worker import queue as schedule
 from landed.worker.loops import WorkerRun
 from tests.both_databases import worker_lives, workers
@@ -409,7 +409,9 @@ async def test_a_recipient_that_hangs_keeps_no_other_queue_waiting(ledger_db, du
         workers.add_effect(other, quick, "collect", succeed).declare(registry)
         life = WorkerRun(grace_s=0.0, idle_max_s=0.05)
         queues = [
-            a for a in agents_of(acme.worker_context, queues=["effect"]) if isinstance(a, Executor)
+            a
+            for a in create_loops(acme.worker_context, queues=["effect"])
+            if isinstance(a, Executor)
         ]
         running = [asyncio.ensure_future(queue.run(life)) for queue in queues]
         await _until(lambda: _sending(ledger_db) == 4)

@@ -78,7 +78,7 @@ def test_smoke_of_claims_and_receipts(ledger_db):
     assert {row.kind for row in rows} == {"handle"}
     assert ledger_db.transact(lambda conn: schedule.renew(app_context.on(conn), claims[:1]))
     assert ledger_db.transact(
-        lambda conn: schedule.rearm(app_context.on(conn), claims[0], delay_us=0)
+        lambda conn: schedule.requeue(app_context.on(conn), claims[0], delay_us=0)
     )
     assert ledger_db.transact(lambda conn: schedule.finish(conn, claims)) == 1
     effect = ledger_db.transact(lambda conn: worker_lives.doubted(app_context.on(conn), "k"))

@@ -24,7 +24,7 @@ from landed.db.tables import schedule
 from landed.outbox import Delivered, Gone, NotDelivered, OutgoingMessage, SendResult, Undeliverable
 from landed.worker import queue as stopped_queues
 from landed.worker import tasks as outbox
-from landed.worker.loops import Agent, WorkerRun, run
+from landed.worker.loops import Loop, WorkerRun, run
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
 from tests.both_databases.webhooks.test_handlers import Killed, killing
@@ -108,7 +108,7 @@ def publish(made: Shop, *messages: tuple[str, str | None]) -> None:
             made.topic.publish(db, type, {"type": type}, key=key)
 
 
-def pump(*agents: Agent) -> int:
+def pump(*agents: Loop) -> int:
     """Until nothing is due."""
 
     async def all_of_them() -> int:
@@ -120,7 +120,7 @@ def pump(*agents: Agent) -> int:
     return asyncio.run(all_of_them())
 
 
-def once(agent: Agent) -> int:
+def once(agent: Loop) -> int:
     return asyncio.run(agent.run_once())
 
 
@@ -128,7 +128,7 @@ def states(made: Shop) -> dict[str, str]:
     return {row.type: row.state for row in made.outbox() if row.kind == "event"}
 
 
-def due_now(made: Shop) -> None:
+def make_due(made: Shop) -> None:
     with made.engine.begin() as conn:
         conn.execute(update(schedule).values(ready_at=1, lease_until=None))
 
@@ -175,7 +175,7 @@ def test_a_message_goes_out_again_the_same_after_a_crash_before_its_record(ledge
         with pytest.raises(Killed):
             once(publisher(made, bus, note=killing("crash-10")))
         assert states(made) == {"a": "queued"}
-        due_now(made)
+        make_due(made)
         once(publisher(made, bus))
         first, second = bus.reached
         assert first == second
@@ -190,7 +190,7 @@ def test_a_message_claimed_before_a_crash_goes_out_later(ledger_db: LedgerDb):
         with pytest.raises(Killed):
             once(publisher(made, bus, note=killing("crash-9")))
         assert bus.reached == []
-        due_now(made)
+        make_due(made)
         once(publisher(made, bus))
         assert states(made) == {"a": "done"}
 
@@ -243,7 +243,7 @@ def test_a_message_waits_for_the_one_before_it_and_for_no_other_key(ledger_db: L
         assert "r3" in bus.types, "another key does not wait"
         assert "r2" not in bus.types, "the head is backing off"
         while states(made)["r2"] != "done":
-            due_now(made)
+            make_due(made)
             pump(*both)
         assert bus.types.index("r2") > max(n for n, t in enumerate(bus.types) if t == "r1")
         assert bus.types.count("r1") == 3
@@ -270,7 +270,7 @@ def test_a_message_held_by_a_publisher_that_stands_still_goes_out_with_the_same_
             await paused.wait()
             other = publisher(made, bus)
             assert await other.run_once() == 0, "it is held, and nobody passes it"
-            await asyncio.to_thread(due_now, made)
+            await asyncio.to_thread(make_due, made)
             while await other.run_once():
                 pass
             go.set()
@@ -292,7 +292,7 @@ def test_a_message_set_aside_blocks_its_key_until_a_person_decides(ledger_db: Le
             (review,) = worker_lives.open_reviews(conn)
             assert (review["kind"], review["subject_kind"]) == ("publisher_parked", "outbox")
         parked = next(row for row in made.outbox() if row.type == "r1")
-        made.db.transact(lambda conn: outbox.give_up(conn, [parked.outbox_id], why="told them"))
+        made.db.transact(lambda conn: outbox.cancel(conn, [parked.outbox_id], why="told them"))
         pump(publisher(made, bus))
         assert states(made) == {"r1": "cancelled", "r2": "done", "r3": "done"}
         assert bus.types.count("r1") == 1, "it never goes out under its old number"
@@ -309,7 +309,7 @@ def test_a_destination_that_skips_records_the_skip_and_goes_on(ledger_db: Ledger
         assert row.last_error == "skipped: too large"
         with made.engine.connect() as conn:
             assert [r["kind"] for r in worker_lives.open_reviews(conn)] == ["publisher_skipped"]
-        due_now(made)
+        make_due(made)
         pump(publisher(made, bus, on_failure="skip"))
         assert bus.types.count("r1") == (RETRIES + 1)
 
@@ -412,10 +412,10 @@ def test_a_destination_that_is_gone_stops_its_queue_and_keeps_its_messages(ledge
         pump(publisher(made, bus))
         assert states(made) == {"a": "queued", "b": "queued"}
         with made.engine.connect() as conn:
-            assert stopped_queues.why_stopped(conn, "publish:bus") == "410"
+            assert stopped_queues.pause_reason_of(conn, "publish:bus") == "410"
             assert [r["kind"] for r in worker_lives.open_reviews(conn)] == ["destination_gone"]
         asked = len(bus.reached)
-        due_now(made)
+        make_due(made)
         assert once(publisher(made, bus)) == 0, "another process stops as well"
         assert len(bus.reached) == asked
         made.db.transact(lambda conn: stopped_queues.resume(conn, "publish:bus"))
@@ -445,7 +445,7 @@ def test_what_a_destination_asks_to_wait_is_waited_for_all_its_messages(ledger_d
         publish(made, ("b", None))
         assert once(agent) == 0
         hand.now_ms += 61_000
-        due_now(made)
+        make_due(made)
         pump(agent)
         assert sorted(bus.types) == ["a", "a", "b"]
 
@@ -498,7 +498,7 @@ def test_an_alert_reaches_every_place_and_one_that_is_down_repeats_for_nobody_el
         agent = agent_of(landed, "alert")
         raise_alert(made)
         for _ in range(4):
-            due_now(made)
+            make_due(made)
             once(agent)
     assert (len(well), len(ill)) == (1, 3)
     assert "no route" in json.dumps(well[0])

@@ -20,7 +20,7 @@ from landed.effects.transitions import OrderPolicy
 from landed.inbox import receipts
 from landed.ops import effect_actions
 from landed.ops.audit import Action
-from landed.ops.worker import Worker, agents_of
+from landed.ops.worker import Worker, create_loops
 from landed.worker import incidents as reviews
 from landed.worker import queue as schedule
 from tests.both_databases import worker_lives, workers
@@ -849,7 +849,7 @@ async def test_a_recipient_that_is_left_alone_pauses_the_runs(ledger_db):
         def run():
             return ledger_db.transact(lambda conn: runs.load(conn, replay_id))
 
-        worker = Worker(agents_of(acme.worker_context), note=acme.worker_context.note)
+        worker = Worker(create_loops(acme.worker_context), note=acme.worker_context.note)
         acme.ask_many(["k1"])
         await worker.run_until_idle(rounds_max=1)
         assert run()["state"] == "running", "one failure is no alarm"

@@ -19,7 +19,7 @@ from landed.outbox import Delivered, Gone, HttpSink, NotDelivered, OutgoingMessa
 from landed.worker import queue as stopped_queues
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import LedgerDb
-from tests.both_databases.effects.test_publisher import due_now, publish, publisher, shop, states
+from tests.both_databases.effects.test_publisher import make_due, publish, publisher, shop, states
 
 SECRET = "whsec_" + "c2VjcmV0" * 4
 OLD = SigningKey(id="old", secret=b"the old secret of 24 byt")
@@ -175,11 +175,11 @@ async def test_an_endpoint_that_answers_gone_is_disabled_with_a_review(ledger_db
             await asyncio.to_thread(publish, made, ("a", None))
             agent = publisher(made, server.url, secret=SECRET)
             await agent.run_once()
-            await asyncio.to_thread(due_now, made)
+            await asyncio.to_thread(make_due, made)
             assert await agent.run_once() == 0
             await agent.close()
             with made.engine.connect() as conn:
-                assert stopped_queues.why_stopped(conn, "publish:bus") is not None
+                assert stopped_queues.pause_reason_of(conn, "publish:bus") is not None
                 assert [r["kind"] for r in worker_lives.open_reviews(conn)] == ["destination_gone"]
             assert states(made) == {"a": "queued"}
     assert len(server.requests) == 1

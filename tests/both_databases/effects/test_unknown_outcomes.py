@@ -428,7 +428,7 @@ def test_a_lease_that_ran_out_is_another_workers_and_its_old_holder_finishes_not
     assert claim("third", 60_000_000) == []
     assert not ledger_db.transact(lambda conn: schedule.renew(app_context.on(conn), [old]))
     assert not ledger_db.transact(
-        lambda conn: schedule.rearm(app_context.on(conn), old, delay_us=0)
+        lambda conn: schedule.requeue(app_context.on(conn), old, delay_us=0)
     )
     assert ledger_db.transact(lambda conn: schedule.finish(conn, [old])) == 0
     assert queues(ledger_db) == [QUEUE]

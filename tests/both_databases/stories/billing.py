@@ -46,7 +46,7 @@ from landed import (
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.db.tables import effects, receipts, reviews, schedule
 from landed.effects.context import WorkerContext, WorkerSettings
-from landed.ops.worker import Worker, agents_of
+from landed.ops.worker import Worker, create_loops
 from landed.outbox import Delivered, OutgoingMessage
 from landed.providers import CloudEvents
 from landed.testing import FaultyRecipient
@@ -115,7 +115,7 @@ async def run_worker(landed: Landed, *queues: str) -> int:
         worker_settings=_AT_ONCE,
     )
     return await Worker(
-        agents_of(context, queues=queues or None), note=runtime.note
+        create_loops(context, queues=queues or None), note=runtime.note
     ).run_until_idle()
 
 

@@ -26,7 +26,7 @@ from landed.inbox.tasks import HandlingSettings
 from landed.ops.incidents import Todo
 from landed.testing import no_sockets
 from landed.worker import incidents as reviews
-from landed.worker.queue import ScheduledWork, put
+from landed.worker.queue import QueueEntry, put
 from landed.worker.tasks import OUTBOX
 from landed.worker.transactions import origin_of
 from tests.both_databases import worker_lives
@@ -154,7 +154,7 @@ def test_work_that_comes_up_again_after_its_commit_finds_the_done_mark(ledger_db
         made.receive("i1")
         with pytest.raises(Killed):
             work(made, note=killing("crash-8"))
-        again = ScheduledWork("handle", OUTBOX, row_of(made).outbox_id)
+        again = QueueEntry("handle", OUTBOX, row_of(made).outbox_id)
         made.db.transact(lambda conn: put(made.app_context.on(conn), [again]))
         assert work(made) == 0
         with made.engine.connect() as conn:
@@ -485,8 +485,8 @@ def test_what_a_release_has_no_function_for_is_one_matter_and_names_that_release
             if row.destination == f"handler:shop.gone/{TYPE}"
         ]
     about = {"subject_kind": "outbox", "subject_id": str(id), "severity": "warning", "note": ""}
-    failed = reviews.Review(kind="handler_poison", **about)
-    ledger_db.transact(lambda conn: reviews.open_review(ledger_db.on(conn), failed))
+    failed = reviews.NewIncident(kind="handler_poison", **about)
+    ledger_db.transact(lambda conn: reviews.open_incident(ledger_db.on(conn), failed))
     monkeypatch.setenv("LANDED_RELEASE", "4f2c")
     with shop(ledger_db) as made:
         ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))

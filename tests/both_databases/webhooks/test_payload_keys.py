@@ -110,7 +110,7 @@ def in_files(db: LedgerDb) -> bool:
     return any(b"ann.smith" in file.read_bytes() for file in files)
 
 
-def due_now(db: LedgerDb) -> None:
+def make_due(db: LedgerDb) -> None:
     db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
 
 
@@ -150,7 +150,7 @@ async def test_nothing_that_a_payload_says_stands_readable_in_any_table(
         assert sorted(program.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
         assert program.landed.run_sync(order, key="o", email=PERSON) == {"placed_for": PERSON}
         ledger_db.transact(lambda conn: conn.execute(update(outbox).values(attempts=9)))
-        due_now(ledger_db)
+        make_due(ledger_db)
         await program.work()
         (failing,) = (entry for entry in entries(ledger_db) if entry["kind"] == "failing")
         assert PERSON in failing["error"]["text"]
@@ -197,7 +197,7 @@ async def test_a_lost_key_loses_payloads_and_nothing_else(ledger_db: LedgerDb) -
 
         hold(TWO, ONE)
         for _ in range(2):
-            due_now(ledger_db)
+            make_due(ledger_db)
             await program.work()
         assert sorted(program.notes()) == [
             *("ordered", "remembered ch_0 True", "remembered ch_1 True"),
@@ -510,7 +510,7 @@ async def test_an_encrypted_event_proves_what_became_of_an_effect(ledger_db: Led
         await program.work()
         told = {"metadata": {"order": "7"}}
         assert await program.deliver("refund.succeeded", told) == 200
-        due_now(ledger_db)
+        make_due(ledger_db)
         await program.work()
         with program.sessions() as db:
             states = [give_back.later(db, order).state for order in (7, 8)]

@@ -257,7 +257,7 @@ def claimed(db):
         claims = scheduling.claim(db.on(conn), queue="publish:d", owner="w", limit=10)
         names = sorted(row.message_id for row in outbox.rows(conn, [c.subject_id for c in claims]))
         for one in claims:
-            scheduling.rearm(db.on(conn), one, delay_us=0)
+            scheduling.requeue(db.on(conn), one, delay_us=0)
     return names
 
 
@@ -285,11 +285,11 @@ def test_under_skip_the_group_goes_on_and_the_skipped_row_never_goes_out(ledger_
 def test_what_was_not_handed_on_may_be_given_up_and_what_is_done_stays(ledger_db):
     head, second, other = queued(ledger_db)
     ledger_db.transact(lambda conn: outbox.park(ledger_db.on(conn), head, error="500"))
-    assert ledger_db.transact(lambda conn: outbox.give_up(conn, [head], why="by phone")) == 1
+    assert ledger_db.transact(lambda conn: outbox.cancel(conn, [head], why="by phone")) == 1
     assert claimed(ledger_db) == ["k-2", "z-1"]
-    assert ledger_db.transact(lambda conn: outbox.give_up(conn, [other], why="by phone")) == 1
+    assert ledger_db.transact(lambda conn: outbox.cancel(conn, [other], why="by phone")) == 1
     ledger_db.transact(lambda conn: outbox.mark_done(ledger_db.on(conn), [second], proof="ack"))
-    assert ledger_db.transact(lambda conn: outbox.give_up(conn, [second], why="by phone")) == 0
+    assert ledger_db.transact(lambda conn: outbox.cancel(conn, [second], why="by phone")) == 0
 
 
 def test_a_parked_handling_keeps_no_place_on_the_schedule_until_it_is_retried(ledger_db):
@@ -299,7 +299,7 @@ def test_a_parked_handling_keeps_no_place_on_the_schedule_until_it_is_retried(le
     with ledger_db.engine.connect() as conn:
         (handling,) = conn.execute(select(outbox_rows.c.outbox_id)).scalars().all()
     for _ in range(3):
-        ledger_db.transact(lambda conn: outbox.note_failure(conn, handling, "boom"))
+        ledger_db.transact(lambda conn: outbox.record_failure(conn, handling, "boom"))
     ledger_db.transact(lambda conn: outbox.park(ledger_db.on(conn), handling, error="boom"))
     with ledger_db.engine.connect() as conn:
         assert conn.execute(select(schedule.c.work_id)).all() == []

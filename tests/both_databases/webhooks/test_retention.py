@@ -212,9 +212,9 @@ def test_what_is_still_needed_is_not_erased_at_any_age(ledger_db):
             .values(held_by="ann", held_reason="look")
         )
         for kind, id in (("receipt", reviewed[0]), ("effect", reviewed[1])):
-            reviews.open_review(
+            reviews.open_incident(
                 app_context.on(conn),
-                reviews.Review(
+                reviews.NewIncident(
                     kind="look",
                     subject_kind=kind,
                     subject_id=str(id),

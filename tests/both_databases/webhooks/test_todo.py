@@ -68,7 +68,7 @@ def parked_row(conn: Connection, db: LedgerDb) -> None:
     receipts.keep(context.on(conn), [worker_lives.arrival("evt_1")])
     (id,) = conn.execute(outbox_rows.select().where(outbox_rows.c.kind == "handle")).scalars()
     outbox.park(context.on(conn), id, error="KeyError: 'x'", where="paid, in shop.py line 3")
-    review = reviews.Review(
+    review = reviews.NewIncident(
         kind="handler_poison",
         subject_kind="outbox",
         subject_id=str(id),
@@ -76,7 +76,7 @@ def parked_row(conn: Connection, db: LedgerDb) -> None:
         owner="o",
         note="",
     )
-    reviews.open_review(context.on(conn), review)
+    reviews.open_incident(context.on(conn), review)
 
 
 def test_of_two_people_at_once_the_first_decides_and_the_other_is_told(ledger_db: LedgerDb) -> None:
@@ -122,7 +122,7 @@ def parked_again(conn: Connection, db: LedgerDb) -> None:
     outbox.park(db.on(conn), id, error="KeyError: 'x'")
     (review,) = worker_lives.open_reviews(conn)
     fields = ("kind", "subject_kind", "subject_id", "severity", "owner", "note")
-    reviews.open_review(db.on(conn), reviews.Review(**{n: review[n] for n in fields}))
+    reviews.open_incident(db.on(conn), reviews.NewIncident(**{n: review[n] for n in fields}))
 
 
 def test_forged_deliveries_need_a_person_only_while_none_fits(ledger_db: LedgerDb) -> None:

@@ -93,7 +93,7 @@ def held(conn: Connection, db: LedgerDb) -> None:
 def mismatched(conn: Connection, db: LedgerDb) -> None:
     id = effect_after()(conn, db).effect_id  # type: ignore[attr-defined]
     subject = {"subject_kind": "effect", "subject_id": str(id), "severity": "warning", "note": "x"}
-    reviews.open_review(db.on(conn), reviews.Review(kind="arguments_mismatch", **subject))
+    reviews.open_incident(db.on(conn), reviews.NewIncident(kind="arguments_mismatch", **subject))
 
 
 def contradicted(make: Make) -> Make:
@@ -127,12 +127,12 @@ def row_that(kind: str, of: str, state: str) -> Make:
         is_it = outbox_rows.c.kind == of
         (id,) = conn.execute(select(outbox_rows.c.outbox_id).where(is_it)).scalars()
         if state == "queued":
-            outbox.note_failure(conn, id, "no function for it")
+            outbox.record_failure(conn, id, "no function for it")
         else:
             is_skipping = state == "cancelled"
             outbox.park(context.on(conn), id, error="KeyError", is_skipping=is_skipping)
         told = {"subject_kind": "outbox", "subject_id": str(id), "severity": "warning", "note": ""}
-        reviews.open_review(context.on(conn), reviews.Review(kind=kind, **told))
+        reviews.open_incident(context.on(conn), reviews.NewIncident(kind=kind, **told))
 
     return make
 

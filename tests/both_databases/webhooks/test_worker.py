@@ -29,15 +29,15 @@ from landed.inbox.retention import RetentionPolicy
 from landed.ops import invariants
 from landed.ops import invariants as rebuild
 from landed.ops.housekeeping import Housekeeper
-from landed.ops.worker import Worker, agents_of, chosen, queue_of
+from landed.ops.worker import Worker, chosen, create_loops, queue_of
 from landed.worker import loops as workers_agent
 from landed.worker import queue as schedule
 from landed.worker.loops import (
     IdleBackoff,
-    QueueAgent,
+    QueueRunner,
     Wakeup,
     WorkerRun,
-    note_failure,
+    report_failure,
     run,
     shielded,
 )
@@ -120,7 +120,7 @@ async def test_a_wake_up_within_a_look_that_came_too_late_for_it_is_not_lost(
             look()
             return 0
 
-    class OfAQueue(QueueAgent[int]):
+    class OfAQueue(QueueRunner[int]):
         async def take(self, limit: int) -> list[int]:
             look()
             return []
@@ -172,7 +172,7 @@ async def test_a_wake_up_passes_over_a_loop_that_was_closed():
 
 async def test_finished_work_wakes_the_other_queues_and_not_what_only_time_brings():
     class Timed(Counting):
-        is_timed = True
+        ignores_wakeups = True
 
     busy, other, timed = Counting(0, 1), Counting(), Timed()
     life = WorkerRun(idle_max_s=60.0)
@@ -205,7 +205,7 @@ async def test_a_round_that_does_not_end_within_the_grace_is_cancelled():
 
 
 async def test_a_queue_claims_no_more_than_its_free_slots():
-    class Queue(QueueAgent[int]):
+    class Queue(QueueRunner[int]):
         def __init__(self) -> None:
             super().__init__("queue", slots=3, note=ignore_event)
             self.asked: list[int] = []
@@ -259,14 +259,14 @@ def test_a_failure_is_noted_by_its_class_and_place_and_never_by_its_text():
     facts = []
     with pytest.raises(ValueError, match="4111") as raised:
         int("4111 1111 1111 1111")
-    note_failure(lambda name, fields: facts.append((name, fields)), "handling", raised.value)
+    report_failure(lambda name, fields: facts.append((name, fields)), "handling", raised.value)
     assert "4111" not in str(facts)
     assert facts[0][1]["error"] == "ValueError"
 
 
 async def test_queues_are_chosen_by_name_or_by_kind(ledger_db):
     async with workers.acme(ledger_db) as acme:
-        agents = agents_of(acme.worker_context)
+        agents = create_loops(acme.worker_context)
         assert [queue_of(agent) for agent in agents] == [
             "handle",
             "alert",
@@ -288,7 +288,7 @@ async def test_queues_are_chosen_by_name_or_by_kind(ledger_db):
 async def test_one_recipients_agents_share_its_rate_limiter(ledger_db):
     """A breaker that the executor opens must also stop the reconciler's resends."""
     async with workers.acme(ledger_db) as acme:
-        agents = agents_of(acme.worker_context)
+        agents = create_loops(acme.worker_context)
         rate_limiters = {
             id(agent._rate_limiter) for agent in agents if hasattr(agent, "_rate_limiter")
         }
@@ -301,7 +301,7 @@ async def test_all_queues_together_settle_what_was_asked(ledger_db):
         contract = replace(worker_lives.REPLAYS, lookup=None)
         async with workers.acme(ledger_db, far, contract=contract) as acme:
             ids = acme.ask_many(f"k{n}" for n in range(20))
-            worker = Worker(agents_of(acme.worker_context), note=acme.worker_context.note)
+            worker = Worker(create_loops(acme.worker_context), note=acme.worker_context.note)
             assert worker.health()["is_healthy"]
             running = asyncio.ensure_future(worker.run())
             await until(lambda: _settled(ledger_db) == len(ids), within_s=60)
@@ -344,7 +344,7 @@ async def test_work_is_done_until_nothing_is_due(ledger_db):
 
 def test_a_claim_that_was_taken_over_is_neither_renewed_nor_finished(ledger_db):
     app_context = ledger_db.app_context
-    work = schedule.ScheduledWork("effect:acme", "effect", app_context.new_id())
+    work = schedule.QueueEntry("effect:acme", "effect", app_context.new_id())
     ledger_db.transact(lambda conn: schedule.put(app_context.on(conn), [work]))
 
     def claim(owner, lease_us):
@@ -360,7 +360,9 @@ def test_a_claim_that_was_taken_over_is_neither_renewed_nor_finished(ledger_db):
     assert b.token != a.token
     assert not ledger_db.transact(lambda conn: schedule.renew(app_context.on(conn), [a]))
     assert ledger_db.transact(lambda conn: schedule.finish(conn, [a])) == 0
-    assert not ledger_db.transact(lambda conn: schedule.rearm(app_context.on(conn), a, delay_us=0))
+    assert not ledger_db.transact(
+        lambda conn: schedule.requeue(app_context.on(conn), a, delay_us=0)
+    )
     assert ledger_db.transact(lambda conn: schedule.renew(app_context.on(conn), [b]))
     assert ledger_db.transact(lambda conn: schedule.finish(conn, [b])) == 1
 
@@ -503,7 +505,7 @@ def test_a_worker_does_not_start_under_limits_that_forget_too_early(ledger_db, r
         worker="w",
     )
     with pytest.raises(ConfigurationError, match="would erase records too early") as raised:
-        agents_of(worker_context)
+        create_loops(worker_context)
     assert all(number in str(raised.value) for number in numbers), raised.value
 
 
@@ -516,7 +518,7 @@ def test_the_housekeeper_erases_by_the_periods_of_what_is_declared(ledger_db):
             worker="w",
         )
         (housekeeper,) = [
-            agent for agent in agents_of(worker_context) if isinstance(agent, Housekeeper)
+            agent for agent in create_loops(worker_context) if isinstance(agent, Housekeeper)
         ]
         return housekeeper._policy
 

@@ -164,10 +164,10 @@ def test_work_that_ends_its_process_is_set_aside_and_the_rest_is_done_meanwhile(
         assert rest_done_after in (1, 2), "1: the rest was through before its process ended"
         (left,) = [row for row in made.outbox() if row.kind != "alert" and row.state != "done"]
         assert (left.state, left.attempts) == ("parked", QUICK.tries_max)
-        assert left.last_error == schedule.ENDED_ITS_PROCESS
+        assert left.last_error == schedule.WORKER_DIED
     with ledger_db.engine.connect() as conn:
         (note,) = conn.execute(select(reviews.c.note).where(reviews.c.state == "open")).scalars()
-    assert schedule.ENDED_ITS_PROCESS in note
+    assert schedule.WORKER_DIED in note
 
 
 async def test_an_effect_that_ends_its_process_each_time_stays_unknown_and_is_left_to_a_person(
@@ -183,7 +183,7 @@ async def test_an_effect_that_ends_its_process_each_time_stays_unknown_and_is_le
             assert await acme.rescuer.run_once() == 2
             assert await acme.reconciler.run_once() == 1, "each is asked about alone"
             (deadly,) = [id for id in ids if acme.see(id).state is EffectState.UNKNOWN]
-            for _ in range(schedule.LOST_MAX - 1):
+            for _ in range(schedule.EXPIRED_LEASES_MAX - 1):
                 assert len(await acme.reconciler.take(10)) == 1  # and the process is gone
                 ledger_db.transact(_let_claims_end)
             seen = list(far.requests)

@@ -29,7 +29,7 @@ from landed import (
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.db.connection import AppContext
 from landed.effects.context import WorkerContext
-from landed.ops.worker import Worker, agents_of
+from landed.ops.worker import Worker, create_loops
 from landed.outbox import OutgoingMessage, SendResult
 from landed.providers import CloudEvents
 from tests.simulation.shop.checks import DIGEST_KEY, SOURCE
@@ -218,7 +218,7 @@ class Shop:
             chance=runtime.chance,
         )
         queues = ("handle", "effect", "reconcile", "rescue")
-        self.other_worker = Worker(agents_of(other, queues=queues, slots=1), note=ignore_event)
+        self.other_worker = Worker(create_loops(other, queues=queues, slots=1), note=ignore_event)
 
     async def close(self) -> None:
         """Close the application's and Landed's connections."""

@@ -33,7 +33,7 @@ from landed.ops import invariants as rebuild
 from landed.ops.audit import Action, ActionResult
 from landed.outbox.sinks import Delivered, NotDelivered, OutgoingMessage, SendResult
 from landed.testing.boundaries import Crash, crash_at
-from landed.worker.loops import TAKEOVER_S
+from landed.worker.loops import LEASE_S
 from tests.simulation.fleet.explore import collect_if_due
 from tests.simulation.shop.application import Shop
 from tests.simulation.shop.checks import find_violations
@@ -188,7 +188,7 @@ class SimulatedShop:
             else:
                 return
             await self._open_again()
-            self._let_pass(2 * TAKEOVER_S)
+            self._let_pass(2 * LEASE_S)
 
     def _let_pass(self, seconds: float) -> None:
         self._recipients.let_pass(seconds)

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 
 from landed._internal.instrumentation import ignore_event
-from landed.worker.loops import QueueAgent, WorkerRun
+from landed.worker.loops import QueueRunner, WorkerRun
 
 
-class Passing(QueueAgent[int]):
+class Passing(QueueRunner[int]):
     def __init__(self, name: str, source: list[int], hand_on) -> None:
         super().__init__(name, slots=8, note=ignore_event)
         self._source, self._hand_on = source, hand_on

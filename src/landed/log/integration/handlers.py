@@ -39,7 +39,7 @@ from landed.log.aggregates.store import ApplicationLog
 from landed.log.client.base import Log, LogInfo
 from landed.log.errors import NoFeedError, UndecodableEventError
 from landed.log.model import FeedEntry, FeedPage, FeedRead
-from landed.worker.functions import Taken, taken
+from landed.worker.functions import FunctionSpec, inspect_function
 from landed.worker.registry import Handler, ReceivedEvent, Registry, T
 from landed.worker.runtime import Runtime
 from landed.worker.tasks import Subscription, event_topic, handlers_by_type
@@ -102,7 +102,7 @@ class _Cursor(msgspec.Struct):
 class _Handler(NamedTuple):
     """One function's registration for one event."""
 
-    function: Taken
+    function: FunctionSpec
     kind: type[Aggregate]
     event: str
     check: SchemaCheck | None
@@ -174,7 +174,7 @@ class AggregateHandlers:
         former = check_strings("landed.on", "aliases", aliases)
 
         def register(function: F) -> F:
-            spec = taken(function, name=name, limits=limits)
+            spec = inspect_function(function, name=name, limits=limits)
             self._runtime.check_not_started(spec.name)
             check = _find_model_check(spec)
             for one in found:
@@ -405,7 +405,7 @@ def _read_events(entry: FeedEntry, kind: str | None) -> Iterator[DeliveredEvent]
         )
 
 
-def _find_model_check(spec: Taken) -> SchemaCheck | None:
+def _find_model_check(spec: FunctionSpec) -> SchemaCheck | None:
     annotation = spec.parameters[0].annotation if len(spec.parameters) == 1 else None
     if (typing.get_origin(annotation) or annotation) not in (Any, AggregateEvent, ReceivedEvent):
         raise ConfigurationError(
