@@ -1,10 +1,10 @@
-"""Requests, webhooks and calls to other systems that act once, in your own database.
+"""Idempotent routes, a webhook inbox and a transactional outbox, in your own database.
 
-Start with ``Landed``: ``@landed.once`` lets a route act once, ``landed.webhooks`` takes events, ``landed.effect`` does
-something at another system. ``help(landed.Landed)`` tells more, and README.md shows three whole programs.
+Start with :class:`Landed`. ``@landed.once`` makes a route idempotent, ``landed.webhooks`` receives
+webhooks, ``@landed.job`` runs background work, and ``@landed.effect`` calls an external API.
+README.md has complete examples.
 
-``connect`` opens an event log by itself; what is written to it and read from it has its types in ``landed.log``.
-What needs more than that is loaded when it is asked for.
+``connect`` opens an event log directly. Its types are in ``landed.log``.
 """
 
 from importlib import import_module
@@ -62,7 +62,7 @@ __all__ = [
 ]
 
 
-_LOADED_LATER = {
+_LAZY_IMPORTS = {
     "Aggregate": "landed.log.aggregates",
     "AggregateEvent": "landed.log.integration.handlers",
     "event": "landed.log.aggregates",
@@ -84,10 +84,10 @@ _LOADED_LATER = {
 
 
 def __getattr__(name: str) -> Any:
-    """Load what needs an extra, or more than a log does, when it is asked for."""
-    if name not in _LOADED_LATER:
+    """Import public names on first use, so that ``import landed`` needs no extra."""
+    if name not in _LAZY_IMPORTS:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     try:
-        return getattr(import_module(_LOADED_LATER[name]), name)
+        return getattr(import_module(_LAZY_IMPORTS[name]), name)
     except ModuleNotFoundError as e:
         raise missing_extra_error(e) from None

@@ -1,7 +1,7 @@
-"""Keep Alembic from dropping the tables that Landed makes itself in your database.
+"""An Alembic plugin that keeps autogenerate from dropping Landed's tables.
 
-Alembic 1.18 and newer finds this module by itself. For an older one, or with filters of your own, give
-``include_name`` to ``context.configure`` in your ``env.py``.
+Alembic 1.18 and later load it automatically. With an older version, pass ``include_name`` to
+``context.configure`` in your ``env.py``.
 """
 
 from __future__ import annotations
@@ -13,42 +13,43 @@ from typing import Any, Final
 
 from landed.db import migrations, tables
 from landed.db.types import SCHEMA
-from landed.idempotency.models import metadata as of_idempotency
+from landed.idempotency.models import metadata as key_metadata
 
 __all__ = ["include_name", "setup"]
 
-_OURS: Final = frozenset(
+_LANDED_TABLES: Final = frozenset(
     table.name
-    for metadata in (tables.metadata, of_idempotency, migrations.applied.metadata)
+    for metadata in (tables.metadata, key_metadata, migrations.applied.metadata)
     for table in metadata.tables.values()
 ) | {"landed_cursors"}  # of table projections
 
 
 def include_name(name: str | None, type_: str, parent_names: Mapping[str, Any]) -> bool:
-    """Say whether Alembic should compare something that it found in the database.
+    """Return ``False`` for Landed's tables and schema, so that Alembic ignores them.
 
-    Everything but our tables: ``context.configure(..., include_name=landed.alembic.include_name)``.
+    Use it as ``context.configure(..., include_name=landed.alembic.include_name)``.
     """
     if type_ == "schema":
         return name != SCHEMA
     table = name if type_ == "table" else parent_names.get("table_name")
-    return parent_names.get("schema_name") != SCHEMA and table not in _OURS
+    return parent_names.get("schema_name") != SCHEMA and table not in _LANDED_TABLES
 
 
 def setup(plugin: Any) -> None:
-    """Called by Alembic, with its ``Plugin``."""
-    from alembic.util import DispatchPriority  # noqa: PLC0415  # older ones have none, and use include_name
+    """Register the filter. Alembic calls this function with its ``Plugin``."""
+    from alembic.util import DispatchPriority  # noqa: PLC0415  # new in Alembic 1.18
 
     plugin.add_autogenerate_comparator(
-        _leave_out_ours, "autogenerate", priority=DispatchPriority.FIRST
+        _exclude_landed_tables, "autogenerate", priority=DispatchPriority.FIRST
     )
 
 
-def _leave_out_ours(context: Any, _operations: object) -> None:
+def _exclude_landed_tables(context: Any, _operations: object) -> None:
     run = context.run_name_filters
 
     def run_name_filters(name: str | None, type_: str, parent_names: Any) -> bool:
-        # A table that your own metadata declares is yours to migrate, whatever its name.
+        # A table in the application's own metadata is compared, even if it has one of Landed's
+        # names.
         is_declared = type_ == "table" and name in context.table_key_to_table
         is_included = is_declared or include_name(name, type_, parent_names)
         return is_included and bool(run(name, type_, parent_names))
@@ -57,7 +58,7 @@ def _leave_out_ours(context: Any, _operations: object) -> None:
 
 
 class _Plugin(ModuleType):
-    """Alembic 1.18.0 takes an entry point for a list of modules, later ones for a module."""
+    """A module that also iterates over itself, because Alembic 1.18.0 expects a list of modules."""
 
     def __iter__(self) -> Iterator[ModuleType]:
         yield self

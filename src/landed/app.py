@@ -1,5 +1,8 @@
 """``Landed``, the application object: registration, startup and shutdown."""
 
+# The event log and the web frameworks are imported only by applications that use them.
+# ruff: noqa: PLC0415
+
 from __future__ import annotations
 
 import asyncio
@@ -45,16 +48,6 @@ from landed.idempotency.once import (
 )
 from landed.inbox.releases import record_release
 from landed.inbox.source import Intake, OrderBy, Source
-from landed.log.aggregates.base import Aggregate
-from landed.log.aggregates.store import ApplicationLog, Change
-from landed.log.integration.handlers import AggregateHandlers
-from landed.log.integration.once import (
-    NO_LOG,
-    aggregates_of,
-    build_aggregate_function,
-    default_django_log_url,
-    default_log_url,
-)
 from landed.ops.resolution import TodoHook
 from landed.ops.worker import Worker, create_worker
 from landed.outbox.topic import Topic
@@ -76,12 +69,15 @@ if TYPE_CHECKING:
     from landed.idempotency.key_store import Database
     from landed.idempotency.status import Capabilities
     from landed.inbox.provider import Provider
+    from landed.log.aggregates.base import Aggregate
+    from landed.log.aggregates.store import ApplicationLog, Change
     from landed.log.browser import Gateway
+    from landed.log.integration.handlers import AggregateHandlers
     from landed.outbox.sinks import Sink
 
 F = TypeVar("F", bound=Callable[..., Any])
 R = TypeVar("R")
-A = TypeVar("A", bound=Aggregate)
+A = TypeVar("A", bound="Aggregate")
 P = ParamSpec("P")
 D = TypeVar("D", AsyncSession, Session)
 
@@ -101,28 +97,39 @@ def _engine_of(database: object) -> Engine | AsyncEngine | None:
 
 
 class Landed:
-    """One program.
+    """The application object, on which you register routes, webhooks, jobs and effects.
+
+    Create it at import time; it opens no connection yet. Call ``install(app)`` to add it to a FastAPI application.
 
     Args:
-        name: for ever: it is part of every key.
-        database: your ``sessionmaker``, ``async_sessionmaker`` or engine. A program that has only
-            aggregates names their log here: ``memory:``, ``sqlite:///file``, ``postgresql://…`` or
-            ``landed://host``.
-        caller: whose requests they are: your dependency that gives the current user, or ``"anonymous"``
-            where callers are not told apart. It gives a text, a number or an object with an ``id``.
-        log: where aggregates live. Without it, they are in your database on PostgreSQL, in the schema
-            ``landed``, and in a file of their own beside a database that is a file of SQLite.
-        auto_migrate: make missing tables at the first use. False where the program must not: then run
-            ``landed migrate --database URL`` before it.
-        response_ttl: how long, in a program with ``lifespan``; None: for good. Keys always stay.
-        encryption_keys: what payloads and kept answers are encrypted with in your database; the first one
-            protects, all of them read. Without it ``LANDED_ENCRYPTION_KEYS`` says so, or nothing is encrypted.
-        retention: How long webhook bodies, job arguments, and the arguments and results of effects are
-            stored after their work has finished; 14 days by default. A worker erases them. Duplicates
-            are still detected afterwards.
-        worker_engine: An engine for the same database, whose settings and pool size Landed uses for its
-            own connections (worker, webhook intake, migrations, dashboard). By default Landed opens a
-            separate pool with the settings of the engine in ``database``.
+        name: The application's name, 1 to 200 characters. It is part of every idempotency key, so
+            it must not change after deployment.
+        database: Your ``sessionmaker``, ``async_sessionmaker`` or engine, on PostgreSQL or SQLite.
+            An application that has only aggregates passes the URL of its event log instead.
+        caller: A function that returns the current user, so that users never share idempotency
+            keys. In FastAPI it is a dependency. It returns a str, int, UUID, an object with an
+            ``id``, or a tuple of them. ``None`` results in a 401. Pass ``"anonymous"`` if all
+            requests share one set of keys. Required for ``once``.
+        log: The URL of the event log that stores aggregates: ``memory:``, ``sqlite:///file``,
+            ``postgresql://…`` or ``landed://host``. Defaults to the schema ``landed`` of your
+            PostgreSQL database, or a second file next to your SQLite file.
+        auto_migrate: Create missing tables on first use. With ``False``, run ``landed migrate
+            --database URL`` before you start the application.
+        response_ttl: How long stored responses are retained; indefinitely by default. Older ones
+            are erased every hour while ``lifespan`` runs. Their keys stay, so a late retry is not
+            executed again.
+        encryption_keys: Keys that encrypt payloads and stored responses in your database. The first
+            key encrypts, and all of them decrypt. Defaults to ``LANDED_ENCRYPTION_KEYS``. Without
+            keys, nothing is encrypted.
+        retention: How long webhook bodies, job arguments, and the arguments and results of effects
+            are stored after their work has finished; 14 days by default. A worker erases them.
+            Duplicates are still detected afterwards.
+        worker_engine: An engine for the same database, whose settings and pool size Landed uses for
+            its own connections (worker, webhook intake, migrations, dashboard). By default Landed
+            opens a separate pool with the settings of the engine in ``database``.
+
+    Raises:
+        ConfigurationError: An argument is invalid. The message shows the fix.
     """
 
     def __init__(
@@ -162,8 +169,8 @@ class Landed:
         self._log_url = log or (database if isinstance(database, str) else None)
         self._log: ApplicationLog | None = None
         self._once: dict[Callable[..., Any], OnceFunction] = {}
-        # Of functions without the decorator, which may be made for one call: reading one takes longer than
-        # to run it.
+        # Caches the inspection of undecorated functions, which takes longer than running them. It
+        # is bounded because a caller may pass a new closure each time.
         self._declared = lru_cache(_DECLARED_MAX)(self._declare)
         self._gateway: Gateway | None = None
         self._is_mounted = self._is_running = False
@@ -245,7 +252,7 @@ class Landed:
                 it, the dashboard is closed.
             worker: Run handlers, jobs and effects in this process. Use ``False`` with a separate worker.
         """
-        from landed.fastapi.setup import install  # noqa: PLC0415  # needs a web framework
+        from landed.fastapi.setup import install
 
         self._has_worker = worker
         install(
@@ -272,7 +279,7 @@ class Landed:
             prefix: The path of the key routes.
             caller: Overrides the application's ``caller``. It must match that of the idempotent routes.
         """
-        from landed.fastapi.setup import key_router  # noqa: PLC0415  # needs a web framework
+        from landed.fastapi.setup import key_router
 
         who = _checked_caller(self._caller if caller is None else caller)
         return key_router(self._key_store, self._once.values(), capabilities, prefix, who)
@@ -353,29 +360,34 @@ class Landed:
         return KeyStore(self.name, database, auto_migrate=self._auto_migrate)
 
     async def get(self, kind: type[A], id: object) -> A:
-        """One aggregate as it is now, to look at.
+        """Load the current state of an aggregate for reading. One without events has version 0.
+
+        Args:
+            kind: The aggregate's class.
+            id: The aggregate's id. It is converted with ``str``.
 
         Raises:
-            LandedError: the log cannot be read.
+            LandedError: The event log could not be read.
         """
         return await self._aggregates().run(lambda store: store.get(kind, str(id)))
 
     async def get_many(self, kind: type[A], ids: Iterable[object]) -> list[A]:
-        """``get`` for several at once, in the order of their ids.
+        """Load several aggregates like ``get``, and return them in the order of ``ids``.
 
         Raises:
-            LandedError: the log cannot be read.
+            LandedError: The event log could not be read.
         """
         named = [str(id) for id in ids]
         return await self._aggregates().run(lambda store: store.get_many(kind, named))
 
     async def purge_responses(self, older_than: timedelta) -> int:
-        """Empty the answers that were given longer ago, in your database and in the log; returns how many.
+        """Erase the stored responses that are older than ``older_than``, and return their number.
 
-        Their keys stay: a late copy of such a request does not act, and is not told how it was answered.
+        This covers your database and the event log. The keys stay, so a late retry is not executed
+        again, but it no longer receives the original body.
 
         Raises:
-            LandedError: the log failed; call it again.
+            LandedError: The event log failed. It is safe to call this method again.
         """
         erased = await self._key_store.purge_responses(older_than)
         if self._log is not None or isinstance(self._database, str):
@@ -388,23 +400,26 @@ class Landed:
             try:
                 await self.purge_responses(older_than)
             except Exception:
-                _LOGGER.exception("old answers could not be erased; it is tried again in an hour")
+                _LOGGER.exception("Expired responses could not be erased. Retrying in one hour.")
             await asyncio.sleep(_HOUR_S)
 
     async def history(self, kind: type[Aggregate], id: object) -> list[Change]:
-        """Everything that happened to one aggregate, the eldest first.
+        """Return all events of an aggregate, oldest first.
 
         Raises:
-            LandedError: the log cannot be read.
+            LandedError: The event log could not be read.
         """
         return await self._aggregates().run(lambda store: store.history(kind, str(id)))
 
     def get_sync(self, kind: type[A], id: object) -> A:
-        """``get`` for code without an event loop."""
+        """Load an aggregate like ``get``, from code without an event loop."""
         return self._aggregates().run_sync(lambda store: store.get(kind, str(id)))
 
     async def close(self) -> None:
-        """Let go of what was opened. A program that ends need not call it: what was answered is durable."""
+        """Close Landed's connections.
+
+        This is optional at process exit, because all results are already committed.
+        """
         await self._close_runtime()
         if self._log is not None:
             await self._log.close()
@@ -453,7 +468,9 @@ class Landed:
             ConfigurationError: An option is invalid, or the name is already in use.
         """
         if isinstance(provider, type):
-            raise ConfigurationError(f"write landed.webhooks({provider.__name__}())")
+            raise ConfigurationError(
+                f"Pass an instance, not the class: landed.webhooks({provider.__name__}())."
+            )
         source = Source(
             self.intake,
             provider if name is None else provider.renamed(name),
@@ -632,27 +649,31 @@ class Landed:
         key: Callable[[Any, str], Aggregate | str | None],
         check: Callable[[Any, str, str, Any], Any] | None = None,
     ) -> None:
-        """Let pages save events without a network: ``asgi`` then serves their queue at ``/offline/queue.js``.
+        """Let web pages queue events offline and sync them later.
+
+        ``asgi`` serves the script at ``/offline/queue.js``.
 
         Args:
-            key: which thing a user means by a name: ``(user, name)`` to an aggregate, whose events are then
-                the ones that a page may save, or to a text, if there is no class. None: not for this user.
-                What is written there is also read by everybody for whom it gives the same thing.
-            check: ``(user, name, event, data)``; raises ``Rejected`` for an event that may not land. It is asked
-                again when an event is sent again, so it changes nothing.
+            key: Maps ``(user, name)``, where the page chooses ``name``, to the aggregate that
+                stores the events. Return an ``Aggregate`` instance to accept only that class's
+                events, a string to accept any event, or ``None`` to deny access. Users who map to
+                the same aggregate can read each other's events.
+            check: Validates ``(user, name, event, data)``, and raises ``Rejected`` to reject the
+                event. It runs again when a page resends an event, so it must have no side effects.
 
         Raises:
-            ConfigurationError: nothing says whose queue it is, or where aggregates live.
+            ConfigurationError: The application has no ``caller`` or no event log, or ``asgi`` was
+                called first.
         """
-        from landed.log.browser import Gateway  # noqa: PLC0415  # needs a web framework
+        from landed.log.browser import Gateway
 
         if self._caller is None:
             raise ConfigurationError(
-                "say who saves, so that nobody's events land as another's: "
-                'Landed(..., caller=current_user), or caller="anonymous"'
+                "browser_sync must know the caller, so that one user's events are never saved as another's. Write "
+                'Landed(..., caller=current_user), or caller="anonymous".'
             )
         if self._is_mounted:
-            raise ConfigurationError("write landed.browser_sync(…) above landed.asgi()")
+            raise ConfigurationError("Call landed.browser_sync(...) before landed.asgi().")
         log = self._aggregates()
         self._gateway = Gateway(self.name, log, caller=self._caller, key=key, check=check)
 
@@ -680,16 +701,22 @@ class Landed:
             ConfigurationError: An event, an option or the function's signature is invalid.
         """
         if self._feed is None:
+            from landed.log.integration.handlers import AggregateHandlers
+
             self._feed = AggregateHandlers(self.runtime, self._aggregates())
         return self._feed.on(
             events, name=name, aliases=aliases, from_start=from_start, limits=limits
         )
 
     def on_incident(self, function: F) -> F:
-        """Register a function to call with each incident, in the form that ``landed incidents list --json`` prints.
+        """Register a function that a worker calls for a new incident, for example to page an operator.
 
-        It may send a message or call a pager. It is called by a worker, at the first, tenth, hundredth …
-        of one cause; if it raises it is called again.
+        It is called at the first, tenth, hundredth (and so on) occurrence of one cause, and is
+        retried if it raises.
+
+        Args:
+            function: A ``def`` or ``async def`` that takes the incident as a dict, in the format of
+                ``landed incidents list --json``.
         """
         self.runtime.check_not_started(getattr(function, "__name__", repr(function)))
         hook = TodoHook(self.runtime, function)
@@ -764,16 +791,20 @@ class Landed:
         only: Literal["webhooks", "dashboard"] | None = None,
         queues: Sequence[str | Path] = (),
     ) -> ASGIApp:
-        """What vendors and browsers call, and the page of what needs a person: ``app.mount("/landed", landed.asgi())``.
+        """Create the ASGI application for the webhook endpoints and the dashboard.
+
+        ``install`` mounts it for you. To mount it yourself, write ``app.mount("/landed", landed.asgi())``.
 
         Args:
-            auth: Returns the operator's name, or a user object with an ``email``, ``username`` or ``id``
-                whose ``is_authenticated``, if it has one, is ``True``. Any other result gets a 403.
-                Without it the dashboard is closed.
-            only: one of the two, where the page must not be public; browsers' queues are beside the webhooks.
-            queues: files of ``landed.log.offline.DeviceQueue`` on this machine; the page lists what they cannot send.
+            auth: Takes the request, and returns the operator's name, or a user object with an
+                ``email``, ``username`` or ``id`` whose ``is_authenticated``, if it has one, is
+                ``True``. Any other result gets a 403. Without it the dashboard is closed.
+            only: Serve only ``"webhooks"`` (including ``browser_sync``) or only the
+                ``"dashboard"``, for example to keep the dashboard on an internal port.
+            queues: Paths of ``landed.log.offline.DeviceQueue`` files on this machine. The dashboard
+                lists their blocked events.
         """
-        from landed.dashboard import Console  # noqa: PLC0415  # needs a web framework
+        from landed.dashboard import Console
 
         self._is_mounted = True
         if self._gateway is not None and isinstance(self._database, str):
@@ -819,19 +850,24 @@ class Landed:
     def _declare(
         self, function: Callable[..., Any], options: Options | None = None
     ) -> OnceFunction:
-        if aggregates_of(function):
-            return build_aggregate_function(
-                self._key_store, self._aggregates(), function, options or {}
-            )
+        if "landed.log.aggregates" in sys.modules:  # otherwise no aggregate class exists
+            from landed.log.integration.once import aggregates_of, build_aggregate_function
+
+            if aggregates_of(function):
+                log = self._aggregates()
+                return build_aggregate_function(self._key_store, log, function, options or {})
         if isinstance(self._database, str):
             raise ConfigurationError(
-                f"{function.__name__} takes no aggregate, and Landed was given a log only: for rows of your "
-                "own, give it your sessionmaker, and name the log with log="
+                f"{function.__name__} takes no aggregate, and Landed has only an event log. To write to your own tables, "
+                f'pass your database too: Landed("{self.name}", sessionmaker(engine), log=...).'
             )
         return declare(self._key_store, function, options or {})
 
     def _aggregates(self) -> ApplicationLog:
         if self._log is None:
+            from landed.log.aggregates.store import ApplicationLog
+            from landed.log.integration.once import NO_LOG, default_django_log_url, default_log_url
+
             url: str | Callable[[], str] | None = self._log_url
             if url is None:
                 url = default_log_url(self._worker_engine or _engine_of(self._database))

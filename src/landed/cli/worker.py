@@ -155,8 +155,8 @@ async def answering(app: Landed, worker: Worker, address: str | None) -> AsyncIt
         return
     from http import HTTPStatus
 
+    from landed._internal.admin_server import PROMETHEUS, Reply, serve_admin
     from landed.cli.options import parse_address
-    from landed.log.server.metrics import PROMETHEUS, Reply, serve_admin
     from landed.ops.incidents import metrics
 
     total = await asyncio.to_thread(count_todo, app)

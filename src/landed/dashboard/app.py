@@ -25,7 +25,6 @@ from landed._internal.task_errors import ActionRejectedError
 from landed.dashboard.events import Events
 from landed.db.connection import transact
 from landed.inbox.source import Intake
-from landed.log.integration.devices import DeviceQueues
 from landed.ops.audit import Action, note_stories
 from landed.ops.dry_run import again, foresee
 from landed.ops.incidents import Todo, metrics
@@ -140,7 +139,11 @@ class Console:
         only: Literal["webhooks", "dashboard"] | None,
         queues: Sequence[str | Path] = (),
     ) -> None:
-        self._devices = DeviceQueues(queues)
+        self._devices = None
+        if queues:
+            from landed.log.integration.devices import DeviceQueues  # noqa: PLC0415  # loads the log
+
+            self._devices = DeviceQueues(queues)
         self._name = intake.runtime.name
         self._intake = intake
         self._runtime = intake.runtime

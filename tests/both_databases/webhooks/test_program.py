@@ -483,7 +483,7 @@ def test_an_invalid_function_is_rejected_at_registration() -> None:
     with pytest.raises(ConfigurationError, match="sessionmaker"):
         landed.webhooks(Stripe())
     landed = Landed("shop", sessionmaker(create_engine("sqlite:///shop.sqlite")))
-    with pytest.raises(ConfigurationError, match=r"write landed.webhooks\(Stripe\(\)\)"):
+    with pytest.raises(ConfigurationError, match=r"not the class: landed.webhooks\(Stripe\(\)\)"):
         landed.webhooks(Stripe)  # type: ignore[arg-type]
     with pytest.raises(ConfigurationError, match="name the event"):
         landed.webhooks(Stripe()).on(print)  # type: ignore[arg-type]

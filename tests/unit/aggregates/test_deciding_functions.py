@@ -108,7 +108,7 @@ def test_an_invalid_function_is_rejected_at_registration(landed):
 
     with pytest.raises(ConfigurationError, match="a session and an aggregate"):
         landed.once(both)
-    with pytest.raises(ConfigurationError, match="give it your sessionmaker"):
+    with pytest.raises(ConfigurationError, match="pass your database too"):
         landed.once(neither)
     somewhere = sessionmaker(create_engine("postgresql+psycopg://", creator=lambda: None))
     with pytest.raises(ConfigurationError, match="log="):
@@ -233,7 +233,7 @@ def test_a_function_without_the_decorator_is_read_once(landed, monkeypatch):
         read.append(of)
         return build_aggregate_function(*of, **more)
 
-    monkeypatch.setattr("landed.app.build_aggregate_function", counting)
+    monkeypatch.setattr("landed.log.integration.once.build_aggregate_function", counting)
 
     def add(card: Card) -> None:
         card.added(1)

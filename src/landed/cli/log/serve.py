@@ -244,12 +244,13 @@ def run_on(choice: LoopChoice, main: Callable[[], Coroutine[None, None, None]]) 
 
 async def _serve(options: ServeOptions) -> None:
     """Open the engine, serve until shutdown, and close everything in reverse order."""
+    from landed._internal.admin_server import serve_admin
     from landed._internal.clock import SystemClock
     from landed._internal.errors import StorageError
     from landed.cli.options import log_to
     from landed.log.connect import open_engine
     from landed.log.server import serve as serve_engine
-    from landed.log.server.metrics import EventCounts, pages, serve_admin
+    from landed.log.server.metrics import EventCounts, pages
 
     ending = _shutdown_signal()
     clock = SystemClock()

@@ -4,8 +4,9 @@ import asyncio
 
 import pytest
 
+from landed._internal.admin_server import serve_admin
 from landed.log.protocol.messages import Probe
-from landed.log.server.metrics import EventCounts, pages, serve_admin
+from landed.log.server.metrics import EventCounts, pages
 from tests.unit.log.server.harness import running
 from tests.unit.log.server.peer import dial, write
 

@@ -1,0 +1,48 @@
+"""An application without aggregates never loads the event log."""
+
+import subprocess
+import sys
+
+APPLICATION = """
+import os
+from fastapi import FastAPI
+from sqlalchemy import create_engine
+from sqlalchemy.orm import Session
+from landed import Landed
+from landed.providers import Stripe
+
+os.environ["STRIPE_WEBHOOK_SECRET"] = "whsec_" + "0123456789abcdef" * 2
+landed = Landed("shop", create_engine("sqlite:///shop.db"), caller="anonymous")
+app = FastAPI()
+landed.install(app, auth=lambda request: "ada", worker=False)
+landed.webhooks(Stripe())
+
+@landed.job
+def thank(db: Session, order: int): ...
+
+@app.post("/orders")
+@landed.once
+def place(db: Session) -> None:
+    thank.later(db, 1)
+"""
+SCRIPT = """
+import sys
+from starlette.testclient import TestClient
+from landed.cli.app import run
+import shop
+
+with TestClient(shop.app) as client:
+    assert client.post("/orders", headers={"Idempotency-Key": "1"}).status_code == 200
+    assert client.post("/landed/stripe", json={}).status_code in (400, 401)
+    assert client.get("/landed/api/incidents").status_code == 200
+assert run(["worker", "shop:landed", "--once"]) == 0
+assert shop.thank.get_sync(1).state == "done"
+assert not [name for name in sys.modules if name.startswith("landed.log")]
+"""
+
+
+def test_routes_webhooks_the_dashboard_and_the_worker_do_not_import_the_log(tmp_path):
+    (tmp_path / "shop.py").write_text(APPLICATION)
+    command = [sys.executable, "-c", SCRIPT]
+    ran = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert ran.returncode == 0, ran.stderr
