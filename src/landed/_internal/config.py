@@ -1,4 +1,4 @@
-"""Removal of credentials from URLs and connection strings."""
+"""Reading of environment variables, and redaction of secrets in messages."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The callback for instrumentation events.
+"""Structured log events and OpenTelemetry tracing.
 
 Logs, metrics, the simulator's history and tests all consume the same events.
 """

@@ -1,4 +1,4 @@
-"""Encryption of payloads at rest, with keys that are not stored in the database.
+"""Keys for encrypting payloads, hashing identifiers and signing webhooks.
 
 Each stored payload names its key. This allows key rotation, and lets errors name a missing key. A
 process has one set of keys.

@@ -1,4 +1,4 @@
-"""Protection of open resources against use in a forked child process.
+"""Fork safety and daemon threads.
 
 A child inherits descriptors and objects, but not threads. Using an inherited connection corrupts
 the parent's session, an inherited lock outlives the parent, and closing a connection can modify

@@ -1,4 +1,4 @@
-"""Helpers for listening sockets."""
+"""Listening sockets and TLS contexts."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Read requests and the evaluation of their filters."""
+"""Read, write, trim and delete requests."""
 
 from __future__ import annotations
 

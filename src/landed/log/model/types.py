@@ -1,4 +1,4 @@
-"""Responses of the log: a success, a rejection or an unknown outcome."""
+"""Events, aggregate heads and the responses of the log."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Watch subscriptions, which notify clients of changes without sending the events."""
+"""State shared by the sessions of a server: counters, memory limits, fair shares and watches."""
 
 from __future__ import annotations
 

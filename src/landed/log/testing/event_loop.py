@@ -1,12 +1,10 @@
-"""An asyncio event loop with virtual time, whose time, network and threads come from one seed.
+"""An asyncio event loop whose time, network and threads are simulated from one seed.
 
-Production code is plain asyncio: it runs here unchanged. Disorder is drawn where the run has it
-(delivery, threads, faults); the ready queue stays first in, first out, because asyncio promises
-that order and breaking it finds bugs that cannot occur. Time jumps to the next timer when nothing
-is ready, so no test waits.
+Production code runs on it unchanged. The seed determines delivery times, thread scheduling and
+faults. The ready queue stays FIFO, because asyncio guarantees that order. When nothing is ready,
+time jumps to the next timer, so tests never sleep.
 
-A run that leaves a task behind, an exception that was never taken, or a coroutine that was never
-awaited has failed, whatever its result.
+A run fails if it leaves a pending task, an unretrieved exception or an unawaited coroutine.
 """
 
 from __future__ import annotations
@@ -55,14 +53,14 @@ __all__ = [
 ]
 
 
-# --- A host's clocks, driven by the loop's virtual time.
+# --- Clocks
 
 START_WALL_MS: Final = 1_700_000_000_000
-"""What every wall clock says when a run begins: a plausible date, always the same."""
+"""The wall-clock time at which every run starts, in milliseconds since the Unix epoch."""
 
 
 class HostClock:
-    """The two clocks of one host. Its wall time can step; its monotonic time cannot."""
+    """The wall clock and the monotonic clock of one host. Only the wall clock can be adjusted."""
 
     __slots__ = ("_now", "_offset_ms")
 
@@ -71,25 +69,25 @@ class HostClock:
         self._offset_ms = 0
 
     def wall_ms(self) -> WallMs:
-        """Milliseconds since 1970, by this host's idea of it."""
+        """Return this host's wall-clock time in milliseconds since the Unix epoch."""
         return WallMs(START_WALL_MS + int(self._now() * 1000) + self._offset_ms)
 
     def monotonic_ms(self) -> MonotonicMs:
-        """Milliseconds of virtual time."""
+        """Return the virtual time in milliseconds."""
         return MonotonicMs(self._now() * 1000)
 
     def step_wall(self, by_ms: int) -> None:
-        """Move the wall clock, forwards or back, as an operator or a time server would."""
+        """Move the wall clock forward or back by ``by_ms``, as NTP or an operator would."""
         self._offset_ms += by_ms
 
 
-# --- Tasks and handles of the simulated event loop: cheaper than asyncio's, and the same in every run.
+# --- Tasks and handles
 
 
 class SimTask(asyncio.Task[Any]):
-    """A task whose hash does not depend on where it lies in memory.
+    """A task with a deterministic hash.
 
-    ``TaskGroup`` keeps its tasks in a set and cancels them in the order of that set.
+    ``TaskGroup`` stores its tasks in a set and cancels them in the order of that set.
     """
 
     def __init__(self, coro: Any, *, number: int, **options: Any) -> None:
@@ -104,36 +102,37 @@ class SimTask(asyncio.Task[Any]):
 
 
 class SimHandle(Struct, eq=False):
-    """A callback that waits for its turn. It is used like ``asyncio.TimerHandle``, and made in C."""
+    """A scheduled callback, with the interface of ``asyncio.TimerHandle`` but cheaper to create."""
 
     callback: Callable[..., object] | None
-    """None once it is cancelled."""
+    """``None`` after cancellation."""
     args: tuple[Any, ...]
     context: Context
     due: float
 
     def when(self) -> float:
+        """Return the virtual time at which the callback is due."""
         return self.due
 
     def cancel(self) -> None:
+        """Cancel the callback."""
         self.callback, self.args = None, ()
 
     def cancelled(self) -> bool:
+        """Return whether the callback was cancelled."""
         return self.callback is None
 
     def get_context(self) -> Context:
+        """Return the context in which the callback runs."""
         return self.context
 
 
-# --- Threads of a simulated run: calls run inline, at moments drawn from the seed.
-#
-# An executor keeps what it promises and nothing more: calls start in the order in which they were
-# handed over, at most ``max_workers`` at once. Between a call and the news of it there is time, in
-# which the rest of the run already sees what the call did; with several workers the news may arrive
-# in another order.
+# --- Threads. Calls run inline at random times. They start in submission order, at most
+# ``max_workers`` at once. Other code can see a call's side effects before its future completes, and
+# futures of different workers may complete out of order.
 
 DEFAULT_WORKERS: Final = 8
-"""Width of the default executor, and of executors that do not tell theirs."""
+"""The number of workers of the default executor, and of executors that do not report theirs."""
 
 
 class _Call(NamedTuple):
@@ -142,7 +141,7 @@ class _Call(NamedTuple):
 
 
 class _Worker:
-    """One thread. News of its calls comes in the order in which it ran them."""
+    """One simulated thread. Its futures complete in the order in which it ran the calls."""
 
     __slots__ = ("news_at",)
 
@@ -168,7 +167,7 @@ class Threads:
         self._waiting: deque[_Call] = deque()
 
     def submit(self, function: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:
-        """Hand over a call. The future is done some time after the call has run."""
+        """Submit a call. Return a future that completes some time after the call has run."""
         future: asyncio.Future[Any] = self._loop.create_future()
         if args:
             function = functools.partial(function, *args)
@@ -183,7 +182,7 @@ class Threads:
         self._loop.call_later(self._delay(), self._run, worker, call, context=contextvars.Context())
 
     def _run(self, worker: _Worker, call: _Call) -> None:
-        if not call.future.cancelled():  # a call that has begun is not stopped by a cancellation
+        if not call.future.cancelled():  # a running call cannot be cancelled
             error: BaseException | None = None
             result = None
             try:
@@ -216,43 +215,42 @@ def _report(future: asyncio.Future[Any], result: object, error: BaseException | 
         future.set_exception(error)
 
 
-# --- An asyncio event loop with virtual time, whose time, network and threads come from one seed.
+# --- The event loop
 
 T = TypeVar("T")
 
 START_S: Final = 1000.0
-"""Where virtual time begins; not 0, so that no instant reads as False."""
+"""The virtual time at which a run starts. It is not 0, so that no timestamp is falsy."""
 HORIZON_S: Final = 7 * 86_400.0
-"""A run that has not ended after so much virtual time never will."""
+"""The default time limit of a run, in virtual seconds."""
 _TURNS_MAX: Final = 200_000
-"""Turns of the loop in one instant; more is a loop that never waits."""
+"""The number of loop iterations without time passing that indicates a busy loop."""
 _TIMERS_MIN: Final = 128
-"""Below so many timers the cancelled ones are left where they are."""
+"""Cancelled timers are removed only when the heap is larger than this."""
 
 
 class SimulationStuckError(RuntimeError):
-    """Nothing can ever happen again, or it happens for ever, and the run is not over."""
+    """The run is deadlocked, is in a busy loop, or has exceeded its time limit."""
 
 
 class RunFailedError(AssertionError):
-    """The run ended with a task left behind, an exception that was never taken, or the like."""
+    """The run left a pending task, an unretrieved exception or an unawaited coroutine."""
 
 
 class SimLoop(base_events.BaseEventLoop):
-    """A loop that is a function of its seed.
+    """A deterministic event loop with virtual time.
 
     Args:
-        seed: everything drawn comes from it. The same seed and the same program give the same run.
-        faults: delays and faults; calm unless said otherwise.
-        note: takes facts about the network (``net.landed``, ``net.lost_after`` and so on).
-        horizon_s: virtual seconds after which a run is given up.
+        seed: The source of all randomness. The same seed and code produce the same run.
+        faults: The delays and faults to inject. By default there are no faults.
+        note: Receives network events, such as ``net.landed`` and ``net.lost_after``.
+        horizon_s: The time limit of the run, in virtual seconds.
     """
 
     _ready: deque[SimHandle]
     _stopping: bool
     _closed: bool
-    get_debug = bool  # asked for every future: this says False without a frame of its own, as
-    # does the partial by which futures are made
+    get_debug = bool  # called for every future; bool() returns False without a Python frame
 
     def __init__(
         self,
@@ -267,7 +265,7 @@ class SimLoop(base_events.BaseEventLoop):
         self.faults = faults
         self.network = Network(self, self.stream("network"), faults, note)
         self.unhandled: list[str] = []
-        """Exceptions that were never taken, as text."""
+        """Descriptions of the exceptions that were never retrieved."""
         self._now = START_S
         self._end = START_S + horizon_s
         self._timers: list[tuple[float, int, SimHandle]] = []
@@ -287,19 +285,19 @@ class SimLoop(base_events.BaseEventLoop):
     # --- time ---------------------------------------------------------------------------------
 
     def time(self) -> float:
-        """Virtual seconds. They pass only while everything waits."""
+        """Return the virtual time in seconds. It advances only while all tasks are waiting."""
         return self._now
 
     def stream(self, name: str) -> Random:
-        """A generator of this run's seed, of its own for each name."""
+        """Return a random generator derived from the run's seed and ``name``."""
         return Random(f"{self.seed}/{name}")  # noqa: S311  # repeatable on purpose
 
     def clock(self, host: str | None = None) -> HostClock:
-        """The clocks of a host; of the caller's own if None."""
+        """Return the clocks of ``host``, or of the current host."""
         return self._clocks.setdefault(host or this_host(), HostClock(self.time))
 
     def calm(self) -> None:
-        """End all faults. What is late stays late."""
+        """Stop injecting faults and resume paused hosts. Delays that have started still apply."""
         self.faults = self.network.faults = CALM
         for host in list(self._paused):
             self.resume(host)
@@ -307,11 +305,11 @@ class SimLoop(base_events.BaseEventLoop):
             threads.faults = CALM
 
     def pause(self, host: str) -> None:
-        """Stop a host as SIGSTOP would: nothing of it runs until ``resume``, and time goes on."""
+        """Suspend a host's callbacks until ``resume``, as SIGSTOP would. Time continues to pass."""
         self._paused.setdefault(host, [])
 
     def resume(self, host: str) -> None:
-        """Let a host go on where it stopped. What came due meanwhile runs now, in its order."""
+        """Resume a paused host, and run the callbacks that became due in their original order."""
         self._ready.extend(self._paused.pop(host, ()))
 
     def call_at(  # type: ignore[override]
@@ -321,7 +319,10 @@ class SimLoop(base_events.BaseEventLoop):
         *args: Any,
         context: Context | None = None,
     ) -> SimHandle:
-        """Call at a moment; what is due at the same moment keeps its order."""
+        """Schedule a callback at a virtual time.
+
+        Callbacks due at the same time run in FIFO order.
+        """
         if when is None:
             raise TypeError("when cannot be None")
         if self._closed:
@@ -334,7 +335,7 @@ class SimLoop(base_events.BaseEventLoop):
     def call_soon(  # type: ignore[override]
         self, callback: Callable[..., object], *args: Any, context: Context | None = None
     ) -> SimHandle:
-        """Call in the next turn, after what is ready already."""
+        """Schedule a callback for the next loop iteration."""
         if self._closed:
             raise RuntimeError("Event loop is closed")
         handle = SimHandle(callback, args, copy_context() if context is None else context, 0.0)
@@ -348,7 +349,7 @@ class SimLoop(base_events.BaseEventLoop):
         *args: Any,
         context: Context | None = None,
     ) -> SimHandle:
-        """Call after virtual seconds."""
+        """Schedule a callback after ``delay`` virtual seconds."""
         if self._closed:
             raise RuntimeError("Event loop is closed")
         when = self._now + delay
@@ -360,13 +361,15 @@ class SimLoop(base_events.BaseEventLoop):
     call_soon_threadsafe = call_soon  # type: ignore[assignment]  # no thread sleeps in a selector
 
     def _run_once(self) -> None:
-        """Turn after turn until it is stopped: move time if nothing is ready, run what is."""
+        """Run ready callbacks until the loop is stopped, advancing time whenever none is ready."""
         ready, paused, timers = self._ready, self._paused, self._timers
         while True:
             if ready or self._stopping:
                 self._turns += 1
                 if self._turns > _TURNS_MAX:
-                    raise SimulationStuckError(f"{_TURNS_MAX} turns without any time passing")
+                    raise SimulationStuckError(
+                        f"Busy loop: {_TURNS_MAX} iterations ran without time passing."
+                    )
             else:
                 self._advance()
             while timers and timers[0][0] <= self._now:
@@ -408,13 +411,17 @@ class SimLoop(base_events.BaseEventLoop):
             heappop(timers)
         if not timers:
             raise SimulationStuckError(
-                "everything waits and nothing is to come: " + _list_tasks(self._pending())
+                "Deadlock: no timer is pending, and these tasks are waiting: "
+                + _list_tasks(self._pending())
             )
         self._turns = 0
         self._now = max(self._now, timers[0][0])
         if self._now > self._end:
             raise SimulationStuckError(
-                f"not over after {self._now - START_S:.0f} virtual seconds: "
+                (
+                    f"The run did not finish within {self._now - START_S:.0f} virtual seconds. "
+                    "Pending tasks: "
+                )
                 + _list_tasks(self._pending())
             )
 
@@ -431,7 +438,7 @@ class SimLoop(base_events.BaseEventLoop):
         start_serving: bool = True,
         **_options: object,
     ) -> SimServer:
-        """Listen on a port of the caller's host."""
+        """Listen on a port of the current host."""
         _refuse_unknown(ssl, sock)
         server = self.network.listen(protocol_factory, host, port)
         if start_serving:
@@ -448,16 +455,16 @@ class SimLoop(base_events.BaseEventLoop):
         sock: object = None,
         **_options: object,
     ) -> tuple[SimTransport, asyncio.BaseProtocol]:
-        """Dial a host and port of the simulated network."""
+        """Connect to a host and port of the simulated network."""
         _refuse_unknown(ssl, sock)
         if host is None or port is None:
-            raise ValueError("host and port must be said")
+            raise ValueError("Both host and port are required.")
         return await self.network.connect(protocol_factory, host, port)
 
     async def getaddrinfo(  # type: ignore[override]
         self, host: str | None, port: int | str | None, **_options: object
     ) -> list[tuple[int, int, int, str, tuple[str, int]]]:
-        """Every name is its own address."""
+        """Resolve a host name to itself."""
         address = (host or "127.0.0.1", int(port or 0))
         return [(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP, "", address)]
 
@@ -466,10 +473,10 @@ class SimLoop(base_events.BaseEventLoop):
     def run_in_executor(  # type: ignore[override]
         self, executor: Executor | None, func: Callable[..., Any], *args: Any
     ) -> asyncio.Future[Any]:
-        """Run a call inline, at a moment drawn from the seed.
+        """Run a call inline, at a random time.
 
         Raises:
-            RuntimeError: the executor is shut down.
+            RuntimeError: The executor is shut down.
         """
         if getattr(executor, "_shutdown", False):
             raise RuntimeError("cannot schedule new futures after shutdown")
@@ -482,25 +489,25 @@ class SimLoop(base_events.BaseEventLoop):
     def add_signal_handler(  # type: ignore[override]
         self, sig: int, callback: Callable[..., object], *args: Any
     ) -> None:
-        """No signal ever comes."""
+        """Do nothing, because the simulation has no signals."""
 
     def remove_signal_handler(self, _sig: int) -> bool:
-        """No signal ever comes."""
+        """Return ``False``, because the simulation has no signal handlers."""
         return False
 
     # --- the end of a run -----------------------------------------------------------------------
 
     def default_exception_handler(self, context: dict[str, Any]) -> None:
-        """Remember an exception that was never taken; the run has failed."""
+        """Record an unretrieved exception, which fails the run."""
         error = context.get("exception")
         self.unhandled.append(f"{context.get('message')}: {error!r}")
 
     def run(self, main: Coroutine[Any, Any, T]) -> T:
-        """Run a coroutine to its end, then see that nothing of it is left.
+        """Run a coroutine to completion, check that it cleaned up, and return its result.
 
         Raises:
-            RunFailedError: a task is still pending, an exception or a coroutine was dropped.
-            SimulationStuckError: it can never end.
+            RunFailedError: A task is still pending, or an exception or a coroutine was dropped.
+            SimulationStuckError: The coroutine can never finish.
         """
         with _unawaited(self.unhandled):
             is_clean = False
@@ -543,11 +550,11 @@ def run(
     note: EventCallback = ignore_event,
     horizon_s: float = HORIZON_S,
 ) -> T:
-    """Run a coroutine on a fresh loop: ``asyncio.run``, as a function of a seed.
+    """Run a coroutine on a new ``SimLoop``, like ``asyncio.run``, and return its result.
 
     Raises:
-        RunFailedError: it left something behind.
-        SimulationStuckError: it can never end.
+        RunFailedError: A task is still pending, or an exception or a coroutine was dropped.
+        SimulationStuckError: The coroutine can never finish.
     """
     loop = SimLoop(seed, faults=faults, note=note, horizon_s=horizon_s)
     try:
@@ -557,7 +564,7 @@ def run(
 
 
 def sim_loop() -> SimLoop:
-    """The simulated loop the caller runs on."""
+    """Return the running ``SimLoop``."""
     loop = asyncio.get_running_loop()
     assert isinstance(loop, SimLoop)
     return loop
@@ -576,12 +583,14 @@ def _list_tasks(tasks: list[asyncio.Task[Any]]) -> str:
 
 def _refuse_unknown(ssl: object, sock: object) -> None:
     if ssl or sock:
-        raise NotImplementedError("the simulated network knows neither TLS nor ready-made sockets")
+        raise NotImplementedError(
+            "The simulated network does not support the ssl= and sock= arguments."
+        )
 
 
 @contextmanager
 def _unawaited(found: list[str]) -> Iterator[None]:
-    """Collect what only a finaliser can report: coroutines that were never awaited."""
+    """Record in ``found`` each coroutine that is garbage-collected without being awaited."""
 
     def collect(unraisable: sys.UnraisableHookArgs) -> None:
         found.append(f"{unraisable.exc_value!r} in {unraisable.object!r}")

@@ -1,6 +1,6 @@
-"""The faults of a simulated run: how late, how lossy, how slow. All of them, on one page.
+"""Fault injection for simulated runs: delays, lost data and duplicate writes.
 
-Probabilities are 0 to 1; spans are (low, high) in virtual seconds and drawn evenly between them.
+Probabilities range from 0 to 1. A span is a (low, high) pair of virtual seconds, sampled uniformly.
 """
 
 from __future__ import annotations
@@ -20,50 +20,50 @@ if TYPE_CHECKING:
     from landed.log.client.base import Log
 
 
-# --- The faults of a simulated run: how late, how lossy, how slow. All of them, on one page.
+# --- Network and thread faults
 
 Span = tuple[float, float]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FaultSettings:
-    """What may go wrong, and how often. The default: small delays and no fault."""
+    """The probabilities and durations of faults. The defaults have small delays and no faults."""
 
     # --- the network
     latency_s: Span = (0.0002, 0.0006)
-    """One way, each segment. Bytes of one direction never overtake each other."""
+    """The one-way delay of each segment. Segments in one direction are never reordered."""
     stall: float = 0.0
-    """A segment, and all behind it, arrives late by ``stall_s``: often after its sender gave up."""
+    """The probability that a segment, and all segments after it, are delayed by ``stall_s``."""
     stall_s: Span = (0.5, 8.0)
     split: float = 0.0
-    """A write arrives in pieces."""
+    """The probability that a write arrives in several segments."""
     merge: float = 0.0
-    """A write arrives together with the one before it."""
+    """The probability that a write arrives together with the previous one."""
     refuse: float = 0.0
-    """A dial is refused."""
+    """The probability that a connection attempt is refused."""
     unanswered: float = 0.0
-    """A dial is never answered."""
+    """The probability that a connection attempt gets no response."""
     lose_before: float = 0.0
-    """A write of the dialling side does not reach its peer, and neither does anything after it."""
+    """The probability that a client's write, and everything after it, is lost."""
     lose_after: float = 0.0
-    """A write of the dialling side arrives whole; the answer never comes back."""
+    """The probability that a client's write arrives, but the response is lost."""
     reset: float = 0.0
-    """The connection is reset at some byte of a write, of either side."""
+    """The probability that the connection is reset in the middle of a write."""
     half_close: float = 0.0
-    """The receiver sees the end of the stream at some byte of a write, of either side."""
+    """The probability that the receiver sees the end of the stream in the middle of a write."""
     silence: float = 0.5
-    """The share of lost writes after which no side sees anything; the others end in a reset."""
+    """The share of lost writes that neither side is notified of. The others end in a reset."""
 
     # --- threads
     executor_s: Span = (0.0001, 0.0003)
-    """From hand-over to run, and again from run to the news of it."""
+    """The delay before a submitted call runs, and again before its future completes."""
     executor_stall: float = 0.0
-    """A call, and the news of it, takes ``executor_stall_s`` longer."""
+    """The probability that either delay is extended by ``executor_stall_s``."""
     executor_stall_s: Span = (0.01, 2.0)
 
 
 CALM: Final = FaultSettings()
-"""No fault at all: the setting of plain tests."""
+"""Settings without any faults."""
 
 
 def draw_probability(rng: Random, most: float) -> float:
@@ -92,24 +92,27 @@ def draw_faults(rng: Random, slow_s: float) -> FaultSettings:
     )
 
 
-# --- Writes that are sent or delivered once more, without the caller's knowledge.
-#
-# A pool of an older library sends again after a broken connection and shows only the second answer. A
-# network, a proxy or a queue delivers a copy long after the answer. A writer that is safe to retry is
-# safe against both, though it knows of neither.
+# --- Duplicate writes. An older client library may resend after a broken connection and report only
+# the second response. A proxy may deliver a duplicate long after the response. An idempotent writer
+# must be safe in both cases.
 
 Again = Callable[[str], None]
 OLD_POOL: Final = "an old pool"
 TWICE: Final = "delivered twice"
 
 _DEFINITE: Final = (VersionConflictError, SequenceTakenError, SequenceInFlightError)
-"""Answers to a copy that an old pool passes on. Any other says nothing of the first sending."""
+"""The rejections that a resending client reports.
+
+Other errors say nothing about the first attempt.
+"""
 _REJECTED_FACTOR: Final = 4
-"""Rejected writes are duplicated more often, because their duplicates land only after a failed flush."""
+"""Rejected writes are duplicated more often, because their duplicates commit only after a failed
+flush.
+"""
 
 
 class DuplicatedWrites:
-    """The copies that one replica's pool and network make of its writes."""
+    """Simulated client resends and network duplicates for the writes of one replica."""
 
     def __init__(self, rng: Random, *, resend: float, copy: float, timeout_s: float) -> None:
         self._resend_rate = resend
@@ -122,10 +125,10 @@ class DuplicatedWrites:
     async def write(
         self, log: Log, write: Write, *, timeout_s: float | None, again: Again
     ) -> Appended:
-        """Send a write, and perhaps once more. ``again`` is told before each copy.
+        """Send a write, and possibly a duplicate. Call ``again`` before each duplicate.
 
         Raises:
-            LandedError: as the log's own ``write``; of two answers, the second.
+            LandedError: The write failed. After a resend, this is the second attempt's error.
         """
         try:
             landed = await self._send(log, write, timeout_s, again)
@@ -168,13 +171,13 @@ class DuplicatedWrites:
             await log.write(write)
 
     async def settle(self) -> None:
-        """Make no more copies, and return once every one is delivered."""
+        """Stop creating duplicates, and wait until the pending ones are delivered."""
         self._is_calm = True
         if self._copies:
             await asyncio.wait(self._copies)
 
     async def end(self) -> None:
-        """Its host dies, and with it what it still meant to send."""
+        """Cancel the pending duplicates, as a crash of the host would."""
         for task in list(self._copies):
             task.cancel()
         if self._copies:

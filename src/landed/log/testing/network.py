@@ -1,4 +1,4 @@
-"""A simulated network: hosts, ports, connections, and what the seed lets go wrong between them."""
+"""A simulated TCP network with hosts, ports, connections and injected faults."""
 
 from __future__ import annotations
 
@@ -18,18 +18,18 @@ if TYPE_CHECKING:
     from landed.log.testing.faults import FaultSettings
 
 
-# --- Addresses of the simulated network, and what stands in for a socket there.
+# --- Addresses and sockets
 
 HostAndPort = tuple[str, int]
 
 
 def connection_error(code: int) -> OSError:
-    """The OSError that a real socket would raise: its class follows from the number."""
+    """Return the ``OSError`` subclass instance that a real socket raises for an errno."""
     return OSError(code, os.strerror(code))
 
 
 class SimSocket:
-    """What ``get_extra_info("socket")`` gives: it has addresses and takes every option."""
+    """The result of ``get_extra_info("socket")``. It reports addresses and ignores options."""
 
     family = socket.AF_INET
     type = socket.SOCK_STREAM
@@ -40,70 +40,75 @@ class SimSocket:
         self._there = there
 
     def getsockname(self) -> HostAndPort:
+        """Return the local address."""
         return self._here
 
     def getpeername(self) -> HostAndPort:
-        """The address of the other side."""
+        """Return the remote address."""
         if self._there is None:
             raise connection_error(errno.ENOTCONN)
         return self._there
 
     def setsockopt(self, *_option: object) -> None:
-        """Take any option; none matters here."""
+        """Ignore the option."""
 
     def getsockopt(self, *_option: object) -> int:
-        """Every option reads as 0."""
+        """Return 0 for every option."""
         return 0
 
     def fileno(self) -> int:
-        """There is no file behind it."""
+        """Return a placeholder, because the socket has no file descriptor."""
         return -1
 
 
-# --- One end of a simulated connection: what asyncio promises of a TCP transport.
-#
-# Bytes go from an end's outbox into flight, from there into the peer's inbox, and from there to its
-# protocol. A direction holds a window of bytes; what does not fit waits in the outbox, and the
-# protocol is told to pause by the usual marks.
+# --- Transports. Bytes move from the write buffer to the network, then to the peer's read buffer
+# and its protocol. Each direction has a fixed window. Bytes beyond it stay in the write buffer, and
+# the protocol is paused at the usual watermarks.
 
 WINDOW_BYTES: Final = 128 * 1024
-"""What one direction holds between the two programs; about what a kernel does."""
+"""The bytes in transit per direction, similar to a kernel's socket buffers."""
 RECEIVE_BYTES_MAX: Final = 256 * 1024
-"""The most one call of ``data_received`` brings, as on the real loop."""
+"""The maximum size of one ``data_received`` call, as on the real loop."""
 _HIGH_WATER: Final = 64 * 1024
 
 
 class NetworkPath(Protocol):
-    """What lies between two ends, as far as an end knows it."""
+    """The operations that a transport needs from the network."""
 
     loop: asyncio.AbstractEventLoop
 
     def arrival(self) -> float:
-        """When a segment sent now arrives, if nothing before it is late."""
+        """Return the arrival time of a segment sent now, if no earlier segment delays it."""
 
     def merges(self) -> bool:
-        """Whether a segment joins the one before it."""
+        """Return whether the next segment is merged with the previous one."""
 
     def meddle(self, sender: SimTransport, data: bytes, /) -> bool:
-        """Let the seed do something to a segment. True if it took care of it."""
+        """Possibly inject a fault into a segment.
+
+        Return ``True`` if the caller must not send it.
+        """
 
     def landed(self, sender: SimTransport, count: int, /, *, is_end: bool, sent_at: float) -> None:
-        """Note an arrival."""
+        """Report that a segment has arrived."""
 
     def reset_later(self, end: SimTransport, /) -> None:
-        """Tell one end, some time from now, that its connection was reset."""
+        """Notify a transport, after a delay, that its connection was reset."""
 
 
 class _Segment(NamedTuple):
     sent_at: float
     data: bytes
-    """Empty: a mark of another kind."""
+    """Empty for a segment that signals the end of the stream or an error."""
     is_end: bool
     error: OSError | None
 
 
 class SimTransport(asyncio.Transport):
-    """One end. ``fate`` and ``delay`` of what it sends are drawn by the medium."""
+    """One end of a simulated TCP connection.
+
+    The network decides the delay and fate of each segment.
+    """
 
     peer: SimTransport
 
@@ -122,7 +127,7 @@ class SimTransport(asyncio.Transport):
         self.there = there
         self.is_dialler = is_dialler
         self.is_cut = False
-        """Nothing that this end sends arrives any more."""
+        """Whether everything that this end sends is dropped."""
         self._medium = medium
         self._loop = medium.loop
         self.context = context
@@ -147,11 +152,7 @@ class SimTransport(asyncio.Transport):
     # --- end ----------------------------------------------------------------------------------
 
     def start(self, protocol: asyncio.BaseProtocol) -> None:
-        """Tie it to its protocol: ``connection_made`` comes soon, then what has arrived.
-
-        A connection that is reset before its dialler knew of it is made all the same, as on the
-        real loop, and lost a moment later: the dialling side goes on in between.
-        """
+        """Attach a protocol, and schedule ``connection_made`` followed by any received data."""
         self.set_protocol(protocol)
         self._soon(self._make)
         if self._lost:
@@ -165,21 +166,21 @@ class SimTransport(asyncio.Transport):
         self._take_soon()
 
     def set_protocol(self, protocol: asyncio.BaseProtocol) -> None:
-        """Hand the connection to another protocol."""
+        """Replace the protocol."""
         self._protocol = protocol
         self._is_buffered = isinstance(protocol, asyncio.BufferedProtocol)
 
     def get_protocol(self) -> asyncio.BaseProtocol:
-        """The protocol that gets what arrives."""
+        """Return the current protocol."""
         assert self._protocol is not None
         return self._protocol
 
     def is_closing(self) -> bool:
-        """Closed, or about to be."""
+        """Return whether the transport is closing or closed."""
         return self._closing
 
     def close(self) -> None:
-        """Stop reading, send what is written, then end."""
+        """Stop reading, flush the write buffer, and close the connection."""
         if self._closing:
             return
         self._closing = True
@@ -187,10 +188,11 @@ class SimTransport(asyncio.Transport):
             self._finish(None)
 
     def abort(self) -> None:
-        """End at once; what is still in the outbox is lost, what is in flight is not."""
+        """Close immediately. Buffered bytes are lost, but bytes in transit are delivered."""
         self.fail(None)
 
     def fail(self, error: OSError | None) -> None:
+        """Close immediately, and pass ``error`` to the protocol's ``connection_lost``."""
         if self._lost:
             return
         self._outbox.clear()
@@ -225,7 +227,7 @@ class SimTransport(asyncio.Transport):
     # --- writing ------------------------------------------------------------------------------
 
     def write(self, data: bytes | bytearray | memoryview) -> None:
-        """Send bytes, or keep them in the outbox while the window is full."""
+        """Send bytes, or buffer them while the window is full."""
         if not isinstance(data, (bytes, bytearray, memoryview)):
             raise TypeError(f"data must be bytes-like, not {type(data).__name__!r}")
         if self._is_end_asked:
@@ -247,11 +249,11 @@ class SimTransport(asyncio.Transport):
             self._call_protocol("pause_writing")
 
     def writelines(self, list_of_data: Iterable[bytes | bytearray | memoryview]) -> None:
-        """Send several pieces as one write."""
+        """Send several buffers as one write."""
         self.write(b"".join(list_of_data))
 
     def write_eof(self) -> None:
-        """End this direction after what is written; the other one stays open."""
+        """Close the sending direction after the buffered bytes. Reading continues."""
         if self._closing or self._is_end_asked:
             return
         self._is_end_asked = True
@@ -259,19 +261,19 @@ class SimTransport(asyncio.Transport):
             self._launch(b"", is_end=True)
 
     def can_write_eof(self) -> bool:
-        """A TCP connection can be half closed."""
+        """Return ``True``, because TCP supports half-closed connections."""
         return True
 
     def get_write_buffer_size(self) -> int:
-        """Bytes that wait for room in the window."""
+        """Return the number of buffered bytes that are not yet sent."""
         return len(self._outbox)
 
     def get_write_buffer_limits(self) -> tuple[int, int]:
-        """The low and the high mark."""
+        """Return the low and high watermarks of the write buffer."""
         return self._low, self._high
 
     def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
-        """Set the marks of ``pause_writing`` and ``resume_writing``."""
+        """Set the watermarks that trigger ``pause_writing`` and ``resume_writing``."""
         if high is None:
             high = 4 * low if low is not None else _HIGH_WATER
         if low is None:
@@ -281,7 +283,7 @@ class SimTransport(asyncio.Transport):
         self._high, self._low = high, low
 
     def _launch(self, data: bytes, *, is_end: bool = False, error: OSError | None = None) -> None:
-        """Put a segment in flight, if the network lets it."""
+        """Send a segment, subject to fault injection."""
         self._untaken += len(data)
         if self.is_cut:
             return
@@ -290,7 +292,7 @@ class SimTransport(asyncio.Transport):
         self.fly(data, is_end=is_end, error=error)
 
     def fly(self, data: bytes, *, is_end: bool = False, error: OSError | None = None) -> None:
-        """Let a segment arrive after its delay, behind everything sent before it."""
+        """Schedule the delivery of a segment, after its delay and after all earlier segments."""
         due = max(self._last_due, self._medium.arrival())
         if data and self._flight and self._medium.merges():
             last = self._flight[-1]
@@ -302,7 +304,7 @@ class SimTransport(asyncio.Transport):
         self._loop.call_at(due, self._land, context=self.peer.context)
 
     def _pump(self, taken: int) -> None:
-        """The peer took bytes: there is room in the window again."""
+        """Send buffered bytes after the peer has read ``taken`` bytes."""
         self._untaken -= taken
         if not self._outbox or self._lost:
             return
@@ -336,30 +338,30 @@ class SimTransport(asyncio.Transport):
     # --- reading ------------------------------------------------------------------------------
 
     def is_reading(self) -> bool:
-        """Neither paused nor closing."""
+        """Return whether the transport is neither paused nor closing."""
         return not self._closing and not self._reading_paused
 
     def pause_reading(self) -> None:
-        """Leave in the inbox what arrives."""
+        """Stop passing received bytes to the protocol."""
         if self.is_reading():
             self._reading_paused = True
 
     def resume_reading(self) -> None:
-        """Take what arrived meanwhile, and go on."""
+        """Resume passing received bytes to the protocol, starting with the buffered ones."""
         if self._closing or not self._reading_paused:
             return
         self._reading_paused = False
         self._take_soon()
 
     def _land(self) -> None:
-        """The oldest segment in flight reaches the peer."""
+        """Deliver the oldest segment in transit to the peer."""
         if not self._flight:  # merged into an earlier one
             return
         segment = self._flight.popleft()
         peer = self.peer
         if peer._lost:
             if segment.data and not self._lost:
-                self._medium.reset_later(self)  # the kernel there answers that the port is closed
+                self._medium.reset_later(self)  # the peer's kernel responds with a reset
             return
         if segment.error is not None:
             peer.fail(segment.error)
@@ -374,7 +376,7 @@ class SimTransport(asyncio.Transport):
             self._soon(self._take)
 
     def _take(self) -> None:
-        """One read: hand the protocol what is in the inbox, or the end of the stream."""
+        """Pass buffered bytes, or the end of the stream, to the protocol."""
         if not self._is_made or self._reading_paused or self._closing:
             return
         if not self._inbox:
@@ -428,21 +430,21 @@ class SimTransport(asyncio.Transport):
             self.close()
 
 
-# --- A simulated network: hosts, ports, connections, and what the seed lets go wrong between them.
+# --- Hosts and servers
 
 LOCALHOST: Final = "127.0.0.1"
 HERE: contextvars.ContextVar[str] = contextvars.ContextVar("landed_sim_host", default=LOCALHOST)
 _SELF: Final = frozenset({"", "localhost", "127.0.0.1", "::1", "0.0.0.0", "::"})  # noqa: S104
 _FIRST_PORT: Final = 49_152
 _BOTH_TOLD: Final = 0.5
-"""How often the side that answers learns, too, that its answer has nowhere to go."""
+"""The probability that the server also notices that its response was lost."""
 
 Factory = Callable[[], asyncio.BaseProtocol]
 
 
 @contextmanager
 def on_host(name: str) -> Iterator[None]:
-    """Run what follows, and every task begun in it, on the host of this name."""
+    """Run the block, and every task started in it, on the named host."""
     token = HERE.set(name)
     try:
         yield
@@ -451,7 +453,7 @@ def on_host(name: str) -> Iterator[None]:
 
 
 def this_host() -> str:
-    """The host on which the caller runs; 127.0.0.1 unless ``on_host`` said otherwise."""
+    """Return the current host's name, which is 127.0.0.1 outside ``on_host``."""
     return HERE.get()
 
 
@@ -472,18 +474,19 @@ class SimServer(asyncio.AbstractServer):
 
     @property
     def sockets(self) -> tuple[SimSocket, ...]:
-        """The listening socket; none once closed."""
+        """The listening socket, or an empty tuple after closing."""
         return () if self._is_closed else (SimSocket(self._address, None),)
 
     def get_loop(self) -> asyncio.AbstractEventLoop:
+        """Return the event loop."""
         return self._network.loop
 
     def is_serving(self) -> bool:
-        """It accepts connections now."""
+        """Return whether the server accepts connections."""
         return self._is_serving
 
     async def start_serving(self) -> None:
-        """Accept connections from now on."""
+        """Start accepting connections."""
         self._is_serving = not self._is_closed
 
     async def serve_forever(self) -> None:
@@ -497,7 +500,7 @@ class SimServer(asyncio.AbstractServer):
             self.close()
 
     def close(self) -> None:
-        """Stop listening. Connections live on."""
+        """Stop listening. Established connections stay open."""
         if self._is_closed:
             return
         self._is_closed = True
@@ -507,16 +510,16 @@ class SimServer(asyncio.AbstractServer):
             self._forever.cancel()
 
     async def wait_closed(self) -> None:
-        """Return once it is closed and its last connection is gone."""
+        """Wait until the server and all its connections are closed."""
         await self._idle.wait()
 
     def close_clients(self) -> None:
-        """Close every connection it accepted."""
+        """Close all accepted connections."""
         for transport in self._in_order():
             transport.close()
 
     def abort_clients(self) -> None:
-        """Abort every connection it accepted."""
+        """Abort all accepted connections."""
         for transport in self._in_order():
             transport.abort()
 
@@ -524,7 +527,7 @@ class SimServer(asyncio.AbstractServer):
         return sorted(self._connections, key=lambda transport: transport.there)
 
     def accept(self, dialler: SimTransport) -> None:
-        """Make the other end of a connection and hand it to a new protocol."""
+        """Create the server side of a connection and attach a new protocol to it."""
         transport = SimTransport(
             self._network,
             here=dialler.there,
@@ -547,7 +550,7 @@ class SimServer(asyncio.AbstractServer):
 
 
 class Network:
-    """Everything between the hosts of one run."""
+    """The listeners and connections of one run, and the faults injected into them."""
 
     def __init__(
         self,
@@ -562,19 +565,19 @@ class Network:
         self._note = note
         self._servers: dict[HostAndPort, SimServer] = {}
         self.ends: dict[SimTransport, None] = {}
-        """Every open end, in the order in which they were made."""
+        """All open transports, in order of creation."""
         self._dark: set[str] = set()
         self.tells_arrivals = True
-        """Note every segment that arrives; a run without a reader does not."""
+        """Whether each arriving segment is reported as an event."""
         self._next_port = _FIRST_PORT
 
     # --- listening and dialling ---------------------------------------------------------------
 
     def listen(self, factory: Factory, host: str | None, port: int | None) -> SimServer:
-        """Bind a port of a host; 0 picks one.
+        """Bind a port of a host, and return its server. Port 0 picks a free port.
 
         Raises:
-            OSError: EADDRINUSE, the port is taken.
+            OSError: The port is in use.
         """
         address = (_resolve(host), port or self._take_port())
         if address in self._servers:
@@ -584,15 +587,16 @@ class Network:
         return server
 
     def unlisten(self, address: HostAndPort) -> None:
+        """Release a bound port."""
         self._servers.pop(address, None)
 
     async def connect(
         self, factory: Factory, host: str, port: int
     ) -> tuple[SimTransport, asyncio.BaseProtocol]:
-        """Dial a host and port; half a round trip later the other side has it.
+        """Connect to a host and port. The server accepts the connection after half a round trip.
 
         Raises:
-            ConnectionRefusedError: no server listens there, or the seed says so.
+            ConnectionRefusedError: No server is listening, or the fault was injected.
         """
         faults, rng = self.faults, self._rng
         there = (_resolve(host), port)
@@ -629,17 +633,16 @@ class Network:
         return transport, protocol
 
     def reset_host(self, host: str) -> None:
-        """Reset every connection that begins or ends on a host; each side learns of it by itself."""
+        """Reset all connections of a host. Each side is notified after its own delay."""
         for transport in list(self.ends):
             if transport.is_dialler and host in (transport.here[0], transport.there[0]):
                 self.reset_later(transport)
                 self.reset_later(transport.peer)
 
     def cut_off(self, host: str, *, is_silent: bool) -> None:
-        """A machine dies: nothing it still does is seen.
+        """Simulate a crash of a host by dropping everything that it sends from now on.
 
-        Its peers see a reset, as after the end of a process; or, if silent, nothing,
-        as after a power cut: until ``light`` nothing that is sent there is answered.
+        Unless ``is_silent`` is set, its peers' connections are reset.
         """
         if is_silent:
             self._dark.add(host)
@@ -653,7 +656,7 @@ class Network:
             self._servers[address].close()
 
     def light(self, host: str) -> None:
-        """A machine runs again; it knows nothing of its former connections and resets them."""
+        """Simulate a restart of a host, which resets its former connections."""
         if host in self._dark:
             self._dark.discard(host)
             for end in list(self.ends):
@@ -668,24 +671,28 @@ class Network:
         self._next_port += 1
         return port
 
-    # --- what a transport asks about each segment -----------------------------------------------
+    # --- Per-segment decisions
 
     def arrival(self) -> float:
-        """When a segment sent now arrives, if nothing before it is late."""
+        """Return the arrival time of a segment sent now, if no earlier segment delays it."""
         return self.loop.time() + self._delay()
 
     def merges(self) -> bool:
-        """Whether a segment joins the one before it."""
+        """Return whether the next segment is merged with the previous one."""
         return self.faults.merge > 0 and self._rng.random() < self.faults.merge
 
     def landed(self, sender: SimTransport, count: int, *, is_end: bool, sent_at: float) -> None:
+        """Report that a segment has arrived."""
         if self.tells_arrivals:
             self._tell(
                 "net.landed", sender.here, sender.there, bytes=count, is_end=is_end, sent_at=sent_at
             )
 
     def meddle(self, sender: SimTransport, data: bytes) -> bool:
-        """Let the seed do something to a segment. True if it took care of it."""
+        """Possibly inject a fault into a segment.
+
+        Return ``True`` if the caller must not send it.
+        """
         faults, rng = self.faults, self._rng
         if sender.is_dialler:
             if faults.lose_before and rng.random() < faults.lose_before:
@@ -713,7 +720,7 @@ class Network:
         return False
 
     def _break(self, sender: SimTransport, data: bytes, count: int, name: str) -> None:
-        """Let only ``count`` bytes through; both sides see the end, or neither does."""
+        """Deliver only the first ``count`` bytes, then reset the connection or drop it silently."""
         is_silent = name == "net.lost_before" and self._rng.random() < self.faults.silence
         self._tell(name, sender.here, sender.there, after=count, silent=is_silent)
         if count:
@@ -734,7 +741,7 @@ class Network:
                 sender.fly(b"", error=connection_error(errno.ECONNRESET))
 
     def reset_later(self, end: SimTransport) -> None:
-        """Tell one end, some time from now, that its connection was reset."""
+        """Notify a transport, after a delay, that its connection was reset."""
         if end.there[0] in self._dark:
             return
         self.loop.call_at(

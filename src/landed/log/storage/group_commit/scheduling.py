@@ -1,4 +1,4 @@
-"""The queue of changes that await validation, and the limits on queued work."""
+"""Scheduling of commits: the queue of changes, the choice of thread, and background cleanup."""
 
 from __future__ import annotations
 

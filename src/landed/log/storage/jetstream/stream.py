@@ -1,4 +1,4 @@
-"""A client for one JetStream stream."""
+"""Blocking clients for the NATS streams that store the log and its snapshots."""
 
 from __future__ import annotations
 

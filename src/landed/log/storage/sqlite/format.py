@@ -1,4 +1,4 @@
-"""Encoding of log entries into rows of the ``packs`` table.
+"""The schema of a SQLite log file, and the encoding of its rows.
 
 A pack holds about one page of entries from one commit, which reduces the row count and stores
 shared values once. Its key is the position of the first entry. The metadata is one MessagePack

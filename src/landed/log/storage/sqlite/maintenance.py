@@ -1,4 +1,4 @@
-"""Full integrity check of a log file's rows, links, heads and highest sequences."""
+"""Integrity checks and manual repairs of a log file."""
 
 from __future__ import annotations
 

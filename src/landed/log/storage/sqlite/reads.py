@@ -1,4 +1,4 @@
-"""Paged reads of an aggregate and of the feed, with checksum verification."""
+"""Key lookups, paged reads and recovery on open, all with checksum verification."""
 
 from __future__ import annotations
 
