@@ -1,4 +1,4 @@
-"""Gift cards under lost answers, crashes and copies, each run from a seed.    python explored_cards.py"""
+"""Test the gift cards under simulated timeouts, crashes and duplicates.    python explored_cards.py"""
 
 from gift_cards import Card, Cents, issue, move, redeem, void
 from landed.testing import explore
@@ -8,7 +8,7 @@ def never_overdrawn(card: Card) -> bool:
     return card.cents >= 0
 
 
-def careless(card: Card, cents: Cents) -> Card:  # does not look at what is left
+def careless(card: Card, cents: Cents) -> Card:  # bug: does not check the balance
     card.redeemed(cents)
     return card
 

@@ -1,11 +1,11 @@
-"""Field notes on a device: saved without a network, synced later, nothing lost and nothing twice.
+"""Save notes on an offline device and sync them later, without losses or duplicates.
 
     python examples/field_notes.py note "two herons at the weir"
     python examples/field_notes.py list
-    python examples/field_notes.py sync                  # into log.sqlite, for a try at home
+    python examples/field_notes.py sync                  # to a local log.sqlite
     python examples/field_notes.py sync landed://host:10000
 
-Without a word it plays all of that once. The notes live in field-notes.db in this directory.
+Without arguments, it runs a short demonstration. Notes are stored in ./field-notes.db.
 """
 
 import sys
@@ -20,7 +20,7 @@ NOTED = 1
 
 
 def open_notes() -> DeviceQueue:
-    queue = DeviceQueue.open("field-notes.db")  # makes the device's client id, once
+    queue = DeviceQueue.open("field-notes.db")  # generates the device's client id on first use
     table = "CREATE TABLE IF NOT EXISTS notes (number INTEGER PRIMARY KEY, text TEXT)"
     queue.save(lambda saving: saving.execute(table))
     return queue
@@ -28,11 +28,12 @@ def open_notes() -> DeviceQueue:
 
 def note(queue: DeviceQueue, text: str) -> None:
     def work(saving: QueueTransaction) -> int:
-        saved = saving.enqueue(WEIR, NOTED, text.encode())  # the event, with its number for good
-        saving.execute("INSERT INTO notes VALUES (?, ?)", (saved.client_seq, text))  # our own view
+        saved = saving.enqueue(WEIR, NOTED, text.encode())  # assigns a permanent sequence number
+        # the local view
+        saving.execute("INSERT INTO notes VALUES (?, ?)", (saved.client_seq, text))
         return saved.client_seq
 
-    print(f"saved as {queue.save(work)}")  # on the disk: the battery may be taken out now
+    print(f"saved as {queue.save(work)}")  # durable once save() returns
 
 
 def show(queue: DeviceQueue) -> None:

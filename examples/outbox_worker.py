@@ -1,9 +1,9 @@
-"""An outbox worker that can be killed anywhere: each row keeps one number, so it lands once.
+"""An outbox relay that can be killed at any point without writing a row twice.
 
-python examples/outbox_worker.py
+    python examples/outbox_worker.py
 
-The trap it avoids: a counter in memory starts again after a crash, gives a row that was written
-already a second number, and the log takes it for a new event.
+Each row's id is its client sequence. An in-memory counter would restart after a crash and give an
+already written row a new sequence, which the log would accept as a new event.
 """
 
 import asyncio
@@ -16,13 +16,13 @@ from landed.log import AggregateKey, Log
 from landed.log.offline import SequencedWriter, WorkerFunction, assert_restart_stable, from_upstream
 
 ORDERS = AggregateKey(org=UUID(int=1), type=UUID(int=8), id=UUID(int=1))
-SERVICE = UUID("c0013700-0000-4000-8000-000000000008")  # from your configuration, never made here
+SERVICE = UUID("c0013700-0000-4000-8000-000000000008")  # a fixed value from your configuration
 
 
 def open_shop() -> sqlite3.Connection:
-    """The shop's own database: an order and its outbox row are one transaction."""
+    """Create the shop's database, where an order and its outbox row commit together."""
     sql = sqlite3.connect(":memory:", check_same_thread=False)
-    # AUTOINCREMENT: without it SQLite gives the number of a deleted last row out again.
+    # Without AUTOINCREMENT, SQLite reuses the id of a deleted last row.
     sql.execute("CREATE TABLE outbox (id INTEGER PRIMARY KEY AUTOINCREMENT, key TEXT, body TEXT)")
     with sql:
         for number in (1, 2, 3):
@@ -32,7 +32,7 @@ def open_shop() -> sqlite3.Connection:
 
 
 async def send_all(sql: sqlite3.Connection, log: Log) -> None:
-    """One life of the worker. Pausing between tries is left out; the number would be the same."""
+    """Write all outbox rows to the log. Retries are omitted; they would reuse the sequence."""
     writer = SequencedWriter(log, client_id=SERVICE)
     for number, key, body in sql.execute("SELECT * FROM outbox ORDER BY id").fetchall():
         written = await writer.write(
@@ -48,13 +48,12 @@ async def main() -> None:
     async with await landed.connect("memory:") as log:
         backup = sql.execute("SELECT * FROM outbox").fetchall()
         await send_all(sql, log)
-        with sql:  # as if it had been killed before it could delete the rows
+        with sql:  # simulate a crash before the rows were deleted
             sql.executemany("INSERT INTO outbox VALUES (?, ?, ?)", backup)
         await send_all(sql, log)
 
-    def make_state() -> Callable[
-        [], WorkerFunction
-    ]:  # the same, checked for every place it can be killed at
+    # Check the same relay with a kill at every possible point.
+    def make_state() -> Callable[[], WorkerFunction]:
         fresh = open_shop()
         return lambda: lambda log: send_all(fresh, log)
 

@@ -1,4 +1,4 @@
-"""Events of the log as rows of your own tables: the cursor moves in your own transaction.
+"""Project the log's events into your own tables. The cursor commits with your rows.
 
 python examples/own_tables.py            SQLite, in this folder
 python examples/own_tables.py URL        any SQLAlchemy URL: postgresql+psycopg://app@db/app
@@ -14,7 +14,7 @@ import landed
 from landed.log import AggregateKey, Event, FeedEntry, Log, Write
 from landed.log.projections.tables import TableProjection, cursor_table
 
-SERVICE = UUID("c0013700-0000-4000-8000-000000000010")  # from your configuration, never made here
+SERVICE = UUID("c0013700-0000-4000-8000-000000000010")  # a fixed value from your configuration
 ORDERS = UUID(int=9)
 
 metadata = MetaData()
@@ -22,8 +22,8 @@ placed = Table("placed_orders", metadata, Column("id", String(36)), Column("text
 cursor_table(metadata)
 
 
-def take(connection: Connection, change: FeedEntry) -> None:
-    """What one change of the log means here. No guard against repeats: there are none."""
+def apply(connection: Connection, change: FeedEntry) -> None:
+    """Apply one change. No duplicate check is needed, because each change commits once."""
     if change.key.type != ORDERS or change.batch is None:
         return
     for event in change.batch.events:
@@ -48,7 +48,7 @@ async def main(url: str) -> None:
     metadata.drop_all(engine)
     metadata.create_all(engine)
     async with await landed.connect("memory:") as log:
-        tables = TableProjection(log, engine, take, name="orders")
+        tables = TableProjection(log, engine, apply, name="orders")
         for number, text in enumerate((b"tea", b"bread"), start=1):
             await order(log, number, text)
         await tables.catch_up()
@@ -61,12 +61,12 @@ async def main(url: str) -> None:
         except RuntimeError as error:
             print("rows after", error, "-", rows(engine))
 
-        # Another process, with a version of `take` that copes: it goes on from the row.
-        def mended(connection: Connection, change: FeedEntry) -> None:
+        # A new release with a fixed function resumes from the stored cursor.
+        def fixed(connection: Connection, change: FeedEntry) -> None:
             if change.batch is not None and change.batch.events[0].value != b"unlucky":
-                take(connection, change)
+                apply(connection, change)
 
-        await TableProjection(log, engine, mended, name="orders").catch_up()
+        await TableProjection(log, engine, fixed, name="orders").catch_up()
         print("rows at the end:", rows(engine))
     engine.dispose()
 

@@ -1,9 +1,9 @@
-"""A payment API that clients can retry safely: it charges once per key, although it is called three times.
+"""A payment API that clients can retry safely. Three calls with one key create one charge.
 
     python examples/recipient_api.py
 
-The charge and its key commit together. A client with an unknown outcome can look up its key, or tombstone it so
-that a delayed request never runs.
+The charge and its key commit together. A client with an unknown outcome can look up its key, or
+tombstone it so that a delayed request never runs.
 """
 
 import asyncio

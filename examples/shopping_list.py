@@ -1,4 +1,4 @@
-"""One shopping list on many phones, also without a network. Run it: uvicorn shopping_list:app"""
+"""A shared shopping list that also works offline.    uvicorn shopping_list:app"""
 
 from pathlib import Path
 
@@ -8,7 +8,7 @@ from fastapi.responses import FileResponse
 from landed import Landed
 
 landed = Landed("groceries", "sqlite:///groceries.sqlite", caller="anonymous")
-landed.browser_sync(key=lambda user, name: name)  # a name means the same list for everybody
+landed.browser_sync(key=lambda user, name: name)  # all users share the list with that name
 
 app = FastAPI()
 app.mount("/landed", landed.asgi())

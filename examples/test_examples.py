@@ -1,4 +1,4 @@
-"""What the examples must do, asked from outside.    pytest examples"""
+"""Black-box tests of the examples.    pytest examples"""
 
 import asyncio
 import json
@@ -50,8 +50,12 @@ def test_gift_cards(monkeypatch):
         refused = ask("2", "/cards/a/redeem", cents=900)
         assert (refused.status_code, refused.json()["cents"]) == (409, 500)
         ask("3", "/cards/b/issue", cents=600)
-        assert ask("4", "/cards/b/move", to="a").json()["cents"] == 0  # now there would be enough,
-        assert ask("2", "/cards/a/redeem", cents=900).content == refused.content  # but no stays no
+        assert (
+            ask("4", "/cards/b/move", to="a").json()["cents"] == 0
+        )  # the balance would now suffice,
+        assert (
+            ask("2", "/cards/a/redeem", cents=900).content == refused.content
+        )  # but the rejection is replayed
         assert ask("5", "/cards/a/redeem", cents=90).json()["cents"] == 1010
         for _ in range(2):
             assert ask("6", "/cards/a/move", to="b").json()["cents"] == 0
@@ -73,7 +77,7 @@ def test_a_hot_card_serves_everybody():
 
 
 class _Bank(BaseHTTPRequestHandler):
-    """Answers like Stripe, and loses its first answer."""
+    """A fake Stripe API that loses its first response."""
 
     protocol_version = "HTTP/1.1"
     keys: ClassVar = []
@@ -128,6 +132,6 @@ def test_a_paid_order_is_captured_and_thanked_for_once(monkeypatch):
         while not mails and time.monotonic() < give_up:
             time.sleep(0.05)
         assert mails == ["ann@example.org"]
-        assert len(set(_Bank.keys)) == 1  # asked again under the same key
+        assert len(set(_Bank.keys)) == 1  # retried with the same key
         assert http.get("/landed/").status_code == 403
         assert "Nothing needs you" in http.get("/landed/", headers={"x-staff": "ann"}).text

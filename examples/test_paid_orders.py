@@ -1,4 +1,4 @@
-"""The paid order's own test: without a worker, a network or a wait.    pytest test_paid_orders.py"""
+"""Test a paid order without a worker, a network or sleeps.    pytest test_paid_orders.py"""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""The ticket shop's own tests: without a worker, a network or a wait.    pytest test_ticket_shop.py"""
+"""Test the ticket shop without a worker, a network or sleeps.    pytest test_ticket_shop.py"""
 
 import asyncio
 from collections import Counter
@@ -28,7 +28,7 @@ def shop(tmp_path_factory):
 
 
 class Buyers:
-    """Who asks for what, over HTTP; each request with a key of its own."""
+    """An HTTP client for buyers. Each request has its own idempotency key."""
 
     def __init__(self, app):
         self.http = httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://shop")
@@ -54,7 +54,7 @@ class Buyers:
 
 @asynccontextmanager
 async def rolled_back(shop):
-    """A shop whose every change is undone, and the world around it."""
+    """Yield a shop and its harness. All changes are rolled back afterwards."""
     from landed.testing import harness
 
     async with shop.engine.connect() as conn:
@@ -123,7 +123,7 @@ async def test_a_checkout_is_made_once_however_often_the_buyer_asks(shop):
         assert world.sent(shop.checkout) == [{"order_id": order["id"], "cents": 5000}]
 
 
-async def test_a_lost_answer_about_tickets_is_asked_for_again_under_the_same_key(shop):
+async def test_a_lost_ticket_response_is_retried_with_the_same_key(shop):
     made = {}
 
     def tickets(request):
@@ -138,7 +138,7 @@ async def test_a_lost_answer_about_tickets_is_asked_for_again_under_the_same_key
         world.respond(shop.issue, tickets)
         await pay(shop, world, order)
         await world.settle()
-        assert await buyers.state(order) == "paid"  # nobody knows about the tickets
+        assert await buyers.state(order) == "paid"  # the tickets' outcome is unknown
         for _ in range(2):
             await world.settle(after=timedelta(hours=1))
         assert await buyers.state(order) == "ticketed"

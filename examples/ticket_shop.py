@@ -1,4 +1,4 @@
-"""A concert's seats: reserved for ten minutes, paid at Stripe, refunded if it is cancelled.
+"""Sell concert seats with ten-minute reservations, Stripe payments and refunds.
 
 landed dev ticket_shop:app
 """
@@ -54,11 +54,11 @@ class Seat(Base):
     order_id: Mapped[int | None] = mapped_column(ForeignKey("orders.id"), index=True)
 
 
-def current_user(x_user: Annotated[str, Header()]) -> str:  # yours: a token, a cookie, ...
+def current_user(x_user: Annotated[str, Header()]) -> str:  # your own authentication
     return x_user
 
 
-def staff(request: Request) -> str | None:  # yours: who may look at the page
+def staff(request: Request) -> str | None:  # your own check of who may open the dashboard
     return request.headers.get("x-staff")
 
 
@@ -76,11 +76,11 @@ ticket_api = Api(
 
 
 async def locked(db: AsyncSession, order_id: int) -> Order:
-    """An order that nothing else changes until this transaction ends."""
+    """Load an order and lock it until the transaction ends."""
     return await db.get_one(Order, order_id, with_for_update=True)
 
 
-# A reservation ends by itself
+# Reservation expiry
 
 
 @landed.job
@@ -91,7 +91,7 @@ async def expire(db: AsyncSession, order_id: int) -> None:
         await db.execute(update(Seat).where(Seat.order_id == order_id).values(order_id=None))
 
 
-# At Stripe
+# Stripe calls and webhooks
 
 
 @landed.effect(stripe_api)
@@ -127,7 +127,7 @@ async def paid(event: ReceivedEvent, db: AsyncSession) -> None:
     order_id = int(event.object["client_reference_id"])
     await expire.cancel(db, order_id)
     order = await locked(db, order_id)
-    if order.payment:  # Stripe may tell of one payment in two events
+    if order.payment:  # Stripe may report one payment in two events
         return
     order.payment = event.object["payment_intent"]
     if order.state == "reserved":
@@ -153,7 +153,7 @@ async def issued(result, db: AsyncSession) -> None:
         order.state = "ticketed" if result.succeeded else "ticket refused"
 
 
-# What buyers and staff ask for
+# Routes for buyers and staff
 
 
 @asynccontextmanager
@@ -241,7 +241,7 @@ async def cancel(concert_id: int, db: AsyncSession) -> dict:
     orders = select(Order).where(Order.concert_id == concert_id).with_for_update()
     refunds = 0
     for order in await db.scalars(orders):
-        if order.state == "reserved":  # what is paid from now on is refunded when Stripe says so
+        if order.state == "reserved":  # a later payment is refunded by its webhook
             order.state = "cancelled"
         elif order.payment and order.state in ("paid", "ticketed"):
             order.state = "refunding"

@@ -1,10 +1,9 @@
-"""Two devices edit one thing offline; the conflict is resolved in the projection.
+"""Two devices edit the same trip offline, and the projection resolves the conflicts.
 
-python examples/two_devices.py
+    python examples/two_devices.py
 
-Nothing is refused and nothing is lost: both edits are in the log, in one order that everybody reads.
-What they come to together is a pure function of that order, the same wherever it is folded. Here a
-trip's title goes to the last writer, and its packing list keeps what either of them added.
+No edit is rejected or lost. The log gives all edits one order, and the state is a pure function of
+that order. The title is last-writer-wins, and the packing list is an observed-remove set.
 """
 
 import asyncio
@@ -34,30 +33,30 @@ class Trip:
 
 
 def fold(trip: Trip, event: Event, client_id: UUID) -> Trip:
-    """What one event makes of a trip."""
-    said = json.loads(event.value)
+    """Return the trip's state after one event."""
+    data = json.loads(event.value)
     match event.type_major:
         case 1:
-            # Last write wins, by the devices' own clocks, which may be wrong: good enough for a title.
-            # The client id decides a tie, so that every reader decides it alike.
+            # Last writer wins, by the devices' clocks. They may be wrong, which is acceptable for a
+            # title. The client id breaks ties, so that all readers agree.
             when = (event.event_ms, str(client_id))
             if when < trip.titled_at:
                 return trip
-            return replace(trip, title=said["title"], titled_at=when)
+            return replace(trip, title=data["title"], titled_at=when)
         case 2:
-            # Each adding is remembered by its event id ...
-            adds = trip.items.get(said["item"], frozenset()) | {str(event.event_id)}
-            return replace(trip, items={**trip.items, said["item"]: adds})
+            # Each addition is tracked by its event id.
+            adds = trip.items.get(data["item"], frozenset()) | {str(event.event_id)}
+            return replace(trip, items={**trip.items, data["item"]: adds})
         case 3:
-            # ... and a removal names the addings that its device had seen: one it had not survives.
-            adds = trip.items.get(said["item"], frozenset()) - set(said["seen"])
-            return replace(trip, items={**trip.items, said["item"]: adds})
+            # A removal cancels only the additions that its device had seen.
+            adds = trip.items.get(data["item"], frozenset()) - set(data["seen"])
+            return replace(trip, items={**trip.items, data["item"]: adds})
         case unknown:
             raise ValueError(f"no such event: {unknown}")
 
 
 async def read(log: Log, queue: AsyncQueue) -> Trip:
-    """The log's order, and on top of it what this device has not synced yet."""
+    """Return the state from the log, with this device's unsynced events applied on top."""
     trip = Trip()
     seen: set[UUID | None] = set()
     try:
@@ -68,13 +67,13 @@ async def read(log: Log, queue: AsyncQueue) -> Trip:
     except landed.log.AggregateMissingError:
         pass
     for _, entry in await queue.pending(TRIP):
-        if entry.event_id not in seen:  # landed, but not marked yet
+        if entry.event_id not in seen:  # skip events that are committed but still queued
             trip = fold(trip, entry.event(), queue.client_id)
     return trip
 
 
-async def edit(queue: AsyncQueue, kind: int, at_ms: int, **said: object) -> str:
-    saved = await queue.enqueue(TRIP, kind, json.dumps(said).encode(), event_ms=at_ms)
+async def edit(queue: AsyncQueue, kind: int, at_ms: int, **data: object) -> str:
+    saved = await queue.enqueue(TRIP, kind, json.dumps(data).encode(), event_ms=at_ms)
     return str(saved.event_id)
 
 
@@ -84,7 +83,7 @@ async def main() -> None:
     ben = await AsyncQueue.open(folder / "ben.db")
     async with await landed.connect("memory:") as log, ann, ben:
         rope = await edit(ann, PACKED, 1, item="rope")
-        await ann.sync(log)  # both know of the rope; now the network goes
+        await ann.sync(log)  # both devices now go offline
         await edit(ann, RENAMED, 10, title="To the glacier")
         await edit(ann, PACKED, 11, item="tent")
         await edit(ben, RENAMED, 20, title="To the lake")
@@ -92,7 +91,7 @@ async def main() -> None:
         await edit(ann, PACKED, 30, item="rope")  # Ben cannot have seen this one
         print("Ann sees ", (await read(log, ann)).title)
         print("Ben sees ", (await read(log, ben)).title)
-        await ben.sync(log)  # in whichever order they come back
+        await ben.sync(log)  # the order of syncing does not matter
         await ann.sync(log)
         for trip in (await read(log, ann), await read(log, ben)):
             print("both see ", trip.title, trip.packing_list)

@@ -11,7 +11,7 @@ from tests.support import forked
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 SAYS = {
-    "lost_answer.py": ["booked for Ann at version 1 - original", "Ann has it", "version=1"],
+    "lost_response.py": ["booked for Ann at version 1 - original", "Ann has it", "version=1"],
     "recipient_api.py": ["481: 422", "482: 410", "charges made: 1"],
     "field_notes.py": ["saved as 2", "(waiting)", "2 landed, 0 left"],
     "two_devices.py": ["Ann sees  To the glacier", "both see  To the lake ['rope', 'tent']"],

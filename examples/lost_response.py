@@ -1,9 +1,9 @@
-"""A timeout tells nothing: the answer is lost, the retry finds what landed.
+"""A write commits but its response is lost. The retry finds the committed write.
 
-    python examples/lost_answer.py
+    python examples/lost_response.py
 
-A seat may be booked once. The log applies the booking, and its answer gets lost on the way back; a
-naive retry would now be told "conflict", take that for a no, and try again under a new number.
+A seat can be booked once. A naive retry would get a version conflict, mistake it for a failure, and
+write the booking again under a new sequence number.
 """
 
 import asyncio
@@ -26,7 +26,7 @@ IDENTITY = ServiceIdentity.from_config("c0013700-0000-4000-8000-000000000002")
 
 
 class Theatre:
-    """The state of a seat is who has it, or None."""
+    """The domain. A seat's state is the name of its holder, or None."""
 
     def initial(self, key: AggregateKey) -> str | None:
         return None
@@ -39,7 +39,7 @@ class Theatre:
 
 
 def book(person: str, event_id: UUID) -> Command[str | None, str]:
-    """One intent. The rule runs on every attempt, on fresh state, after the look for a retry."""
+    """Build a booking command. ``decide`` runs on each attempt, after the check for a retry."""
 
     def decide(holder: str | None) -> NewEvent | Reject:
         return Reject("taken", f"{holder} has it") if holder else NewEvent(1, person.encode())
@@ -57,12 +57,12 @@ async def main() -> None:
     log = await landed.connect("memory:")
     write = log.write
 
-    async def write_and_lose_the_answer(*args: object, **options: object) -> Appended:
-        log.write = write  # type: ignore[method-assign]  # only the first answer gets lost
+    async def write_and_lose_response(*args: object, **options: object) -> Appended:
+        log.write = write  # type: ignore[method-assign]  # only the first response is lost
         await write(*args, **options)  # type: ignore[arg-type]
         raise landed.OutcomeUnknownError("timeout")
 
-    log.write = write_and_lose_the_answer  # type: ignore[method-assign]
+    log.write = write_and_lose_response  # type: ignore[method-assign]
     loop = SafeLoop(log, identity=IDENTITY, domain=Theatre())
     outcome = await loop.execute(book("Ann", uuid4()))
     assert isinstance(outcome, Done), outcome
