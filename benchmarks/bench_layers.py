@@ -130,12 +130,12 @@ class Agreeing:
     submit_plain = submit
 
 
-async def _opened(plan: Plan, count: int) -> Way:
+async def _opened(plan: Plan, count: int) -> ActionOption:
     store = SqliteStore(plan.folder / "layers.sqlite", limits=Limits())
     kept = KeptStore(store)
     writer = GroupCommitWriter(kept, limits=Limits(), clock=SystemClock())  # type: ignore[arg-type]
     await writer.open()
-    way = Way(writer, kept, Aggregates(count))
+    way = ActionOption(writer, kept, Aggregates(count))
     for at in range(0, count, GROUP):
         ends = range(at, min(at + GROUP, count))
         _check(await submit_all(writer, [way.aggregates.write(one) for one in ends]))
@@ -155,7 +155,7 @@ def _timed(work: Callable[[], Any]) -> float:
     return (time.thread_time() - began) / GROUP * 1e6
 
 
-class Way:
+class ActionOption:
     """The way of a write, layer by layer."""
 
     def __init__(self, writer: GroupCommitWriter, kept: KeptStore, aggregates: Aggregates) -> None:

@@ -20,9 +20,9 @@ from landed._internal.clock import SystemClock
 from landed.db.connection import AppContext, is_postgres, open_engine, read, transact
 from landed.db.migrations import prepare
 from landed.db.tables import outbox, receipts
-from landed.inbox.receipts import keep
+from landed.inbox.receipts import store_receipts
 from landed.ops import invariants
-from landed.ops.incidents import Todo
+from landed.ops.incidents import IncidentList
 from landed.worker import queue as schedule
 from landed.worker import tasks as outbox_rows
 from tests.both_databases import worker_lives
@@ -65,7 +65,7 @@ def run(plan: Plan, report: Report) -> None:
 
 def _list(engine: Engine) -> float:
     started = time.perf_counter()
-    found = read(engine, lambda conn: Todo(CONTEXT.on(conn)).document("bench", "ann"))
+    found = read(engine, lambda conn: IncidentList(CONTEXT.on(conn)).document("bench", "ann"))
     assert len(found["incidents"]) == 50
     return time.perf_counter() - started
 
@@ -105,7 +105,7 @@ def _work(url: str) -> None:
 
     def handle(conn: Connection) -> None:
         arrivals = [worker_lives.arrival(f"w{number}-{i}") for i in range(16)]
-        keep(CONTEXT.on(conn), arrivals)
+        store_receipts(CONTEXT.on(conn), arrivals)
         claims = schedule.claim(CONTEXT.on(conn), queue="handle", owner="w", limit=16)
         outbox_rows.mark_done(CONTEXT.on(conn), [claim.subject_id for claim in claims])
         schedule.finish(conn, claims)
@@ -234,7 +234,7 @@ def _reviews(
             "cause": cause or subject,
             "severity": "'warning'",
             "owner": "'o'",
-            "note": "''",
+            "description": "''",
             "opened_at": f"{since_us} + n",
         },
     )

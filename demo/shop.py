@@ -187,7 +187,7 @@ def place(new: NewOrder, db: Db) -> dict[str, int]:
 @app.post("/orders/{order}/paid")
 async def pay(order: int) -> dict[str, int]:
     """Let the shop report a payment, signed, at the door where all vendors deliver."""
-    headers, body = shop.vendor.sign("order.paid", {"order": order}, f"evt_{order}")
+    headers, body = shop.provider.sign("order.paid", {"order": order}, f"evt_{order}")
     async with httpx.AsyncClient(
         transport=httpx.ASGITransport(app), base_url=f"http://{HOST}"
     ) as client:

@@ -124,7 +124,7 @@ def test_a_paid_order_is_captured_and_thanked_for_once(monkeypatch):
             "/orders", json={"email": "ann@example.org"}, headers={"idempotency-key": "1"}
         )
         checkout = {"client_reference_id": placed.json()["id"], "payment_intent": "pi_1"}
-        headers, body = shop.stripe.vendor.sign("checkout.session.completed", checkout, "evt_1")
+        headers, body = shop.stripe.provider.sign("checkout.session.completed", checkout, "evt_1")
         for _ in range(3):
             assert http.post("/landed/stripe", content=body, headers=headers).status_code == 200
         assert http.post("/landed/stripe", content=body).status_code == 401

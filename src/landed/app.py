@@ -48,7 +48,7 @@ from landed.idempotency.once import (
 )
 from landed.inbox.releases import record_release
 from landed.inbox.source import Intake, OrderBy, Source
-from landed.ops.resolution import TodoHook
+from landed.ops.resolution import IncidentHook
 from landed.ops.worker import Worker, create_worker
 from landed.outbox.topic import Topic
 from landed.views import check_routes, refuse_routed, view
@@ -719,7 +719,7 @@ class Landed:
                 ``landed incidents list --json``.
         """
         self.runtime.check_not_started(getattr(function, "__name__", repr(function)))
-        hook = TodoHook(self.runtime, function)
+        hook = IncidentHook(self.runtime, function)
         self.runtime.declarations.append(lambda registry: registry.alert_sinks.append(hook))
         return function
 
@@ -804,12 +804,12 @@ class Landed:
             queues: Paths of ``landed.log.offline.DeviceQueue`` files on this machine. The dashboard
                 lists their blocked events.
         """
-        from landed.dashboard import Console
+        from landed.dashboard import Dashboard
 
         self._is_mounted = True
         if self._gateway is not None and isinstance(self._database, str):
             return self._gateway  # a log only: there are no webhooks and no effects
-        console = Console(self.intake, auth=auth, only=only, queues=queues)
+        console = Dashboard(self.intake, auth=auth, only=only, queues=queues)
         if self._gateway is None or only == "dashboard":
             return console
         return self._gateway.with_fallback(console)

@@ -15,9 +15,9 @@ from sqlalchemy import Connection, Engine, event, update
 from landed.db import migrations
 from landed.db.connection import AppContext, open_engine, transact
 from landed.inbox import retention
-from landed.inbox.classification import EventType, Producer
+from landed.inbox.classification import EventType, SourceConfig
 from landed.ops import audit as actions
-from landed.ops.replay import DeliveryFile, RunContext, go
+from landed.ops.replay import DeliveryFile, RunContext, run_replay
 from landed.testing import crash_at
 from landed.worker.registry import Handler, Registry
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
@@ -71,7 +71,7 @@ def _main(act: Act, url: str, arguments: tuple[object, ...], at: int | str) -> N
 
 # --- Acts ----------------------------------------------------------------------------------------
 
-SHOP = Producer(
+SHOP = SourceConfig(
     namespace="shop",
     types={TYPE: EventType(name=TYPE)},
 )
@@ -89,7 +89,7 @@ def release(
     return transact(
         engine,
         lambda conn: actions.release_quarantine(
-            app_context.on(conn), action, receipt_id, producer=SHOP, routes=route
+            app_context.on(conn), action, receipt_id, source_config=SHOP, routes=route
         ),
     )
 
@@ -106,7 +106,7 @@ def backfill(
 ) -> object:
     """A run takes its items, until it is killed with a batch taken and not counted (crash-27)."""
     registry = Registry()
-    registry.add_producer(SHOP)
+    registry.add_source(SHOP)
     registry.add_handler(Handler(name="bill", function=release, namespace="shop", event_type=TYPE))
     run_context = RunContext(
         engine=engine,
@@ -115,7 +115,7 @@ def backfill(
         note=crash_at("crash-27", passes=passes),
         batch=4,
     )
-    return asyncio.run(go(run_context, replay_id, DeliveryFile(path)))
+    return asyncio.run(run_replay(run_context, replay_id, DeliveryFile(path)))
 
 
 def grow_by_ten(engine: Engine, app_context: AppContext, point: str) -> object:

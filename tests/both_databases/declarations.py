@@ -113,7 +113,7 @@ class Shop:
         body = b'{"id":"%b","cents":1200}' % id.encode() if data is None else data
         names = tuple(h.name for h in self.runtime.registry.handlers_of("shop", TYPE))
         taken = self.db.transact(
-            lambda conn: receipts.keep(
+            lambda conn: receipts.store_receipts(
                 self.app_context.on(conn), [arrival(id, body, handlers=names, **more)]
             )
         )

@@ -62,7 +62,7 @@ class Program:
 
     async def deliver(self, type: str, data: Any, id: str = "evt_1") -> int:
         """One delivery, as Stripe makes it; returns the status it is answered with."""
-        headers, body = self.stripe.vendor.sign(type, data, id)
+        headers, body = self.stripe.provider.sign(type, data, id)
         transport = httpx.ASGITransport(self.landed.asgi())  # type: ignore[arg-type]
         async with httpx.AsyncClient(transport=transport, base_url="http://tests") as client:
             return (await client.post("/stripe", content=body, headers=headers)).status_code

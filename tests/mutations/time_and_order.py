@@ -164,7 +164,7 @@ def erased_early(swap: Swap) -> None:
     def at_once(registry: Any) -> RetentionPolicy:
         return RetentionPolicy(
             payload_us=_MINUTE_US,
-            receipts_us=dict.fromkeys(registry.producers, _MINUTE_US),
+            receipts_us=dict.fromkeys(registry.sources, _MINUTE_US),
             effects_us=dict.fromkeys(registry.recipients, _MINUTE_US),
         )
 

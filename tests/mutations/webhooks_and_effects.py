@@ -27,7 +27,7 @@ from landed.effects.transitions import TABLE, Happening
 from landed.inbox import receipts, signatures
 from landed.inbox import receiver as group_commit
 from landed.inbox.classification import IgnoredEvent, QuarantinedEvent
-from landed.inbox.receiver import ReceiptGroups, keep_all
+from landed.inbox.receiver import ReceiptGroups, store_deliveries
 from landed.ops import invariants
 from landed.ops import invariants as rebuild
 from landed.outbox.publisher import Publisher
@@ -71,7 +71,7 @@ def acknowledged_before_commit(swap: Swap) -> None:
         answers: list[Any] = []
 
         def judged(conn: Any) -> None:
-            answers[:] = keep_all(self._app_context.on(conn), group, note=self._note)
+            answers[:] = store_deliveries(self._app_context.on(conn), group, note=self._note)
             raise _Undo
 
         with suppress(_Undo):
@@ -109,7 +109,7 @@ def delivery_is_the_identity(swap: Swap) -> None:
     caught_by="an_acknowledged_event_is_handled_once",
 )
 def identity_deleted_early(swap: Swap) -> None:
-    keep = receipts.keep
+    keep = receipts.store_receipts
 
     def forgetting(db: Any, arrivals: Any) -> Any:
         rows = tables.receipts
@@ -117,7 +117,7 @@ def identity_deleted_early(swap: Swap) -> None:
         db.conn.execute(update(rows).where(old).values(identity_digest=func.randomblob(32)))
         return keep(db, arrivals)
 
-    swap(group_commit, "keep", forgetting)
+    swap(group_commit, "store_receipts", forgetting)
 
 
 @_rule(
@@ -139,8 +139,8 @@ def identity_without_producer(swap: Swap) -> None:
     caught_by="a_changed_event_is_told_to_a_person",
 )
 def repeats_not_compared(swap: Swap) -> None:
-    def seen(db: Any, arrival: Any, known: Any) -> receipts.SeenBefore:
-        return receipts.SeenBefore(known.receipt_id, known.disposition)
+    def seen(db: Any, arrival: Any, known: Any) -> receipts.DuplicateReceipt:
+        return receipts.DuplicateReceipt(known.receipt_id, known.disposition)
 
     swap(receipts, "_repeat", seen)
 

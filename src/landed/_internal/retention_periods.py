@@ -15,7 +15,7 @@ DAY_S = 24 * 3600.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ProducerDelays:
+class SourceDelays:
     """Seconds; None: not known."""
 
     retry_s: float | None
@@ -87,16 +87,14 @@ class RetentionPeriod(NamedTuple):
         )
 
 
-def receipt_retention(
-    producer: ProducerDelays, installation: InstallationDelays
-) -> RetentionPeriod:
+def receipt_retention(producer: SourceDelays, installation: InstallationDelays) -> RetentionPeriod:
     """How long a settled receipt of a producer must recognise its repeats."""
     return _longest(_receipt_paths(producer, installation), installation)
 
 
 def effect_retention(
     recipient: RecipientDelays,
-    producers: Iterable[ProducerDelays],
+    sources: Iterable[SourceDelays],
     installation: InstallationDelays,
 ) -> RetentionPeriod:
     """How long a settled effect must be recognised: its recipient's memory, or any cause's."""
@@ -110,13 +108,13 @@ def effect_retention(
             ("evidence lag", recipient.evidence_lag_s),
         )
     ]
-    for producer in producers:
+    for producer in sources:
         paths.extend(_receipt_paths(producer, installation))
     return _longest(tuple(paths), installation)
 
 
 def _receipt_paths(
-    producer: ProducerDelays, installation: InstallationDelays
+    producer: SourceDelays, installation: InstallationDelays
 ) -> tuple[ArrivalPath, ...]:
     sent = (("producer retry", producer.retry_s), ("transit", producer.transit_s))
     return (

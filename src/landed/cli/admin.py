@@ -12,14 +12,14 @@ import typer
 
 from landed.cli.erase import STILL_IN_FILE
 from landed.cli.operator import (
-    Answer,
     AppOption,
+    CommandResult,
     DatabaseOption,
     OpenedDatabase,
+    check_database_exists,
     command,
     connected,
     done,
-    refuse_missing,
     target_of,
     when,
 )
@@ -40,7 +40,7 @@ admin = typer.Typer()
 
 
 @command(admin, why="rebuilt by an operator")
-def rebuild_queue(db: OpenedDatabase, action: Action) -> Answer:
+def rebuild_queue(db: OpenedDatabase, action: Action) -> CommandResult:
     """Rebuild the queue from the outbox and the effects.
 
     Only delays and leases are lost, so work that is in progress may be claimed again.
@@ -60,7 +60,7 @@ def rebuild_queue(db: OpenedDatabase, action: Action) -> Answer:
 def remove_handler(
     db: OpenedDatabase,
     name: Annotated[str, typer.Argument(help="The name in the startup error.")],
-) -> Answer:
+) -> CommandResult:
     """Confirm that a function was removed, not renamed.
 
     The application can then start without this handler, job or effect. Its pending work stays queued, and runs
@@ -74,11 +74,11 @@ def remove_handler(
     found = db.transact(lambda conn: releases.retire(conn, name))
     if not found:
         raise ConfigurationError(f"No function named {name!r} is registered in this database.")
-    return Answer({"removed": found}, [f"Removed: {', '.join(found)}"])
+    return CommandResult({"removed": found}, [f"Removed: {', '.join(found)}"])
 
 
 @command(admin)
-def encrypt(app: AppOption = None, database: DatabaseOption = None) -> Answer:
+def encrypt(app: AppOption = None, database: DatabaseOption = None) -> CommandResult:
     """Encrypt stored payloads with the newest key.
 
     The newest key is the application's first one, or the first of LANDED_ENCRYPTION_KEYS. The application may keep
@@ -87,11 +87,11 @@ def encrypt(app: AppOption = None, database: DatabaseOption = None) -> Answer:
     Example: landed admin encrypt --app shop:landed
     """
     with connected(database, app) as (engine, _):
-        refuse_missing(engine)
+        check_database_exists(engine)
         return _encrypt(engine)
 
 
-def _encrypt(engine: Engine) -> Answer:
+def _encrypt(engine: Engine) -> CommandResult:
     from landed._internal.errors import ConfigurationError
     from landed._internal.keys import ENVIRONMENT, get_encryption_keys
     from landed.db.connection import overwrite_erased, ping
@@ -117,7 +117,9 @@ def _encrypt(engine: Engine) -> Answer:
     lines = [f"everything is under key {newest.hex()}"] if not others else sentences(left)
     if not is_out:
         lines.append(STILL_IN_FILE)
-    return Answer({"written": written, "keys": dict(left)}, lines, is_good=is_out and not others)
+    return CommandResult(
+        {"written": written, "keys": dict(left)}, lines, is_success=is_out and not others
+    )
 
 
 @command(admin)
@@ -126,7 +128,7 @@ def digest_key(
     is_meant: Annotated[
         bool, typer.Option("--export", help="Print the key and delete it from the database.")
     ] = False,
-) -> Answer:
+) -> CommandResult:
     """Move the digest key out of the database.
 
     Anyone with a copy of the database and this key can guess payloads from their fingerprints. After the export, set
@@ -140,10 +142,10 @@ def digest_key(
     if not is_meant:
         is_there = db.read(lambda conn: metadata.read(conn, DIGEST_KEY)) is not None
         line = "it is kept in this database: --export" if is_there else "it is not in this database"
-        return Answer({"is_kept_here": is_there}, [line])
+        return CommandResult({"is_kept_here": is_there}, [line])
     found = db.transact(metadata.take_out_digest_key)
     line = "it is not in this database" if found is None else f"LANDED_DIGEST_KEY={found}"
-    return Answer({"digest_key": found}, [line])
+    return CommandResult({"digest_key": found}, [line])
 
 
 @command(admin)
@@ -153,7 +155,7 @@ def audit(
         str | None, typer.Argument(metavar="WHAT", help="Only at order/77, or any id.")
     ] = None,
     limit: Annotated[int, typer.Option(min=1, help="How many, the newest first.")] = 100,
-) -> Answer:
+) -> CommandResult:
     """List who viewed payloads, when and why.
 
     Example: landed admin audit order/77 --database sqlite:///app.db
@@ -168,10 +170,10 @@ def audit(
     )
     lines = [
         f"{when(row['at'])}  {row['actor']}  {row['subject']}  "
-        f"{'its content' if row['verb'] == looking.REVEAL else 'its story'}: {row['reason']}"
+        f"{'its content' if row['action'] == looking.REVEAL else 'its timeline'}: {row['reason']}"
         for row in rows
     ]
-    return Answer([dict(row) for row in rows], lines or ["nobody did"])
+    return CommandResult([dict(row) for row in rows], lines or ["nobody did"])
 
 
 def keys_needed(engine: Engine) -> Counter[str]:
@@ -314,7 +316,7 @@ def explain(
     look_back: LookBackOption = None,
     audit: AuditOption = None,
     legal: LegalOption = None,
-) -> Answer:
+) -> CommandResult:
     """Show how long each thing is kept, and what decides it.
 
     Example: landed retention explain shop:landed --operator-days 30
@@ -328,7 +330,7 @@ def explain(
     for kind, found in (("receipts of", periods.receipts), ("effects at", periods.effects)):
         for name, period in sorted(found.items()):
             lines += _lines(f"{kind} {name}", period, delays)
-    return Answer(
+    return CommandResult(
         {
             "margin_s": delays.margin_s,
             "receipts": {name: _told(period) for name, period in periods.receipts.items()},
@@ -355,7 +357,7 @@ def check(
     look_back: LookBackOption = None,
     audit: AuditOption = None,
     legal: LegalOption = None,
-) -> Answer:
+) -> CommandResult:
     """Check limits of your own; exits with 1 if one is too short.
 
     Example: landed retention check shop:landed --receipts-days 60 --effects-days 90
@@ -369,10 +371,10 @@ def check(
     )
     delays = _delays(registry.installation, backlog, operator, look_back, audit, legal)
     refused = list(unsafe(registry, delays, limits))
-    return Answer(
+    return CommandResult(
         {"is_safe": not refused, "errors": refused},
         [f"refused: {reason}" for reason in refused] or ["safe"],
-        is_good=not refused,
+        is_success=not refused,
     )
 
 

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from landed.cli.operator import Answer, OpenedDatabase, opened, when, with_options
+from landed.cli.operator import CommandResult, OpenedDatabase, opened, when, with_options
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection
 
     from landed.ops.audit import Action
-    from landed.ops.timeline import Story
+    from landed.ops.timeline import Timeline
     from landed.worker.registry import Registry
 
 
@@ -34,7 +34,7 @@ def _doctor(
         float,
         typer.Option("--open-seconds", min=0, help="Name PostgreSQL transactions open for longer."),
     ] = OPEN_S,
-) -> Answer:
+) -> CommandResult:
     """Check the invariants and the settings of an application's database, or of a log on JetStream.
 
     Changes nothing.
@@ -54,8 +54,10 @@ def _doctor(
         if db is None:
             return found
         other = _database(db, open_s)
-        is_good = found.is_good and other.is_good
-        return Answer({**other.document, "log": found.document}, other.lines + found.lines, is_good)
+        is_success = found.is_success and other.is_success
+        return CommandResult(
+            {**other.document, "log": found.document}, other.lines + found.lines, is_success
+        )
     if db is None:
         with opened(None) as never:  # says what to name
             return _database(never, open_s)
@@ -65,7 +67,7 @@ def _doctor(
 doctor = with_options(_doctor)
 
 
-def _log(url: str) -> Answer:
+def _log(url: str) -> CommandResult:
     """How a log on JetStream is doing."""
     from landed.log.storage.jetstream.address import parse_url
 
@@ -82,17 +84,17 @@ def _log(url: str) -> Answer:
         role = "writes" if node["writes"] else "follows"
         lines.append(f"node {node['address']}: {role}, at position {node['position']}")
     lines += [f"fault: {fault}" for fault in found.faults]
-    return Answer(found._asdict(), lines, is_good=not found.faults)
+    return CommandResult(found._asdict(), lines, is_success=not found.faults)
 
 
-def _database(db: OpenedDatabase, open_s: float) -> Answer:
+def _database(db: OpenedDatabase, open_s: float) -> CommandResult:
     from landed._internal.errors import ConfigurationError
     from landed._internal.keys import get_encryption_keys
     from landed.cli.admin import keys_needed, sentences
     from landed.db import migrations
     from landed.db.connection import check_durability
     from landed.ops import invariants
-    from landed.ops.incidents import Todo
+    from landed.ops.incidents import IncidentList
 
     broken = db.read(lambda conn: invariants.check(db.app_context.on(conn)))
     schema = db.read(migrations.version)
@@ -114,7 +116,7 @@ def _database(db: OpenedDatabase, open_s: float) -> Answer:
         remarks = list(registry.warnings)
         stranded = db.read(lambda conn: _stranded(conn, registry))
     needed = keys_needed(db.engine) if get_encryption_keys().newest is not None else Counter()
-    total = db.read(lambda conn: Todo(db.app_context.on(conn)).total())
+    total = db.read(lambda conn: IncidentList(db.app_context.on(conn)).total())
     found = {
         "application": db.app_context.name,
         "schema": schema,
@@ -138,7 +140,7 @@ def _database(db: OpenedDatabase, open_s: float) -> Answer:
     for name, contract in contracts.items():
         lines.append(f"contract of {name}: " + "; ".join(f"{k}: {v}" for k, v in contract.items()))
     lines += [f"remark: {text}" for text in [*remarks, *sentences(needed)]]
-    return Answer(found, lines, is_good=is_sound)
+    return CommandResult(found, lines, is_success=is_sound)
 
 
 def _long_open(conn: Connection, seconds: float) -> list[str]:
@@ -197,48 +199,51 @@ def _explain(
     reveal: Annotated[
         bool, typer.Option("--reveal", help="Print contents too; this is recorded.")
     ] = False,
-) -> Answer:
+) -> CommandResult:
     """Tell what is known of an event or effect, how it is known, and what comes next.
 
     Example: landed explain order/77 --database sqlite:///app.db
     """
     from landed._internal.task_errors import ActionRejectedError
     from landed.ops import audit
-    from landed.ops.timeline import stories, subjects_named
+    from landed.ops.timeline import load_timelines, subjects_named
 
-    def told(conn: Connection) -> list[Story]:
-        return list(stories(db.app_context.on(conn), subjects_named(conn, what)).values())
+    def told(conn: Connection) -> list[Timeline]:
+        return list(load_timelines(db.app_context.on(conn), subjects_named(conn, what)).values())
 
     found = db.read(told)
     if not found:
         raise ActionRejectedError(
             f"nothing here is known as {what}: give a key as order/77, a vendor's event id, or an id"
         )
-    db.act(audit.note_stories, action, {story.id: story.kind for story in found})
+    db.act(audit.audit_timelines, action, {timeline.id: timeline.kind for timeline in found})
     document, lines = [], []
-    for story in found:
-        document.append({**asdict(story), "lines": [line._asdict() for line in story.lines]})
-        lines += _lines(story)
-        if reveal and story.kind in audit.KINDS:
-            contents = db.act(audit.reveal, action, story.kind, story.id)
+    for timeline in found:
+        document.append({**asdict(timeline), "lines": [line._asdict() for line in timeline.lines]})
+        lines += _lines(timeline)
+        if reveal and timeline.kind in audit.KINDS:
+            contents = db.act(audit.reveal, action, timeline.kind, timeline.id)
             document[-1]["contents"] = [one.decode(errors="replace") for one in contents]
             lines += [f"  content: {one}" for one in document[-1]["contents"]]
-    return Answer(document, lines)
+    return CommandResult(document, lines)
 
 
 explain = with_options(_explain, why="looked at it")
 
 
-def _lines(story: Story) -> list[str]:
-    told = [f"{story.about} is {story.state}: {story.why}", f"  {story.kind} {story.id}"]
+def _lines(timeline: Timeline) -> list[str]:
+    told = [
+        f"{timeline.about} is {timeline.state}: {timeline.why}",
+        f"  {timeline.kind} {timeline.id}",
+    ]
     told += [
         f"  {when(line.at_us)}  {line.what}" + (f": {line.detail}" if line.detail else "")
-        for line in story.lines
+        for line in timeline.lines
     ]
     for title, items in (
-        ("next", [story.waits_for] if story.waits_for else []),
-        ("would settle it", story.would_settle),
-        ("related", [f"{kind} {id}" for kind, id in story.related]),
+        ("next", [timeline.waits_for] if timeline.waits_for else []),
+        ("would settle it", timeline.would_settle),
+        ("related", [f"{kind} {id}" for kind, id in timeline.related]),
     ):
         told += [f"  {title}: {'; '.join(items)}"] if items else []
     return told

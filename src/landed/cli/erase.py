@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
-from landed.cli.operator import Answer, OpenedDatabase, with_options
+from landed.cli.operator import CommandResult, OpenedDatabase, with_options
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection
@@ -54,7 +54,7 @@ def _erase(
         typer.Option("--names", help="Also what they are found by, such as an address as a key."),
     ] = False,
     is_meant: Annotated[bool, typer.Option("--yes", help="Erase it.")] = False,
-) -> Answer:
+) -> CommandResult:
     """Erase what events, effects, jobs and answers say of a person or a thing. Shows it first.
 
     All contents are looked through. Identities stay, so that nothing is handled or done twice. What is still to be
@@ -86,9 +86,11 @@ def _erase(
     remarks.append(_NOT_REACHED if log else f"{_NOT_REACHED}; nor aggregates: say --log URL")
     if is_meant:
         is_whole = not (found.get("needed") or found.get("unreadable"))
-        return Answer(found, [f"erased what was kept in {told}", *remarks], is_good=is_whole)
+        return CommandResult(
+            found, [f"erased what was kept in {told}", *remarks], is_success=is_whole
+        )
     first = f"would erase what is kept in {told}"
-    return Answer(found, [first, *lines, *remarks, "to erase it: the same with --yes"])
+    return CommandResult(found, [first, *lines, *remarks, "to erase it: the same with --yes"])
 
 
 erase = with_options(_erase, why="asked for")
@@ -110,8 +112,8 @@ def _in_database(
     from landed.idempotency.key_store import name_of, scope_of
     from landed.idempotency.models import TABLES
     from landed.idempotency.status import answers_about, purge_responses
-    from landed.ops.erasure import forget, kept_of
-    from landed.ops.timeline import stories
+    from landed.ops.erasure import find_mentions, forget
+    from landed.ops.timeline import load_timelines
 
     # A name such as "Customer:7" can be an object's, or a string that contains a colon.
     names = () if caller is None else (caller[1], name_of(caller[1]))
@@ -122,7 +124,7 @@ def _in_database(
             return [], 0
         return answers_about(conn, reference_pattern(what), scopes=scopes)
 
-    kept = db.read(lambda conn: kept_of(conn, what))
+    kept = db.read(lambda conn: find_mentions(conn, what))
     given, unreadable = db.read(answers)
     unreadable += kept.unreadable
     found: dict[str, Any] = {
@@ -141,8 +143,10 @@ def _in_database(
             remarks.append(STILL_IN_FILE)
     else:
         newest = sorted(kept.ids, reverse=True)[:SHOWN]
-        told = db.read(lambda conn: stories(db.app_context.on(conn), newest))
-        lines += [f"  {story.kind} {story.id} about {story.about}" for story in told.values()]
+        told = db.read(lambda conn: load_timelines(db.app_context.on(conn), newest))
+        lines += [
+            f"  {timeline.kind} {timeline.id} about {timeline.about}" for timeline in told.values()
+        ]
         lines += [f"  and {len(kept.ids) - SHOWN:,} more"] if len(kept.ids) > SHOWN else []
     if found["needed"]:
         remarks.append(

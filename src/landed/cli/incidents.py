@@ -10,14 +10,14 @@ from uuid import UUID
 import typer
 
 from landed._internal.errors import ConfigurationError
-from landed.cli.operator import Answer, OpenedDatabase, command, done, when
+from landed.cli.operator import CommandResult, OpenedDatabase, command, done, when
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection
 
     from landed.log.integration.devices import DeviceQueues
     from landed.ops.audit import Action
-    from landed.ops.incidents import Todo
+    from landed.ops.incidents import IncidentList
 
 Json = dict[str, Any]
 
@@ -60,7 +60,7 @@ def list_(
             "--unknown", help="List effects with an unknown outcome, even if not yet incidents."
         ),
     ] = False,
-) -> Answer:
+) -> CommandResult:
     """List open incidents and the commands that resolve them.
 
     The oldest comes first. Exits with 1 while any is open. Work that is still retried automatically is listed
@@ -93,7 +93,7 @@ def list_(
         lines += [
             f"  {one['subject']} {one['summary']}: {one['error']}" for one in document["retrying"]
         ]
-    return Answer(document, lines, is_good=total == 0)
+    return CommandResult(document, lines, is_success=total == 0)
 
 
 @command(incidents, why="")
@@ -105,7 +105,7 @@ def show(
         bool, typer.Option("--reveal", help="Print payloads too. Needs --reason, and is audited.")
     ] = False,
     queue: QueuesOption = None,
-) -> Answer:
+) -> CommandResult:
     """Show an incident with its timeline or its subjects.
 
     Exits with 1 if there is an open incident.
@@ -113,7 +113,7 @@ def show(
     Example: landed incidents show order/77 --app shop:landed --reveal --reason "ticket 7"
     """
     from landed.ops import audit
-    from landed.ops.timeline import stories, subjects_named, subjects_of
+    from landed.ops.timeline import load_timelines, subjects_named, subjects_of
 
     devices = _devices(db, queue)
     found = _find(db, devices, subject)
@@ -130,14 +130,14 @@ def show(
 
         def read(conn: Connection, id: str = incident["id"], db: OpenedDatabase = db) -> Any:
             ids = subjects_of(conn, id) if id == subject else subjects_named(conn, subject)
-            timelines = stories(db.app_context.on(conn), ids).values()
+            timelines = load_timelines(db.app_context.on(conn), ids).values()
             return _todo(db, conn, devices).items(id)["items"], {
                 one.id: one.kind for one in timelines
             }
 
         incident["items"], kinds = db.read(read)
         lines += [f"  {item['subject']}  {item['id']}" for item in incident["items"]]
-        db.act(audit.note_stories, action, kinds)
+        db.act(audit.audit_timelines, action, kinds)
         if reveal:
             incident["payloads"] = [
                 payload.decode(errors="replace")
@@ -146,7 +146,7 @@ def show(
                 for payload in db.act(audit.reveal, action, kind, id)
             ]
             lines += [f"  payload: {payload}" for payload in incident["payloads"]]
-    return Answer(found, lines or [f"{subject} has no open incident"], is_good=not found)
+    return CommandResult(found, lines or [f"{subject} has no open incident"], is_success=not found)
 
 
 @command(incidents, why="")
@@ -174,7 +174,7 @@ def resolve(
         typer.Option(min=1, help="Do nothing unless the incident has exactly this many subjects."),
     ] = None,
     queue: QueuesOption = None,
-) -> Answer:
+) -> CommandResult:
     """Resolve an incident, or one of its subjects.
 
     An incident's id resolves all of its subjects. A subject, such as order/77, resolves only that one.
@@ -185,7 +185,7 @@ def resolve(
     Example: landed incidents resolve order/77 mark-succeeded --app shop:landed --reason "statement 12"
     --approver ann
     """
-    from landed.ops.resolution import Press, decide, find_decision
+    from landed.ops.resolution import ResolutionRequest, decide, find_decision
 
     devices = _devices(db, queue)
     if retry != (resolution is Resolution.MARK_FAILED):
@@ -215,10 +215,10 @@ def resolve(
     if db is None:
         devices.decide(incident["id"], available[words], action.reason)
         return _resolved(incident)
-    press = Press(
-        do=available[words],
-        why=action.reason,
-        who=action.actor,
+    request = ResolutionRequest(
+        action=available[words],
+        reason=action.reason,
+        actor=action.actor,
         key=key,
         seen_us=incident["version"],
         approver=approver,
@@ -227,7 +227,7 @@ def resolve(
         expected_count=expect_count,
     )
     registry = None if db.app is None else db.registry
-    return _resolved(db.act(decide, registry, incident["id"], press, devices))
+    return _resolved(db.act(decide, registry, incident["id"], request, devices))
 
 
 def _words(do: str) -> str:
@@ -248,21 +248,23 @@ def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> DeviceQueu
     return DeviceQueues(queues or [])
 
 
-def _todo(db: OpenedDatabase, conn: Connection, devices: DeviceQueues) -> Todo:
-    from landed.ops.incidents import Todo
+def _todo(db: OpenedDatabase, conn: Connection, devices: DeviceQueues) -> IncidentList:
+    from landed.ops.incidents import IncidentList
 
-    return Todo(db.app_context.on(conn), devices)
+    return IncidentList(db.app_context.on(conn), devices)
 
 
 def _find(db: OpenedDatabase | None, devices: DeviceQueues, subject: str | None) -> list[Json]:
     """Return the open incidents of a subject. Without a database, only the devices' are searched."""
     from landed._internal.clock import SystemClock
-    from landed.ops.incidents import entry_of
+    from landed.ops.incidents import format_incident
 
     if db is not None:
         return db.read(lambda conn: _todo(db, conn, devices).named(subject or ""))
     now_us = int(SystemClock().wall_ms()) * 1000
-    listed = [entry_of(e.id, e.since, e.size, e.told, now_us=now_us) for e in devices.entries()]
+    listed = [
+        format_incident(e.id, e.since, e.size, e.info, now_us=now_us) for e in devices.entries()
+    ]
     return [one for one in listed if subject in (None, one["id"], one["subject"])]
 
 
@@ -275,7 +277,7 @@ def _only(found: list[Json], subject: str) -> Json:
     return found[0]
 
 
-def _resolved(incident: Json, *, is_repeat: bool = False) -> Answer:
+def _resolved(incident: Json, *, is_repeat: bool = False) -> CommandResult:
     ended = incident.get("ended")
     status = (
         f"{ended['by']} {ended['resolution']}"
@@ -283,10 +285,10 @@ def _resolved(incident: Json, *, is_repeat: bool = False) -> Answer:
         else "recorded; it is listed until it is done"
     )
     line = f"{incident['subject']} {incident['summary']}: {status}"
-    return Answer({**incident, "is_repeat": is_repeat}, [line])
+    return CommandResult({**incident, "is_repeat": is_repeat}, [line])
 
 
-def _look_up(db: OpenedDatabase, action: Action, subject: str) -> Answer:
+def _look_up(db: OpenedDatabase, action: Action, subject: str) -> CommandResult:
     """Have a worker ask the provider for an effect's outcome now instead of at its next turn."""
     from dataclasses import replace
 
@@ -297,7 +299,7 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> Answer:
     from landed.ops import effect_actions
     from landed.ops.timeline import subjects_named
 
-    def work(conn: Connection) -> Answer:
+    def work(conn: Connection) -> CommandResult:
         found = views(conn, list(subjects_named(conn, subject)))
         if len(found) != 1:
             raise ActionRejectedError(
@@ -317,7 +319,7 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> Answer:
     return db.transact(work)
 
 
-def _unknown_effects(db: OpenedDatabase, after: str) -> Answer:
+def _unknown_effects(db: OpenedDatabase, after: str) -> CommandResult:
     from landed.cli.operator import id_of
     from landed.effects import completion
     from landed.effects.records import views
@@ -347,7 +349,7 @@ def _unknown_effects(db: OpenedDatabase, after: str) -> Answer:
     ]
     if len(ids) == SHOWN:
         lines.append(f"Next page: landed incidents list --unknown --after {ids[-1]}")
-    return Answer(document, lines or ["No effect has an unknown outcome"])
+    return CommandResult(document, lines or ["No effect has an unknown outcome"])
 
 
 def _format(incident: Json) -> list[str]:

@@ -61,26 +61,26 @@ _ACTION: Final = {
 _JSON: Final = {"as_json": Annotated[bool, typer.Option("--json", help="Print JSON.")]}
 
 
-class Answer(NamedTuple):
+class CommandResult(NamedTuple):
     """What a command found or did."""
 
     document: Any
     """For programs: printed with ``--json``."""
     lines: list[str]
     """For people."""
-    is_good: bool = True
+    is_success: bool = True
     """Otherwise the command leaves with 1."""
 
 
-def done(result: ActionResult, line: str, repeated: str = "", **subject: object) -> Answer:
+def done(result: ActionResult, line: str, repeated: str = "", **subject: object) -> CommandResult:
     """Answer with what an action changed; ``repeated`` is the line if it was done before."""
     document = {**subject, "is_repeat": result.is_repeat, **result.after}
-    return Answer(document, [repeated if result.is_repeat and repeated else line])
+    return CommandResult(document, [repeated if result.is_repeat and repeated else line])
 
 
 def command(
     group: typer.Typer, name: str | None = None, *, why: str | None = None
-) -> Callable[[Callable[..., Answer]], Callable[..., Answer]]:
+) -> Callable[[Callable[..., CommandResult]], Callable[..., CommandResult]]:
     """Add a function to a group of commands.
 
     Besides its own parameters it may take ``db``, which is an ``OpenedDatabase`` (``| None`` if it can do
@@ -92,15 +92,17 @@ def command(
         why: a reason to note where none is said; without it ``--reason`` must be given.
     """
 
-    def add(function: Callable[..., Answer]) -> Callable[..., Answer]:
+    def add(function: Callable[..., CommandResult]) -> Callable[..., CommandResult]:
         group.command(name or function.__name__.replace("_", "-"))(with_options(function, why=why))
         return function
 
     return add
 
 
-def with_options(function: Callable[..., Answer], *, why: str | None = None) -> Callable[..., None]:
-    """Make a command of a function that returns an ``Answer``; see ``command``."""
+def with_options(
+    function: Callable[..., CommandResult], *, why: str | None = None
+) -> Callable[..., None]:
+    """Make a command of a function that returns an ``CommandResult``; see ``command``."""
     parameters = dict(inspect.signature(function).parameters)
     database = parameters.pop("db", None)
     has_database = database is not None
@@ -120,7 +122,7 @@ def with_options(function: Callable[..., Answer], *, why: str | None = None) -> 
             typer.echo(json.dumps(answer.document, default=plain, ensure_ascii=False))
         elif answer.lines:
             typer.echo("\n".join(answer.lines))
-        if not answer.is_good:
+        if not answer.is_success:
             raise typer.Exit(1)
 
     # What is injected may name types that only an extra brings: it is left out before hints are read.
@@ -235,7 +237,7 @@ def opened(database: str | None, app: str | None = None) -> Iterator[OpenedDatab
     from landed.db.migrations import digest_key
 
     with connected(database, app) as (engine, loaded):
-        refuse_missing(engine)
+        check_database_exists(engine)
         name = _name_of(engine)
         if loaded is None:
             context = AppContext(name, load_digest_key(None) or digest_key(engine))
@@ -245,7 +247,7 @@ def opened(database: str | None, app: str | None = None) -> Iterator[OpenedDatab
         yield OpenedDatabase(engine, context, loaded)
 
 
-def refuse_missing(engine: Engine) -> None:
+def check_database_exists(engine: Engine) -> None:
     """Reject a mistyped path, for which SQLite would create an empty file."""
     path = engine.url.database
     is_plain_path = engine.dialect.name == "sqlite" and "uri" not in engine.url.query

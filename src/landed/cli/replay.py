@@ -18,8 +18,8 @@ from uuid import UUID
 import typer
 
 from landed.cli.operator import (
-    Answer,
     ByOption,
+    CommandResult,
     OpenedDatabase,
     WhyOption,
     actor_of,
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
     from landed.inbox.runs import RunPlan
     from landed.ops.audit import Action
-    from landed.ops.replay import DeliveryFile, RunContext, RunProgress, RunSource, Shown
+    from landed.ops.replay import DeliveryFile, ProgressCallback, RunContext, RunProgress, RunSource
 
 
 # --- Which events a producer sent and we do not have: measured before and after a replay.
@@ -178,7 +178,7 @@ def create(
     dry: Annotated[
         bool, typer.Option("--dry-run", help="Only say what it would do; nothing stays.")
     ] = False,
-) -> Answer:
+) -> CommandResult:
     """Plan a replay, for approval.
 
     Example: landed replay create shop --app shop:landed --source old.jsonl --reason "outage" --dry-run
@@ -209,7 +209,7 @@ def create(
         is_stale_approved=stale,
         is_sensitive=sensitive,
     )
-    if namespace not in db.registry.producers:
+    if namespace not in db.registry.sources:
         raise ConfigurationError(f"no producer {namespace} is declared")
     if dry:
         if again:
@@ -220,7 +220,7 @@ def create(
         return _dry_run(db, plan, DeliveryFile(source))
     replay_id = db.act(runs.create, plan, by=actor_of(by), why=why)
     digest = plan.digest().hex()
-    return Answer(
+    return CommandResult(
         {"replay_id": replay_id, "state": "draft", "plan_digest": digest},
         [
             f"replay {replay_id} is a draft",
@@ -252,7 +252,7 @@ def approve(
     id: RunArgument,
     plan: Annotated[str, typer.Option(metavar="DIGEST", help="Of the plan that was looked at.")],
     by: ByOption = None,
-) -> Answer:
+) -> CommandResult:
     """Approve a plan by its digest.
 
     A changed plan has another digest, and needs a new approval.
@@ -265,11 +265,11 @@ def approve(
     is_file = db.read(lambda conn: runs.load(conn, id))["kind"] == RunKind.BACKFILL.value
     where = f"start it where its file is: landed replay start {id} --app MODULE:APP"
     line = f"replay {id} is approved; {where if is_file else 'a worker carries it out'}"
-    return Answer({"replay_id": id, "state": "approved"}, [line])
+    return CommandResult({"replay_id": id, "state": "approved"}, [line])
 
 
 @command(replay)
-def start(db: OpenedDatabase, id: RunArgument) -> Answer:
+def start(db: OpenedDatabase, id: RunArgument) -> CommandResult:
     """Carry out an approved replay here, until it ends or pauses.
 
     Only a backfill needs it, where its file is: workers carry out the others.
@@ -283,7 +283,7 @@ def start(db: OpenedDatabase, id: RunArgument) -> Answer:
 
 
 @command(replay)
-def resume(db: OpenedDatabase, action: Action, id: RunArgument) -> Answer:
+def resume(db: OpenedDatabase, action: Action, id: RunArgument) -> CommandResult:
     """Continue a replay that was paused, or that paused itself.
 
     Example: landed replay resume 0198… --app shop:landed --reason "acme answers again"
@@ -301,7 +301,7 @@ def pause(
     id: RunArgument,
     why: WhyOption = "paused by an operator",
     by: ByOption = None,
-) -> Answer:
+) -> CommandResult:
     """Pause a replay until it is resumed.
 
     Example: landed replay pause 0198… --database sqlite:///app.db
@@ -311,7 +311,7 @@ def pause(
     paused = db.act(runs.pause, id, because=f"{actor_of(by)}: {why}")
     state = db.read(lambda conn: runs.load(conn, id))["state"]
     line = f"replay {id} is paused" if paused else f"replay {id} was not running: it is {state}"
-    return Answer({"replay_id": id, "state": state}, [line])
+    return CommandResult({"replay_id": id, "state": state}, [line])
 
 
 @command(replay)
@@ -321,7 +321,7 @@ def report(
         UUID | None,
         typer.Argument(metavar="[REPLAY]", help="The replay's id; without it, all are listed."),
     ] = None,
-) -> Answer:
+) -> CommandResult:
     """Show replays: their state, counts and remaining gaps.
 
     Example: landed replay report 0198… --database sqlite:///app.db
@@ -336,28 +336,33 @@ def report(
         f"{row['namespace']}  {row['label']}"
         for row in rows
     ]
-    return Answer([_told(row) for row in rows], lines or ["there are no replays"])
+    return CommandResult([_told(row) for row in rows], lines or ["there are no replays"])
 
 
-def _go(db: OpenedDatabase, id: UUID) -> Answer:
+def _go(db: OpenedDatabase, id: UUID) -> CommandResult:
     """Do a run here until it ends or is paused."""
     from landed._internal.task_errors import ActionRejectedError
     from landed.inbox import runs
-    from landed.ops.replay import go
+    from landed.ops.replay import run_replay
 
     row = db.read(lambda conn: runs.load(conn, id))
-    if row["namespace"] not in db.registry.producers:
+    if row["namespace"] not in db.registry.sources:
         raise ActionRejectedError(f"producer {row['namespace']} is not declared any more")
     assert db.app is not None, "it has a registry"
     if row["state"] in ("approved", "paused", "running"):
         measure(db, row, "before")
-    with _bar() as shown:
+    with _bar() as on_progress:
         progress = asyncio.run(
-            go(_run_context(db, note=db.app.runtime.note), id, _source(db, row), shown=shown)
+            run_replay(
+                _run_context(db, note=db.app.runtime.note),
+                id,
+                _source(db, row),
+                on_progress=on_progress,
+            )
         )
     if progress.state == "completed":
         measure(db, row, "after")
-    return _report(db, id)._replace(is_good=progress.state == "completed")
+    return _report(db, id)._replace(is_success=progress.state == "completed")
 
 
 def _run_context(db: OpenedDatabase, **options: Any) -> RunContext:
@@ -371,7 +376,7 @@ def _run_context(db: OpenedDatabase, **options: Any) -> RunContext:
     )
 
 
-def _report(db: OpenedDatabase, id: UUID) -> Answer:
+def _report(db: OpenedDatabase, id: UUID) -> CommandResult:
     from landed.inbox import runs
 
     row = db.read(lambda conn: runs.load(conn, id))
@@ -386,7 +391,7 @@ def _report(db: OpenedDatabase, id: UUID) -> Answer:
         f"{counts}  {row['new_effects']} new effects",
         *[f"gap {gap['phase']}: {gap['verdict']}" for gap in gaps],
     ]
-    return Answer({**_told(row), "gaps": gaps}, lines)
+    return CommandResult({**_told(row), "gaps": gaps}, lines)
 
 
 def _approval(row: RowMapping) -> str:
@@ -431,7 +436,7 @@ def _selected(db: OpenedDatabase, since: str, until: str | None) -> dict[str, An
     return {"since_us": read(since), "until_us": now_us if until is None else read(until)}
 
 
-def _dry_run(db: OpenedDatabase, plan: RunPlan, file: DeliveryFile | None = None) -> Answer:
+def _dry_run(db: OpenedDatabase, plan: RunPlan, file: DeliveryFile | None = None) -> CommandResult:
     from landed.ops.dry_run import preview
     from landed.ops.replay import HandledEvents
 
@@ -442,11 +447,11 @@ def _dry_run(db: OpenedDatabase, plan: RunPlan, file: DeliveryFile | None = None
     lines = ["Would handle: " + ", ".join(f"{n} {name}" for name, n in result.counts.items())]
     lines += [f"new effect {key}" for key in result.effects]
     lines += [f"handler failed: {failure}" for failure in result.failures]
-    return Answer(result.to_json(), lines)
+    return CommandResult(result.to_json(), lines)
 
 
 @contextmanager
-def _bar() -> Iterator[Shown]:
+def _bar() -> Iterator[ProgressCallback]:
     """A bar on standard error, if that is a terminal."""
     if not sys.stderr.isatty():
         yield lambda _progress: None
@@ -457,8 +462,8 @@ def _bar() -> Iterator[Shown]:
     with Bar(console=Console(stderr=True), transient=True) as bar:
         task = bar.add_task("taking", total=None)
 
-        def shown(progress: RunProgress) -> None:
+        def on_progress(progress: RunProgress) -> None:
             what = "taking" if progress.why is None else f"waiting for {progress.why}"
             bar.update(task, completed=progress.done, total=progress.total, description=what)
 
-        yield shown
+        yield on_progress

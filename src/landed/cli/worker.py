@@ -159,14 +159,14 @@ async def answering(app: Landed, worker: Worker, address: str | None) -> AsyncIt
     from landed.cli.options import parse_address
     from landed.ops.incidents import metrics
 
-    total = await asyncio.to_thread(count_todo, app)
+    total = await asyncio.to_thread(count_incidents, app)
 
     async def count() -> None:
         nonlocal total
         while True:
             await asyncio.sleep(COUNTED_EVERY_S)
             with suppress(LandedError):  # the last number stands until the database answers
-                total = await asyncio.to_thread(count_todo, app)
+                total = await asyncio.to_thread(count_incidents, app)
 
     def healthz() -> Reply:
         is_healthy = bool(worker.health()["is_healthy"])
@@ -188,11 +188,11 @@ async def answering(app: Landed, worker: Worker, address: str | None) -> AsyncIt
         await server.close()
 
 
-def count_todo(app: Landed) -> int:
+def count_incidents(app: Landed) -> int:
     """How many things need a person."""
-    from landed.ops.incidents import Todo
+    from landed.ops.incidents import IncidentList
 
-    return app.runtime.query_sync(lambda db: Todo(db).total())
+    return app.runtime.query_sync(lambda db: IncidentList(db).total())
 
 
 class _Ending:
@@ -410,9 +410,9 @@ def _send(port: int, what: str, data: str) -> None:
 
     from landed._internal.errors import ConfigurationError
 
-    vendor, _, type = what.partition(":")
+    provider, _, type = what.partition(":")
     try:
-        body: Any = {"provider": vendor, "type": type, "data": json.loads(data)}
+        body: Any = {"provider": provider, "type": type, "data": json.loads(data)}
     except ValueError as e:
         raise ConfigurationError(f"--data is no JSON: {e}") from None
     url = f"http://127.0.0.1:{port}/landed/api/events"

@@ -1,5 +1,5 @@
 """``landed.asgi()``: where vendors deliver, and the page of what needs a person. Start with app.py."""
 
-from landed.dashboard.app import Console
+from landed.dashboard.app import Dashboard
 
-__all__ = ["Console"]
+__all__ = ["Dashboard"]

@@ -25,18 +25,18 @@ from landed._internal.task_errors import ActionRejectedError
 from landed.dashboard.events import Events
 from landed.db.connection import transact
 from landed.inbox.source import Intake
-from landed.ops.audit import Action, note_stories
+from landed.ops.audit import Action, audit_timelines
 from landed.ops.dry_run import again, foresee
-from landed.ops.incidents import Todo, metrics
+from landed.ops.incidents import IncidentList, metrics
 from landed.ops.replay import RunContext
-from landed.ops.resolution import Press, ReasonMissingError, decide
-from landed.ops.timeline import stories, subjects_named, subjects_of
+from landed.ops.resolution import ReasonMissingError, ResolutionRequest, decide
+from landed.ops.timeline import load_timelines, subjects_named, subjects_of
 
 # --- What changes while a person looks: server-sent events, read from the records every other second.
 
 Json = dict[str, Any]
 _BY_ITSELF: Final = {"at": None, "by": "It", "resolution": "has ended by itself", "reason": ""}
-Read = Callable[[Callable[[Todo], Any]], Awaitable[Any]]
+Read = Callable[[Callable[[IncidentList], Any]], Awaitable[Any]]
 """Reads from the records, in a transaction of its own."""
 
 _PAUSE_S: Final = 2.0
@@ -79,7 +79,7 @@ class Live:
                     return
                 await asyncio.sleep(_TICK_S)
 
-    def _entries(self, todo: Todo) -> list[Json]:
+    def _entries(self, todo: IncidentList) -> list[Json]:
         """What needs a person now, and how that ended which did a moment ago."""
         entries, _ = todo.page()
         there = {entry["id"] for entry in entries}
@@ -121,7 +121,7 @@ _PAGES: Final = {"": "index.html"}
 _DEVELOPERS_PAGES: Final = {**_PAGES, "dev": "dev.html"}
 
 
-class Console:
+class Dashboard:
     """``POST /VENDOR`` takes deliveries; everything else is the page's.
 
     Args:
@@ -216,16 +216,16 @@ class Console:
             wish = await request.json()
             match path:
                 case ["api", "incidents", id]:
-                    press = Press(
-                        do=wish["action"],
-                        why=wish.get("reason", "").strip(),
-                        who=who,
+                    resolution = ResolutionRequest(
+                        action=wish["action"],
+                        reason=wish.get("reason", "").strip(),
+                        actor=who,
                         key=key,
                         seen_us=int(wish["version"]),
                         approver=wish.get("approver", "").strip() or None,
                         no_approver=wish.get("no_approver") is True,
                     )
-                    status, told = await self._decided(id, press)
+                    status, told = await self._decided(id, resolution)
                 case ["api", "handled", id]:
                     why = wish.get("reason", "").strip()
                     status, told = await self._handled(UUID(id), who, why, key)
@@ -239,13 +239,13 @@ class Console:
             status, told = 400, {"title": "this is not what a button of this page sends"}
         return JSONResponse(told, status)
 
-    async def _decided(self, id: str, press: Press) -> tuple[int, Json]:
+    async def _decided(self, id: str, resolution: ResolutionRequest) -> tuple[int, Json]:
         await asyncio.to_thread(self._runtime.prepare)
         runtime = self._runtime
 
         def work(conn: Connection) -> Json:
             db = runtime.app_context.on(conn)
-            return decide(db, runtime.registry, id, press, self._devices)
+            return decide(db, runtime.registry, id, resolution, self._devices)
 
         try:
             entry = await asyncio.to_thread(transact, runtime.engine, work)
@@ -283,13 +283,13 @@ class Console:
 
         def note(conn: Connection) -> None:
             db = runtime.app_context.on(conn)
-            told = stories(db, at(conn))
-            note_stories(db, action, {story.id: story.kind for story in told.values()})
+            told = load_timelines(db, at(conn))
+            audit_timelines(db, action, {story.id: story.kind for story in told.values()})
 
         await asyncio.to_thread(transact, runtime.engine, note)
 
-    async def _read(self, work: Callable[[Todo], R]) -> R:
-        return await self._runtime.query(lambda db: work(Todo(db, self._devices)))
+    async def _read(self, work: Callable[[IncidentList], R]) -> R:
+        return await self._runtime.query(lambda db: work(IncidentList(db, self._devices)))
 
     async def _who(self, request: Request) -> str | None:
         if self._runtime.is_dev and is_local(request):

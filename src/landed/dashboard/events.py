@@ -21,12 +21,12 @@ from landed.db.tables import schedule as due
 from landed.effects.models import TERMINAL
 from landed.effects.records import EffectView, views
 from landed.inbox.events import RejectedDelivery
-from landed.inbox.receiver import word_of
+from landed.inbox.receiver import disposition_name
 from landed.inbox.releases import function_name
 from landed.inbox.source import Intake, Source
 from landed.ops.incident_text import moment
 from landed.ops.incidents import format_timeline
-from landed.ops.timeline import StoryLine, stories
+from landed.ops.timeline import TimelineEntry, load_timelines
 from landed.worker import queue as task_queue
 from landed.worker.tasks import OUTBOX, queue_of
 
@@ -47,7 +47,7 @@ _AGAIN: Final = {
 class _Told:
     """One event's story, while it is gathered."""
 
-    lines: list[StoryLine] = field(default_factory=list)
+    lines: list[TimelineEntry] = field(default_factory=list)
     about: str | None = None
     handled: list[str] = field(default_factory=list)
     failure: Json | None = None
@@ -109,14 +109,14 @@ class Events:
         first = await self._first(wish.get("id"))
         payload = wish.get("payload") or {}
         type = first.type if first else wish.get("type") or str(payload.get("type", ""))
-        vendor = first.namespace if first else wish.get("provider") or self._vendor_of(type)
-        source = self._intake.sources.get(vendor)
+        provider = first.namespace if first else wish.get("provider") or self._vendor_of(type)
+        source = self._intake.sources.get(provider)
         if source is None:
             there_are = ", ".join(self._intake.sources) or "none"
-            return 404, {"title": f"no webhooks of {vendor!r} are taken; there are: {there_are}"}
+            return 404, {"title": f"no webhooks of {provider!r} are taken; there are: {there_are}"}
         id = f"evt_dev_{hashlib.sha256(key.encode()).hexdigest()[:12]}"
         if "data" in wish:
-            headers, body = source.vendor.sign(type, wish["data"], id)
+            headers, body = source.provider.sign(type, wish["data"], id)
         else:
             is_same = first is not None and not wish.get("fresh", True)
             sent = (
@@ -124,18 +124,18 @@ class Events:
                 if is_same and _document(source, first.body) == payload
                 else None
             )
-            headers, body = source.vendor.sign_document(
+            headers, body = source.provider.sign_document(
                 type, payload, first.event_id if is_same else id, body=sent
             )
         receiving = await self._intake.app()
         lines = {name.lower(): [value] for name, value in headers.items()}
-        answer = await receiving.intake.receive(vendor, lines, body)
+        answer = await receiving.intake.receive(provider, lines, body)
         if isinstance(answer, RejectedDelivery):
             return answer.status, {"title": answer.detail}
         (item,) = answer.items
         assert not isinstance(item, RejectedDelivery), "a whole delivery is refused as one"
         event = await self._handled(item.receipt_id)
-        if (word := word_of(item)) in _AGAIN:
+        if (word := disposition_name(item)) in _AGAIN:
             text, detail = _AGAIN[word]
             event["timeline"].append({**event["timeline"][-1], "text": text, "detail": detail})
             event["description"] = f"{text}: {detail}"
@@ -231,7 +231,7 @@ def _stories(db: AppConnection, rows: Sequence[Row[Any]]) -> Mapping[UUID, _Told
     for row in conn.execute(select(outbox).where(outbox.c.cause_id.in_(of))):
         _handling(of[row.cause_id], row)
     # Read after the states, so that a handler that counts as done is also in the timeline.
-    timelines = stories(db, of)
+    timelines = load_timelines(db, of)
     for id, timeline in timelines.items():
         of[id].lines += timeline.lines
     errors = {
@@ -261,7 +261,7 @@ def _effect(told: _Told, effect: EffectView, about: str, error: str | None) -> N
         # Timelines hold no payloads. In development the result is useful, so it is added here.
         if result := (if_readable(effect.result) or b"").decode(errors="replace")[:200]:
             told.lines.append(
-                StoryLine(effect.settled_at, f"{effect.effect_type} returned", result)
+                TimelineEntry(effect.settled_at, f"{effect.effect_type} returned", result)
             )
     elif error:
         text, _, where = error.partition(", at ")
@@ -293,7 +293,7 @@ def _document(source: Source, body: StoredPayload | None) -> Any:
     if isinstance(body, UnreadablePayload):
         return f"It cannot be read: {body.why}"
     try:
-        document = source.vendor.document(body)
+        document = source.provider.document(body)
     except (ValueError, RecursionError):
         document = body
     return body.decode(errors="replace") if document is body else document
@@ -302,7 +302,7 @@ def _document(source: Source, body: StoredPayload | None) -> Any:
 def _example(source: Source, type: str) -> Any:
     """An event to begin with, to be changed and sent."""
     about = {"id": "1", "client_reference_id": "1", "payment_intent": "pi_1"}
-    return _document(source, source.vendor.sign(type, about, "evt_example")[1])
+    return _document(source, source.provider.sign(type, about, "evt_example")[1])
 
 
 def _uuid(text: str) -> UUID | None:

@@ -136,7 +136,7 @@ def database_url() -> URL:
     told = connection.settings_dict
     port = told.get("PORT")
     return URL.create(
-        {"postgresql": "postgresql+psycopg"}.get(connection.vendor, connection.vendor),
+        {"postgresql": "postgresql+psycopg"}.get(connection.provider, connection.provider),
         told.get("USER") or None,
         told.get("PASSWORD") or None,
         told.get("HOST") or None,
@@ -152,7 +152,7 @@ def database_url() -> URL:
 @contextmanager
 def _session() -> Iterator[Session]:
     """A session within ``transaction.atomic()``: what it commits is a savepoint there."""
-    engine = _engine(connection.vendor)
+    engine = _engine(connection.provider)
     if not connection.in_atomic_block:  # a test's block would take the tables away again
         _prepare(engine)
     with (
@@ -173,9 +173,9 @@ def _session() -> Iterator[Session]:
 
 
 @functools.cache
-def _engine(vendor: str) -> Engine:
+def _engine(provider: str) -> Engine:
     """SQLAlchemy on the connection that Django has open in this thread."""
-    is_sqlite = vendor == "sqlite"
+    is_sqlite = provider == "sqlite"
     return create_engine(
         "sqlite://" if is_sqlite else "postgresql+psycopg://",
         creator=lambda: _Borrowed(connection.connection),

@@ -241,7 +241,7 @@ def review(
             subject_kind=EFFECT,
             subject_id=str(effect.effect_id),
             severity=severity,
-            note=note,
+            description=note,
             cause=cause,
         ),
     )

@@ -20,9 +20,9 @@ from landed.inbox import events as cloudevents
 from landed.inbox.classification import (
     TYPE_IGNORED,
     Paths,
-    Producer,
     QuarantinedEvent,
     QuarantineReason,
+    SourceConfig,
     form_name,
     is_beyond_floor,
 )
@@ -53,8 +53,8 @@ def _texts(event: DeliveredEvent) -> list[str]:
     return [text for text in wanted if text is not None]
 
 
-def read_vendor_events(
-    vendor: Provider, headers: Headers, body: bytes
+def read_provider_events(
+    provider: Provider, headers: Headers, body: bytes
 ) -> tuple[DeliveredEvent, ...]:
     """Parse an authentic delivery. Bytes that are not an event are returned with a ``parse_error`` (rule H45)."""
     content_type = next(map(storable, headers.get("content-type", ())), None)
@@ -62,7 +62,7 @@ def read_vendor_events(
     def delivered(event: ProviderEvent) -> DeliveredEvent:
         data = body if event.data is None else event.data
         found = DeliveredEvent(
-            source=event.source or vendor.name,
+            source=event.source or provider.name,
             id=event.id,
             identity_rule=IdentityRule.FIELD if event.error is None else IdentityRule.DERIVED,
             type=event.type[:200],
@@ -85,7 +85,7 @@ def read_vendor_events(
             )
         return found
 
-    return tuple(map(delivered, vendor.read(headers, body)))
+    return tuple(map(delivered, provider.read(headers, body)))
 
 
 # --- Which paths a producer's fingerprints leave out, kept for as long as a receipt may name them.
@@ -97,9 +97,9 @@ WAIT_MS: Final = 500
 def remember(engine: Engine, registry: Registry) -> dict[str, Paths]:
     """Write down the forms of today, and read those of all days."""
     declared = {
-        form_name(producer.excluded_paths): producer.excluded_paths
-        for producer in registry.producers.values()
-        if producer.excluded_paths
+        form_name(source_config.excluded_paths): source_config.excluded_paths
+        for source_config in registry.sources.values()
+        if source_config.excluded_paths
     }
 
     def _work(conn: Connection) -> dict[str, Paths]:
@@ -124,7 +124,7 @@ def remember(engine: Engine, registry: Registry) -> dict[str, Paths]:
 
 # --- From a delivery to arrivals: authentication, identity, disposition, fingerprint.
 
-KEPT_HEADERS: Final = frozenset({"content-type", "webhook-id", "webhook-timestamp", "user-agent"})
+STORED_HEADERS: Final = frozenset({"content-type", "webhook-id", "webhook-timestamp", "user-agent"})
 """And ``ce-*``. Everything else, signatures and tokens above all, is forgotten (rule H7)."""
 OTHERS_MAX: Final = 8
 """Producers of other endpoints that are tried, only to tell 403 from 401."""
@@ -148,12 +148,12 @@ class Delivery:
 class AdmittedDelivery(NamedTuple):
     """An authentic delivery. A member of a batch may be refused while others are taken."""
 
-    producer: Producer
+    source_config: SourceConfig
     verified: Verified
     arrivals: tuple[NewReceipt | RejectedDelivery, ...]
 
 
-class RefusedDelivery(NamedTuple):
+class UnadmittedDelivery(NamedTuple):
     """A delivery that was rejected before it was stored, and its source if that is known."""
 
     rejected: RejectedDelivery
@@ -171,40 +171,46 @@ class DeliveryVerifier:
     forms: Mapping[str, Paths] = field(default_factory=dict)
     """Paths left out of a fingerprint, by the form's name: of earlier declarations too."""
 
-    def admit(self, delivery: Delivery, namespace: str) -> AdmittedDelivery | RefusedDelivery:
+    def admit(self, delivery: Delivery, namespace: str) -> AdmittedDelivery | UnadmittedDelivery:
         """Verify a delivery that arrived at one source's endpoint, and classify its events (rule H2)."""
         proof = self._authenticate(delivery, namespace)
-        if isinstance(proof, RefusedDelivery):
+        if isinstance(proof, UnadmittedDelivery):
             return proof
-        producer, verified = proof
-        if len(delivery.body) > producer.body_bytes_max:
-            return RefusedDelivery(
-                RejectedDelivery(status=413, reason="too_large", detail=_limit(producer)),
-                producer.namespace,
+        source_config, verified = proof
+        if len(delivery.body) > source_config.body_bytes_max:
+            return UnadmittedDelivery(
+                RejectedDelivery(status=413, reason="too_large", detail=_limit(source_config)),
+                source_config.namespace,
             )
-        assert producer.parse is not None, "set for every source that authenticates"
-        events = producer.parse(delivery.headers, delivery.body)
-        arrivals = tuple(self.arrive(event, producer, verified, delivery) for event in events)
+        assert source_config.parse is not None, "set for every source that authenticates"
+        events = source_config.parse(delivery.headers, delivery.body)
+        arrivals = tuple(
+            self.admit_event(event, source_config, verified, delivery) for event in events
+        )
         if len(arrivals) == 1 and isinstance(arrivals[0], RejectedDelivery):
-            return RefusedDelivery(arrivals[0], producer.namespace)
-        return AdmittedDelivery(producer, verified, arrivals)
+            return UnadmittedDelivery(arrivals[0], source_config.namespace)
+        return AdmittedDelivery(source_config, verified, arrivals)
 
-    def arrive(
-        self, event: DeliveredEvent, producer: Producer, verified: Verified, delivery: Delivery
+    def admit_event(
+        self,
+        event: DeliveredEvent,
+        source_config: SourceConfig,
+        verified: Verified,
+        delivery: Delivery,
     ) -> NewReceipt | RejectedDelivery:
         """Judge one event of an authentic delivery.
 
         Used as it is where the transport itself is the proof, as for a log that is followed.
         """
-        if is_beyond_floor(event, producer.age_floor_us(self.now_us())):
-            return beyond_retention(producer.namespace)
-        event = replace(event, headers=kept_headers(delivery.headers, producer))
-        routes = self.registry.routes(producer.namespace)
-        arrival = new_receipt(event, producer, verified, routes, self.forms)
+        if is_beyond_floor(event, source_config.age_floor_us(self.now_us())):
+            return beyond_retention(source_config.namespace)
+        event = replace(event, headers=headers_to_store(delivery.headers, source_config))
+        routes = self.registry.routes(source_config.namespace)
+        arrival = new_receipt(event, source_config, verified, routes, self.forms)
         disposition = arrival.disposition
         if isinstance(disposition, QuarantinedEvent):
             is_unhandled = disposition.reason is QuarantineReason.UNSUPPORTED_TYPE
-            if is_unhandled and self._is_evidence(event, producer):
+            if is_unhandled and self._is_evidence(event, source_config):
                 disposition = TYPE_IGNORED  # reconciliation reads it, so it needs no handler
         return replace(
             arrival,
@@ -216,24 +222,24 @@ class DeliveryVerifier:
 
     def _authenticate(
         self, delivery: Delivery, namespace: str
-    ) -> tuple[Producer, Verified] | RefusedDelivery:
+    ) -> tuple[SourceConfig, Verified] | UnadmittedDelivery:
         verified = self._verify(delivery, namespace)
         if isinstance(verified, Verified):
-            return self.registry.producers[namespace], verified
+            return self.registry.sources[namespace], verified
         if verified.reason == "timestamp_out_of_range":
-            return RefusedDelivery(verified, namespace)
-        for other in sorted(self.registry.producers.keys() - {namespace})[:OTHERS_MAX]:
+            return UnadmittedDelivery(verified, namespace)
+        for other in sorted(self.registry.sources.keys() - {namespace})[:OTHERS_MAX]:
             if isinstance(self._verify(delivery, other), Verified):
-                return RefusedDelivery(
+                return UnadmittedDelivery(
                     RejectedDelivery(
                         status=403, reason="not_allowed", detail="not this producer's endpoint"
                     ),
                     other,
                 )
-        return RefusedDelivery(verified, namespace)
+        return UnadmittedDelivery(verified, namespace)
 
     def _verify(self, delivery: Delivery, namespace: str) -> Verified | RejectedDelivery:
-        authentication = self.registry.producers[namespace].authentication
+        authentication = self.registry.sources[namespace].authentication
         if authentication is None:
             return RejectedDelivery(
                 status=403, reason="no_endpoint", detail="This source accepts no HTTP requests."
@@ -245,9 +251,9 @@ class DeliveryVerifier:
             is_stale_approved=delivery.is_stale_approved,
         )
 
-    def _is_evidence(self, event: DeliveredEvent, producer: Producer) -> bool:
+    def _is_evidence(self, event: DeliveredEvent, source_config: SourceConfig) -> bool:
         """Whether a recipient of the producer's name has declared that such events prove effects."""
-        contract = self.registry.recipients.get(producer.namespace)
+        contract = self.registry.recipients.get(source_config.namespace)
         proving = () if contract is None else contract.evidence_events
         return any(event.type == one.type for one in proving)
 
@@ -261,9 +267,9 @@ def beyond_retention(namespace: str) -> RejectedDelivery:
     )
 
 
-def kept_headers(headers: Headers, producer: Producer) -> dict[str, str]:
+def headers_to_store(headers: Headers, source_config: SourceConfig) -> dict[str, str]:
     """Return the headers that are stored with an event, and its query string."""
-    allowed = KEPT_HEADERS | producer.stored_headers
+    allowed = STORED_HEADERS | source_config.stored_headers
     return {
         name: lines[0] if name == QUERY else lines[0][:_HEADER_CHARS_MAX]
         for name, lines in sorted(headers.items())
@@ -271,5 +277,5 @@ def kept_headers(headers: Headers, producer: Producer) -> dict[str, str]:
     }
 
 
-def _limit(producer: Producer) -> str:
-    return f"a body has at most {producer.body_bytes_max} bytes"
+def _limit(source_config: SourceConfig) -> str:
+    return f"a body has at most {source_config.body_bytes_max} bytes"

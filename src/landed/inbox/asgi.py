@@ -20,7 +20,7 @@ from landed.db.connection import ping, transact
 from landed.inbox.admission import Headers
 from landed.inbox.events import QUERY, RejectedDelivery
 from landed.inbox.provider import Provider
-from landed.inbox.receiver import Acknowledged, DeliveryAnswer, Receiver, word_of
+from landed.inbox.receiver import Acknowledged, DeliveryResponse, Receiver, disposition_name
 from landed.inbox.retention import periods_of, replay_floor
 from landed.worker.registry import Registry
 
@@ -79,7 +79,7 @@ LEVELS = (
 def describe(
     engine: Engine, registry: Registry, name: str, now_us: int
 ) -> dict[str, object] | None:
-    """The document of ``/.well-known/landed?producer=NAME``; None if there is no such producer.
+    """The document of ``/.well-known/landed?source_config=NAME``; None if there is no such producer.
 
     Each is told of itself only: who else delivers here is nobody's business.
 
@@ -87,12 +87,12 @@ def describe(
     ever, or refused as too old. ``retention_s``, in seconds after an event was settled, is how long its
     readable identity stays at least; null: for ever.
     """
-    producer = registry.producers.get(name)
-    if producer is None:
+    source_config = registry.sources.get(name)
+    if source_config is None:
         return None
 
     def work(conn: Connection) -> int | None:
-        floors = (replay_floor(conn, name), producer.age_floor_us(now_us))
+        floors = (replay_floor(conn, name), source_config.age_floor_us(now_us))
         return max((floor for floor in floors if floor is not None), default=None)
 
     floor = transact(engine, work, is_durable=False)
@@ -105,7 +105,7 @@ def describe(
         "recognises_repeats": "for ever" if floor is None else "since the replay floor",
         "retention_s": period.length_s,
         "retention_rests_on": period.binding.name,
-        "body_bytes_max": producer.body_bytes_max,
+        "body_bytes_max": source_config.body_bytes_max,
     }
 
 
@@ -186,7 +186,7 @@ class WebhookApp:
         if method == "OPTIONS":
             return self._handshake(path, scope)
         if method != "POST":
-            is_endpoint = path in self.intake.registry.producers
+            is_endpoint = path in self.intake.registry.sources
             return problem(RejectedDelivery(status=405 if is_endpoint else 404, reason="no_route"))
         if not path or "/" in path:
             return problem(RejectedDelivery(status=404, reason="no_route"))
@@ -197,10 +197,10 @@ class WebhookApp:
     ) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
         headers = self._headers(scope)
         if isinstance(headers, RejectedDelivery):
-            return problem(self.intake.refuse(headers))
-        if endpoint not in self.intake.registry.producers:
+            return problem(self.intake.reject(headers))
+        if endpoint not in self.intake.registry.sources:
             return problem(
-                self.intake.refuse(
+                self.intake.reject(
                     RejectedDelivery(
                         status=403, reason="no_endpoint", detail="no endpoint has this name"
                     )
@@ -208,9 +208,9 @@ class WebhookApp:
             )
         body = await self._body(endpoint, headers, receive)
         if isinstance(body, RejectedDelivery):
-            return problem(self.intake.refuse(body, endpoint))
+            return problem(self.intake.reject(body, endpoint))
         lines = with_query(headers, scope.get("query_string", b""))
-        return answer_challenge(self.intake, endpoint, lines, body) or respond(
+        return respond_to_challenge(self.intake, endpoint, lines, body) or respond(
             self.intake, endpoint, await self.intake.receive(endpoint, lines, body)
         )
 
@@ -237,7 +237,7 @@ class WebhookApp:
         self, endpoint: str, headers: dict[str, list[str]], receive: Receive
     ) -> bytes | RejectedDelivery:
         """Read a body up to the endpoint's limit, and not one chunk further."""
-        limit = self.intake.registry.producers[endpoint].body_bytes_max
+        limit = self.intake.registry.sources[endpoint].body_bytes_max
         too_large = RejectedDelivery(
             status=413, reason="too_large", detail=f"a body has at most {limit} bytes here"
         )
@@ -268,11 +268,15 @@ class WebhookApp:
         """Answer for declared origins only; the request is never echoed otherwise."""
         headers = self._headers(scope)
         if isinstance(headers, RejectedDelivery):
-            return problem(self.intake.refuse(headers))
+            return problem(self.intake.reject(headers))
         origins = headers.get("webhook-request-origin", ())
-        producer = self.intake.registry.producers.get(endpoint)
-        if producer is not None and len(origins) == 1 and origins[0] in producer.webhook_origins:
-            rate = producer.rate_per_s
+        source_config = self.intake.registry.sources.get(endpoint)
+        if (
+            source_config is not None
+            and len(origins) == 1
+            and origins[0] in source_config.webhook_origins
+        ):
+            rate = source_config.rate_per_s
             allowed = "*" if rate is None else str(max(1, int(rate * 60)))
             return (
                 200,
@@ -284,7 +288,7 @@ class WebhookApp:
                 b"",
             )
         return problem(
-            self.intake.refuse(
+            self.intake.reject(
                 RejectedDelivery(
                     status=403, reason="origin", detail="this origin is not declared here"
                 )
@@ -329,23 +333,23 @@ def with_query(headers: Headers, query: str | bytes) -> Headers:
     return found
 
 
-def answer_challenge(
+def respond_to_challenge(
     intake: Receiver, endpoint: str, headers: Headers, body: bytes
 ) -> HttpResponse | None:
     """Respond to a URL verification challenge. Return ``None`` for any other delivery."""
-    vendor = _vendor_at(intake, endpoint)
-    if vendor is None or not vendor.may_be_challenge(body):
+    provider = _vendor_at(intake, endpoint)
+    if provider is None or not provider.may_be_challenge(body):
         return None
-    proof = vendor.verify(headers, body, intake.now_us())
+    proof = provider.verify(headers, body, intake.now_us())
     if isinstance(proof, RejectedDelivery):
-        return problem(intake.refuse(proof, vendor.name))
-    challenge = vendor.challenge(body)
+        return problem(intake.reject(proof, provider.name))
+    challenge = provider.challenge(body)
     return (
         None if challenge is None else (200, [(b"content-type", b"text/plain")], challenge.encode())
     )
 
 
-def respond(intake: Receiver, endpoint: str, answer: DeliveryAnswer) -> HttpResponse:
+def respond(intake: Receiver, endpoint: str, answer: DeliveryResponse) -> HttpResponse:
     """Return the response that the endpoint's sender expects."""
     if isinstance(answer, RejectedDelivery):
         return problem(answer)
@@ -353,26 +357,26 @@ def respond(intake: Receiver, endpoint: str, answer: DeliveryAnswer) -> HttpResp
 
 
 def _vendor_at(intake: Receiver, endpoint: str) -> Provider | None:
-    sender = intake.registry.producers[endpoint].authentication
+    sender = intake.registry.sources[endpoint].authentication
     return sender if isinstance(sender, Provider) else None
 
 
 def acknowledged(
-    answer: Acknowledged, vendor: Provider | None = None
+    answer: Acknowledged, provider: Provider | None = None
 ) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
     """202: durably held. Of a single event its receipt and disposition are headers as well.
 
     A vendor takes nothing but 200 for a yes, and some show their users what they hear.
     """
     events = [
-        {"disposition": word_of(item)}
+        {"disposition": disposition_name(item)}
         if isinstance(item, RejectedDelivery)
-        else {"disposition": word_of(item), "receipt": str(item.receipt_id)}
+        else {"disposition": disposition_name(item), "receipt": str(item.receipt_id)}
         for item in answer.items
     ]
     status, headers, body = _json(202, {"events": events})
-    if vendor is not None:
-        kind, body = vendor.reply
+    if provider is not None:
+        kind, body = provider.reply
         status, headers = 200, [(b"content-type", kind.encode())]
     if len(events) == 1:
         headers.append((DISPOSITION_HEADER, events[0]["disposition"].encode()))

@@ -52,7 +52,7 @@ class EventType:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Producer:
+class SourceConfig:
     """An authenticated sender namespace."""
 
     namespace: str
@@ -129,13 +129,13 @@ Disposition = AcceptedEvent | IgnoredEvent | QuarantinedEvent
 TYPE_IGNORED: Final = IgnoredEvent("its type is ignored")
 
 
-def classify(event: DeliveredEvent, producer: Producer) -> Disposition:
+def classify(event: DeliveredEvent, source_config: SourceConfig) -> Disposition:
     """Say what becomes of an authentic event, live or stored (rules H17, H28)."""
     if event.parse_error is not None:
         return QuarantinedEvent(QuarantineReason.UNPARSEABLE, event.parse_error)
-    declared = producer.types.get(event.type)
-    if declared is None or event.type in producer.ignore:
-        if any(event.type == one or fnmatchcase(event.type, one) for one in producer.ignore):
+    declared = source_config.types.get(event.type)
+    if declared is None or event.type in source_config.ignore:
+        if any(event.type == one or fnmatchcase(event.type, one) for one in source_config.ignore):
             return TYPE_IGNORED
         return QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, event.type[:200])
     try:

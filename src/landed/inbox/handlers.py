@@ -550,7 +550,7 @@ class HandlerAgent(QueueRunner[Job]):
     async def _attempt(self, job: Job) -> str:
         """Run the handler and record a failure. Return the outcome, for metrics."""
         if self._failed.keeps_crashing(job):
-            return await self._failed.ended_its_process(job)
+            return await self._failed.record_crashes(job)
         timeout_s = job.handler.limits.timeout_s or self._settings.limit_s
         try:
             return "done" if await self._runner.run(job, timeout_s=timeout_s) else "done_before"

@@ -164,7 +164,7 @@ class Provider:
         """An environment for ``load`` where there is no account: tests and development."""
         variable = self._variable
         url = f"http://127.0.0.1/landed/{self.name}"
-        return {f"{variable}_SECRET": self._made_up_secret(), f"{variable}_URL": url}
+        return {f"{variable}_SECRET": self._test_secret(), f"{variable}_URL": url}
 
     @property
     def authentication(self) -> Authentication:
@@ -241,7 +241,9 @@ class Provider:
             if all(texts):
                 left = iter(texts)
                 subject = _PLACE.sub(lambda _: next(left), form)  # noqa: B023  # called at once
-                return subject if len(subject) <= ABOUT_CHARS_MAX and is_storable(subject) else None
+                return (
+                    subject if len(subject) <= SUBJECT_CHARS_MAX and is_storable(subject) else None
+                )
         return None
 
     def sign(
@@ -287,7 +289,7 @@ class Provider:
         """What of a body is signed."""
         return body
 
-    def _made_up_secret(self) -> str:
+    def _test_secret(self) -> str:
         return secrets.token_hex(32)
 
     def _split(self, body: bytes) -> tuple[bytes, ...]:
@@ -382,7 +384,7 @@ def _plain(document: Any, path: str) -> str:
     return str(document) if is_plain else ""
 
 
-ABOUT_CHARS_MAX: Final = 200
+SUBJECT_CHARS_MAX: Final = 200
 _PLACE: Final = re.compile(r"\{([^{}]+)\}")
 _NAME: Final = re.compile(r"[A-Za-z0-9_-]{1,64}")
 _SECONDS: Final = re.compile(r"[0-9]{1,11}")

@@ -16,9 +16,9 @@ from landed.db.tables import payloads, quarantine, receipt_conflicts, receipts
 from landed.inbox.classification import (
     AcceptedEvent,
     IgnoredEvent,
-    Producer,
     QuarantinedEvent,
     QuarantineReason,
+    SourceConfig,
     is_beyond_floor,
 )
 from landed.inbox.events import DeliveredEvent, IdentityRule, Verified
@@ -28,10 +28,10 @@ from landed.inbox.receipts import (
     close_quarantine,
     enqueue,
     enqueue_released,
-    keep,
     new_receipt,
     restore_payload,
     route,
+    store_receipts,
     stored_headers,
     take_positions,
 )
@@ -115,7 +115,7 @@ def release(
     *,
     by: str,
     why: str,
-    producer: Producer,
+    source_config: SourceConfig,
     routes: Routes,
     replay_id: UUID | None = None,
 ) -> Released:
@@ -143,17 +143,17 @@ def release(
         raise _not_open(db.conn, receipt_id, "release")
     events = [stored_event(row, bytes(row["payload"]))]
     was_unparseable = row["reason"] == QuarantineReason.UNPARSEABLE
-    if was_unparseable and producer.parse is not None:
+    if was_unparseable and source_config.parse is not None:
         headers, body = events[0].headers, events[0].data
-        parsed = producer.parse({name: [value] for name, value in headers.items()}, body)
+        parsed = source_config.parse({name: [value] for name, value in headers.items()}, body)
         events = [replace(event, headers=headers) for event in parsed]
-    floor_us = replay_floor(db.conn, producer.namespace)
+    floor_us = replay_floor(db.conn, source_config.namespace)
     if any(is_beyond_floor(event, floor_us) for event in events):
         raise TooOldError(
-            f"the event is older than the replay floor of {producer.namespace}: a repeat could not "
+            f"the event is older than the replay floor of {source_config.namespace}: a repeat could not "
             "be told from a first"
         )
-    arrivals = route(db.conn, [reclassify(row, event, producer, routes) for event in events])
+    arrivals = route(db.conn, [reclassify(row, event, source_config, routes) for event in events])
     for arrival in arrivals:
         found = arrival.disposition
         # A delivery that parses now is stored as new events, which may be quarantined on their own.
@@ -165,7 +165,7 @@ def release(
     if not close_quarantine(db, receipt_id, to="released", by=by, why=why, replay_id=replay_id):
         raise _not_open(db.conn, receipt_id, "release")
     if was_unparseable:
-        keep(db, arrivals)
+        store_receipts(db, arrivals)
         _settle(db, receipt_id, disposition="released", reason=PARSED)
         return Released(receipt_id, ())
     (arrival,) = arrivals
@@ -205,7 +205,7 @@ def stored_event(row: RowMapping, body: bytes) -> DeliveredEvent:
 
 
 def reclassify(
-    row: RowMapping, event: DeliveredEvent, producer: Producer, routes: Routes
+    row: RowMapping, event: DeliveredEvent, source_config: SourceConfig, routes: Routes
 ) -> NewReceipt:
     """Classify a stored event with the current declarations. ``row`` is its receipt."""
     verified = Verified(
@@ -215,7 +215,7 @@ def reclassify(
         signed_us=row["signed_at"],
         result=row["auth_result"],
     )
-    arrival = new_receipt(event, producer, verified, routes)
+    arrival = new_receipt(event, source_config, verified, routes)
     return replace(arrival, origin=row["origin"], transport=row["transport"])
 
 
@@ -256,7 +256,9 @@ _OWN: Final = (
 """What a receipt does not share with the second one of its event."""
 
 
-def accept(db: AppConnection, receipt_id: UUID, *, producer: Producer, routes: Routes) -> UUID:
+def accept(
+    db: AppConnection, receipt_id: UUID, *, source_config: SourceConfig, routes: Routes
+) -> UUID:
     """Have the newest other content of an event handled as an event of its own; returns its receipt's id.
 
     It has the id of the first, so effects that were asked for under the same keys are not done again.
@@ -297,7 +299,7 @@ def accept(db: AppConnection, receipt_id: UUID, *, producer: Producer, routes: R
         "disposition": "accepted",
     }
     event = replace(stored_event(first, body), schema_version=second.schema_version)
-    (arrival,) = route(db.conn, [reclassify(first, event, producer, routes)])
+    (arrival,) = route(db.conn, [reclassify(first, event, source_config, routes)])
     if not isinstance(arrival.disposition, AcceptedEvent):
         raise ActionRejectedError(f"the second content cannot be handled: {arrival.disposition}")
     db.conn.execute(insert(receipts).values(values))

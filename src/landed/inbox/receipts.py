@@ -29,9 +29,9 @@ from landed.inbox.classification import (
     IgnoredEvent,
     Invalid,
     Paths,
-    Producer,
     QuarantinedEvent,
     QuarantineReason,
+    SourceConfig,
     classify,
     fingerprint_event,
     form_name,
@@ -81,7 +81,7 @@ class NewReceipt:
 
 def new_receipt(
     event: DeliveredEvent,
-    producer: Producer,
+    source_config: SourceConfig,
     verified: Verified,
     routes: Routes,
     forms: Mapping[str, Paths] | None = None,
@@ -95,7 +95,7 @@ def new_receipt(
         routes: Names this process's handlers.
         forms: The excluded paths of earlier fingerprint schemes, by name.
     """
-    disposition = classify(event, producer)
+    disposition = classify(event, source_config)
     match disposition:  # a validator's message may contain characters that no database stores
         case QuarantinedEvent(reason, detail):
             disposition = QuarantinedEvent(reason, storable(detail))
@@ -104,9 +104,9 @@ def new_receipt(
         case AcceptedEvent():
             pass
     order_key = order_error = None
-    if producer.order_by is not None and event.parse_error is None:
+    if source_config.order_by is not None and event.parse_error is None:
         try:
-            order_key = producer.order_by(event)
+            order_key = source_config.order_by(event)
         except Exception as e:  # noqa: BLE001  # the application's function, on a payload it did not expect
             problem = str(e) if isinstance(e, Invalid) else f"{type(e).__name__}: {e}"
             order_error = storable(f"order_by failed: {problem}"[:500])
@@ -114,7 +114,7 @@ def new_receipt(
     def fingerprint_under(form: str) -> Fingerprint | None:
         if form == RAW:
             return fingerprint_raw(event.data)
-        declared = producer.excluded_paths
+        declared = source_config.excluded_paths
         known = {**(forms or {}), form_name(()): (), form_name(declared): declared}
         found = fingerprint_event(event, known[form]) if form in known else None
         return found if found is not None and found.form == form else None
@@ -123,10 +123,10 @@ def new_receipt(
         event=event,
         verified=verified,
         disposition=disposition,
-        fingerprint=fingerprint_event(event, producer.excluded_paths),
+        fingerprint=fingerprint_event(event, source_config.excluded_paths),
         fingerprint_under=fingerprint_under,
         handlers=routes(event) if isinstance(disposition, AcceptedEvent) else (),
-        owner=producer.owner,
+        owner=source_config.owner,
         order_key=order_key,
         order_error=order_error,
     )
@@ -162,31 +162,31 @@ def _lacks_handler(disposition: Disposition) -> bool:
     )
 
 
-class KeptReceipt(NamedTuple):
+class StoredReceipt(NamedTuple):
     """The event is durably held once the caller has committed. It says nothing of later effects."""
 
     receipt_id: UUID
     disposition: str
 
 
-class SeenBefore(NamedTuple):
+class DuplicateReceipt(NamedTuple):
     """The same event with the same payload was kept before; no row was written (rule H10)."""
 
     receipt_id: UUID
     disposition: str
 
 
-class Conflicting(NamedTuple):
+class ConflictingReceipt(NamedTuple):
     """The same event identity with another payload; the first receipt stands (rule H11)."""
 
     receipt_id: UUID
     is_new: bool
 
 
-ReceiptResult = KeptReceipt | SeenBefore | Conflicting
+ReceiptResult = StoredReceipt | DuplicateReceipt | ConflictingReceipt
 
 
-def keep(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[ReceiptResult]:
+def store_receipts(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[ReceiptResult]:
     """Take a group of events, each at most once, in the order given.
 
     Transaction: every receipt with its payload and its outbox rows, or its quarantine, review and
@@ -206,14 +206,14 @@ def keep(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[ReceiptResul
     inserted = _insert_receipts(db, arrivals, digests, ids)
     fresh = [(id, a) for id, a in zip(ids, arrivals, strict=True) if id in inserted]
     known = _known(db.conn, [digests[i] for i in range(len(ids)) if ids[i] not in inserted])
-    _keep_payloads(db, fresh)
+    _store_payloads(db, fresh)
     positions = take_positions(db, fresh)
     _quarantine(db, fresh, positions)
     enqueue(db, fresh, positions)
     taken: list[ReceiptResult] = []
     for index, arrival in enumerate(arrivals):
         if ids[index] in inserted:
-            taken.append(KeptReceipt(ids[index], _word(arrival.disposition)))
+            taken.append(StoredReceipt(ids[index], _word(arrival.disposition)))
         else:
             taken.append(_repeat(db, arrival, known[digests[index]]))
     return taken
@@ -311,7 +311,7 @@ _RECEIVE: Final = Each(
     sequence=TEXT,
     is_over=FLAG,
 )
-_KEEP_PAYLOAD: Final = Each(
+_STORE_PAYLOAD: Final = Each(
     lambda each: each.insert(payloads), receipt_id=ID, body=PAYLOAD, headers=PAYLOAD_TEXT
 )
 
@@ -337,14 +337,14 @@ _Stored = Sequence[tuple[UUID, NewReceipt]]
 """Events with the ids of their receipts."""
 
 
-def _keep_payloads(db: AppConnection, fresh: _Stored) -> None:
+def _store_payloads(db: AppConnection, fresh: _Stored) -> None:
     rows = []
     for receipt_id, a in fresh:
         # A quarantined event's body is in the quarantine table until it is resolved.
         is_quarantined = isinstance(a.disposition, QuarantinedEvent)
         body = None if is_quarantined else a.event.data
         rows.append({"receipt_id": receipt_id, "body": body, "headers": _headers(a)})
-    _KEEP_PAYLOAD.run(db, rows)
+    _STORE_PAYLOAD.run(db, rows)
 
 
 def _headers(arrival: NewReceipt) -> str:
@@ -432,7 +432,7 @@ def _quarantine(db: AppConnection, fresh: _Stored, positions: Mapping[UUID, Posi
                 subject_id=str(receipt_id),
                 severity="warning",
                 owner=a.owner,
-                note=f"{namespace} sent {a.event.type[:200]}: {disposition.detail}",
+                description=f"{namespace} sent {a.event.type[:200]}: {disposition.detail}",
                 cause=incidents.cause_digest(kind, namespace, a.event.type),
             ),
         )
@@ -579,8 +579,8 @@ def _repeat(db: AppConnection, arrival: NewReceipt, known: _Known) -> ReceiptRes
     )
     if again is not None and db.context.content_digest(again.digest) == known.digest:
         if _handle_resent(db, arrival, known):
-            return KeptReceipt(known.receipt_id, "accepted")
-        return SeenBefore(known.receipt_id, known.disposition)
+            return StoredReceipt(known.receipt_id, "accepted")
+        return DuplicateReceipt(known.receipt_id, known.disposition)
     differing = arrival.fingerprint if again is None else again
     recorded = db.conn.execute(
         insert_into(db.conn, receipt_conflicts)
@@ -599,7 +599,7 @@ def _repeat(db: AppConnection, arrival: NewReceipt, known: _Known) -> ReceiptRes
     ).first()
     if recorded is not None:
         incidents.open_incident(db, _conflict_incident(arrival, known))
-    return Conflicting(known.receipt_id, is_new=recorded is not None)
+    return ConflictingReceipt(known.receipt_id, is_new=recorded is not None)
 
 
 def _conflict_incident(arrival: NewReceipt, known: _Known) -> incidents.NewIncident:
@@ -609,7 +609,7 @@ def _conflict_incident(arrival: NewReceipt, known: _Known) -> incidents.NewIncid
         subject_id=str(known.receipt_id),
         severity="critical",
         owner=arrival.owner,
-        note="the same event arrived with another payload; the first one stands",
+        description="the same event arrived with another payload; the first one stands",
     )
     if arrival.event.schema_version == known.schema_version:
         return incident
@@ -619,7 +619,7 @@ def _conflict_incident(arrival: NewReceipt, known: _Known) -> incidents.NewIncid
     return replace(
         incident,
         severity="warning",
-        note=f"{namespace} sends events in versions {' and '.join(versions)}; the first to arrive is used",
+        description=f"{namespace} sends events in versions {' and '.join(versions)}; the first to arrive is used",
         cause=incidents.cause_digest(_CONFLICT, namespace, *versions),
     )
 

@@ -36,23 +36,29 @@ from landed.inbox.admission import (
     Delivery,
     DeliveryVerifier,
     Headers,
-    RefusedDelivery,
+    UnadmittedDelivery,
     beyond_retention,
 )
 from landed.inbox.classification import (
     HEADERS_MAX,
     Paths,
-    Producer,
     QuarantinedEvent,
+    SourceConfig,
     is_beyond_floor,
 )
 from landed.inbox.events import RejectedDelivery
-from landed.inbox.receipts import Conflicting, KeptReceipt, NewReceipt, ReceiptResult, keep
+from landed.inbox.receipts import (
+    ConflictingReceipt,
+    NewReceipt,
+    ReceiptResult,
+    StoredReceipt,
+    store_receipts,
+)
 from landed.inbox.retention import replay_floor
 from landed.worker.loops import Notify, silent
 from landed.worker.registry import Registry
 
-__all__ = ["Acknowledged", "DeliveryAnswer", "Receiver", "ReceiverLimits", "word_of"]
+__all__ = ["Acknowledged", "DeliveryResponse", "Receiver", "ReceiverLimits", "disposition_name"]
 
 
 # --- How fast a producer may send: a bucket for each, of this process.
@@ -65,19 +71,19 @@ class TokenBuckets:
         self._clock = clock
         self._buckets: dict[str, tuple[float, float]] = {}
 
-    def take(self, producer: Producer) -> int | None:
+    def take(self, source_config: SourceConfig) -> int | None:
         """Take one token. None: there was one; else how many whole seconds to wait."""
-        rate = producer.rate_per_s
+        rate = source_config.rate_per_s
         if rate is None:
             return None
         burst = max(1.0, rate)
         now_ms = float(self._clock.monotonic_ms())
-        held, at_ms = self._buckets.get(producer.namespace, (burst, now_ms))
+        held, at_ms = self._buckets.get(source_config.namespace, (burst, now_ms))
         held = min(burst, held + (now_ms - at_ms) / 1000 * rate)
         if held < 1.0:
-            self._buckets[producer.namespace] = (held, now_ms)
+            self._buckets[source_config.namespace] = (held, now_ms)
             return max(1, math.ceil((1.0 - held) / rate))
-        self._buckets[producer.namespace] = (held - 1.0, now_ms)
+        self._buckets[source_config.namespace] = (held - 1.0, now_ms)
         return None
 
 
@@ -97,7 +103,7 @@ class _Key(NamedTuple):
     reason: str
 
 
-class Refusals:
+class RejectionCounter:
     """Counts refusals. Safe to use from several threads."""
 
     def __init__(self, engine: Engine, app_context: AppContext, *, note: EventCallback) -> None:
@@ -284,7 +290,7 @@ class ReceiptGroups:
             if len(group) == 1 and is_held(e):
                 self._remember_held(group[0])
             if len(group) == 1 or not _is_outcome_known(e):
-                return [refusal_of(e)] * len(group)
+                return [rejection_for(e)] * len(group)
         else:
             self._note("crash_point", {"point": "crash-3"})
             return outcomes
@@ -304,7 +310,7 @@ class ReceiptGroups:
 
     def _transact(self, group: Sequence[AdmittedDelivery], wait_ms: int) -> list[DeliveryOutcome]:
         def _work(conn: Connection) -> list[DeliveryOutcome]:
-            return keep_all(self._app_context.on(conn), group, note=self._note)
+            return store_deliveries(self._app_context.on(conn), group, note=self._note)
 
         return transact(self._engine, _work, wait_ms=wait_ms)
 
@@ -318,17 +324,17 @@ class ReceiptGroups:
         )
 
 
-def keep_all(
+def store_deliveries(
     db: AppConnection, group: Sequence[AdmittedDelivery], *, note: EventCallback
 ) -> list[DeliveryOutcome]:
     """Keep a group of deliveries in the caller's transaction; one outcome for each."""
     floors = {
-        producer.namespace: replay_floor(db.conn, producer.namespace)
-        for producer in {
-            admitted.producer.namespace: admitted.producer for admitted in group
+        source_config.namespace: replay_floor(db.conn, source_config.namespace)
+        for source_config in {
+            admitted.source_config.namespace: admitted.source_config for admitted in group
         }.values()
         # No other producer has a floor that is raised while the program runs.
-        if producer.has_signed_event_time
+        if source_config.has_signed_event_time
     }
 
     def _judged(
@@ -336,15 +342,15 @@ def keep_all(
     ) -> NewReceipt | RejectedDelivery:
         if isinstance(arrival, RejectedDelivery):
             return arrival
-        floor_us = floors.get(admitted.producer.namespace)
+        floor_us = floors.get(admitted.source_config.namespace)
         if is_beyond_floor(arrival.event, floor_us):
-            return beyond_retention(admitted.producer.namespace)
+            return beyond_retention(admitted.source_config.namespace)
         return arrival
 
     judged = [[_judged(admitted, arrival) for arrival in admitted.arrivals] for admitted in group]
     arrivals = [a for each in judged for a in each if isinstance(a, NewReceipt)]
     note("crash_point", {"point": "crash-6"})
-    taken = iter(keep(db, arrivals))
+    taken = iter(store_receipts(db, arrivals))
     if any(isinstance(arrival.disposition, QuarantinedEvent) for arrival in arrivals):
         note("crash_point", {"point": "crash-5"})
     outcomes: list[DeliveryOutcome] = []
@@ -370,7 +376,7 @@ def held() -> RejectedDelivery:
     return unavailable("another transaction that is still open holds this event", HELD_S)
 
 
-def refusal_of(error: Exception) -> RejectedDelivery:
+def rejection_for(error: Exception) -> RejectedDelivery:
     """What a sender is told of a failure: never a 2xx, and never a 500."""
     if is_held(error):
         return held()
@@ -385,7 +391,7 @@ def refusal_of(error: Exception) -> RejectedDelivery:
 def _identities(admitted: AdmittedDelivery) -> _Identities:
     """Which events a delivery brings, as far as they have an identity."""
     return tuple(
-        (admitted.producer.namespace, a.event.source, a.event.id)
+        (admitted.source_config.namespace, a.event.source, a.event.id)
         for a in admitted.arrivals
         if isinstance(a, NewReceipt)
     )
@@ -394,7 +400,7 @@ def _identities(admitted: AdmittedDelivery) -> _Identities:
 def _is_work(outcome: DeliveryOutcome) -> bool:
     """Whether something new was kept; of a repeat nothing follows."""
     return not isinstance(outcome, RejectedDelivery) and any(
-        isinstance(item, KeptReceipt | Conflicting) for item in outcome
+        isinstance(item, StoredReceipt | ConflictingReceipt) for item in outcome
     )
 
 
@@ -411,10 +417,10 @@ class Acknowledged(NamedTuple):
     items: tuple[ReceiptResult | RejectedDelivery, ...]
 
 
-DeliveryAnswer = Acknowledged | RejectedDelivery
+DeliveryResponse = Acknowledged | RejectedDelivery
 
 
-def receive_within(
+def receive_in_transaction(
     db: AppConnection,
     registry: Registry,
     namespace: str,
@@ -422,7 +428,7 @@ def receive_within(
     body: bytes,
     *,
     note: EventCallback,
-) -> DeliveryAnswer:
+) -> DeliveryResponse:
     """Take one delivery in the caller's transaction. Commits nothing; the answer is provisional.
 
     The commit is made as durable as an acknowledgement needs it, which is the one setting that is
@@ -430,19 +436,19 @@ def receive_within(
     """
     verifier = DeliveryVerifier(registry=registry, now_us=db.context.wall_us)
     admitted = verifier.admit(Delivery(headers=headers, body=body), namespace)
-    if isinstance(admitted, RefusedDelivery):
+    if isinstance(admitted, UnadmittedDelivery):
         return admitted.rejected
-    return keep_within(db, admitted, note=note)
+    return store_in_transaction(db, admitted, note=note)
 
 
-def keep_within(
+def store_in_transaction(
     db: AppConnection, admitted: AdmittedDelivery, *, note: EventCallback
-) -> DeliveryAnswer:
+) -> DeliveryResponse:
     """Store an authentic delivery in the caller's transaction, and make that transaction's commit durable."""
     raise_durability(db.conn)
     try:
         with bounded_waits(db.conn, GROUP_WAIT_MS):
-            (outcome,) = keep_all(db, [admitted], note=note)
+            (outcome,) = store_deliveries(db, [admitted], note=note)
     except DBAPIError as e:
         if not is_held(e):
             raise
@@ -470,7 +476,7 @@ def bounded_waits(conn: Connection, wait_ms: int) -> Iterator[None]:
 
 BEAT_S: Final = 20.0
 """How often the ingest clock is told that we can receive; well under ``receiving_time.BEAT_US``."""
-WRITE_REFUSALS_S: Final = 1.0
+FLUSH_REJECTIONS_S: Final = 1.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -524,14 +530,14 @@ class Receiver:
             is_grouping=is_grouping,
             notify=notify,
         )
-        self._refusals = Refusals(engine, app_context, note=note)
+        self._rejections = RejectionCounter(engine, app_context, note=note)
         self._rates = TokenBuckets(app_context.clock)
         self._chores: asyncio.Task[None] | None = None
         self._writing: Future[None] | None = None
         self._notify = notify
         self._is_closed = False
 
-    async def receive(self, endpoint: str, headers: Headers, body: bytes) -> DeliveryAnswer:
+    async def receive(self, endpoint: str, headers: Headers, body: bytes) -> DeliveryResponse:
         """Take one delivery, and answer only once it is durable (or will never be taken).
 
         Args:
@@ -546,10 +552,10 @@ class Receiver:
 
     async def _receive(
         self, endpoint: str, headers: Headers, body: bytes, tell: SpanUpdater
-    ) -> DeliveryAnswer:
+    ) -> DeliveryResponse:
         self._do_chores()
-        if endpoint not in self.registry.producers:
-            return self.refuse(
+        if endpoint not in self.registry.sources:
+            return self.reject(
                 RejectedDelivery(
                     status=403, reason="no_endpoint", detail="no endpoint has this name"
                 )
@@ -569,10 +575,10 @@ class Receiver:
         except Exception as e:  # noqa: BLE001  # a bug of ours is no verdict on the event
             self.note("intake.failed", {"error": type(e).__name__, "members": 1})
             return unavailable()
-        if isinstance(admitted, RefusedDelivery):
-            return self.refuse(admitted.rejected, admitted.namespace)
+        if isinstance(admitted, UnadmittedDelivery):
+            return self.reject(admitted.rejected, admitted.namespace)
         if (rate_limited := self._throttle(admitted)) is not None:
-            return self.refuse(rate_limited, admitted.producer.namespace)
+            return self.reject(rate_limited, admitted.source_config.namespace)
         events = [one.event for one in admitted.arrivals if isinstance(one, NewReceipt)]
         tell(event=[event.id for event in events], key=[event.subject or "" for event in events])
         try:
@@ -580,59 +586,64 @@ class Receiver:
         except TooManyWaiting:
             return unavailable("too much waits to be kept")
         if isinstance(outcome, RejectedDelivery):
-            return self.refuse(outcome, admitted.producer.namespace)
+            return self.reject(outcome, admitted.source_config.namespace)
         tell(receipt=[one.receipt_id for one in outcome if not isinstance(one, RejectedDelivery)])
         for item in outcome:
             if isinstance(item, RejectedDelivery):
-                self.refuse(item, admitted.producer.namespace)
+                self.reject(item, admitted.source_config.namespace)
             else:
                 self.note(
                     "intake.received",
-                    {"namespace": admitted.producer.namespace, "disposition": word_of(item)},
+                    {
+                        "namespace": admitted.source_config.namespace,
+                        "disposition": disposition_name(item),
+                    },
                 )
         return Acknowledged(outcome)
 
     def receive_sync(
         self, endpoint: str, headers: Headers, body: bytes, conn: Connection | None = None
-    ) -> DeliveryAnswer:
+    ) -> DeliveryResponse:
         """Take one delivery on this thread, in the caller's transaction or in one of its own."""
         context = self._app_context
         # Creating the full verifier writes, which would wait for the caller's own transaction on SQLite.
         verifier = self.verifier() if conn is None else self._verifier or self._new_verifier({})
         with span("landed.receive", endpoint=endpoint) as tell:
             admitted = verifier.admit(Delivery(headers=headers, body=body), endpoint)
-            answer: DeliveryAnswer
-            if isinstance(admitted, RefusedDelivery):
+            answer: DeliveryResponse
+            if isinstance(admitted, UnadmittedDelivery):
                 answer = admitted.rejected
             elif (rate_limited := self._throttle(admitted)) is not None:
                 answer = rate_limited
             elif conn is not None:
-                answer = keep_within(context.on(conn), admitted, note=self.note)
+                answer = store_in_transaction(context.on(conn), admitted, note=self.note)
             else:
                 answer = self._commit_alone(admitted)
             _trace(tell, answer)
         if isinstance(answer, RejectedDelivery):
-            self.refuse(answer, endpoint)
+            self.reject(answer, endpoint)
             # On another thread: on SQLite, the caller's open transaction may block the write.
             if self._writing is None or self._writing.done():
-                self._writing = self._judges.submit(self._refusals.write)
+                self._writing = self._judges.submit(self._rejections.write)
         return answer
 
-    def _commit_alone(self, admitted: AdmittedDelivery) -> DeliveryAnswer:
+    def _commit_alone(self, admitted: AdmittedDelivery) -> DeliveryResponse:
         try:
             answer = transact(
                 self.engine,
-                lambda conn: keep_within(self._app_context.on(conn), admitted, note=self.note),
+                lambda conn: store_in_transaction(
+                    self._app_context.on(conn), admitted, note=self.note
+                ),
             )
         except LandedError as e:
             self.note("intake.failed", {"error": str(e), "members": 1})
-            return refusal_of(e)
+            return rejection_for(e)
         self._notify()
         return answer
 
     def _throttle(self, admitted: AdmittedDelivery) -> RejectedDelivery | None:
         """Count an authentic delivery against its source's rate limit. Return a 429 if it exceeds the limit."""
-        wait_s = self._rates.take(admitted.producer)
+        wait_s = self._rates.take(admitted.source_config)
         if wait_s is None:
             return None
         detail = "more than this producer may send"
@@ -644,15 +655,15 @@ class Receiver:
         """By the host's clock, which signed times are compared with."""
         return self._app_context.wall_us()
 
-    def refuse(self, rejected: RejectedDelivery, namespace: str | None = None) -> RejectedDelivery:
+    def reject(self, rejected: RejectedDelivery, namespace: str | None = None) -> RejectedDelivery:
         """Count a refusal. What may succeed when it comes again is not one."""
         if rejected.status != 503:
-            self._refusals.count(namespace, rejected.reason, rejected.detail)
+            self._rejections.count(namespace, rejected.reason, rejected.detail)
         return rejected
 
-    async def write_refusals(self) -> None:
+    async def flush_rejections(self) -> None:
         """Write down at once what was refused; else it happens within a second or two."""
-        await self._groups.on_thread(self._refusals.write)
+        await self._groups.on_thread(self._rejections.write)
 
     async def close(self) -> None:
         """Answer what was taken, write down what was counted, and let go of the threads."""
@@ -662,8 +673,8 @@ class Receiver:
             await asyncio.gather(self._chores, return_exceptions=True)
         if self._writing is not None:
             await asyncio.wrap_future(self._writing)
-        if not self._refusals.is_empty:
-            await self.write_refusals()
+        if not self._rejections.is_empty:
+            await self.flush_rejections()
         await self._groups.close()
         self._judges.shutdown(wait=False)
 
@@ -698,9 +709,9 @@ class Receiver:
             if beaten_ms is None or now_ms - beaten_ms >= BEAT_S * 1000:
                 beaten_ms = now_ms
                 await self._groups.on_thread(self._beat)
-            if not self._refusals.is_empty:
-                await self.write_refusals()
-            await asyncio.sleep(WRITE_REFUSALS_S)
+            if not self._rejections.is_empty:
+                await self.flush_rejections()
+            await asyncio.sleep(FLUSH_REJECTIONS_S)
 
     def _beat(self) -> None:
         try:
@@ -714,19 +725,19 @@ class Receiver:
             self.note("intake.failed", {"error": str(e), "members": 0})
 
 
-def _trace(tell: SpanUpdater, answer: DeliveryAnswer) -> None:
+def _trace(tell: SpanUpdater, answer: DeliveryResponse) -> None:
     if isinstance(answer, RejectedDelivery):
         tell(outcome=answer.reason, error=answer.detail)
     else:
-        tell(outcome=[word_of(item) for item in answer.items])
+        tell(outcome=[disposition_name(item) for item in answer.items])
 
 
-def word_of(item: ReceiptResult | RejectedDelivery) -> str:
+def disposition_name(item: ReceiptResult | RejectedDelivery) -> str:
     """One word for what became of an event, as answers and logs carry it."""
     match item:
-        case KeptReceipt(disposition=disposition):
+        case StoredReceipt(disposition=disposition):
             return disposition
-        case Conflicting():
+        case ConflictingReceipt():
             return "conflict"
         case RejectedDelivery(reason=reason):
             return reason

@@ -81,7 +81,7 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
     if runtime.is_dev:  # no other release runs at the same time
         tasks.remove(conn)
     tasks.register(conn, registry.subscriptions)
-    remember_abouts(conn, registry.key_subjects)
+    store_subjects(conn, registry.key_subjects)
     if declared and not runtime.has_secrets and migrations.read(conn, migrations.NEWEST) is None:
         _LOG.warning(
             "Enqueued work will wait, because no worker has ever run. Call landed.install(app), or "
@@ -105,7 +105,7 @@ def remember(conn: Connection, declared: Collection[str]) -> None:
         migrations.write(conn, _PREFIX + name, _IN_USE)
 
 
-def remember_abouts(conn: Connection, abouts: Mapping[str, str]) -> None:
+def store_subjects(conn: Connection, abouts: Mapping[str, str]) -> None:
     """What the keys of effects and jobs are about: ``order``, by the name of the function."""
     for name, about in sorted(abouts.items()):
         migrations.write(conn, _ABOUT + name, about)
@@ -227,7 +227,7 @@ def report_unrunnable(db: AppConnection, outbox_id: UUID, destination: str, erro
             subject_kind=tasks.OUTBOX,
             subject_id=str(outbox_id),
             severity="warning",
-            note=f"{release()}: {error}",
+            description=f"{release()}: {error}",
             cause=incidents.cause_digest(UNREADABLE, destination),
         ),
     )

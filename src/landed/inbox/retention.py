@@ -33,10 +33,10 @@ from landed._internal.fingerprint import canonical_json, digest_parts, fingerpri
 from landed._internal.retention_periods import (
     DAY_S,
     InstallationDelays,
-    ProducerDelays,
     RecipientDelays,
     RetentionLimits,
     RetentionPeriod,
+    SourceDelays,
     effect_retention,
     receipt_retention,
 )
@@ -60,7 +60,7 @@ from landed.db.tables import (
 )
 from landed.effects.contracts import Contract
 from landed.effects.models import TERMINAL
-from landed.inbox.classification import Producer
+from landed.inbox.classification import SourceConfig
 from landed.worker.incidents import IS_OPEN
 from landed.worker.registry import Registry
 
@@ -180,7 +180,7 @@ def notes(conn: Connection, ids: Sequence[UUID]) -> None:
     conn.execute(
         update(reviews)
         .where(reviews.c.subject_id.in_([str(id) for id in ids]), reviews.c.state == "closed")
-        .values(note="", resolution_note="")
+        .values(description="", resolution_note="")
     )
 
 
@@ -337,23 +337,23 @@ def replay_floor(conn: Connection, namespace: str) -> int | None:
     return None if value is None else int(value)
 
 
-def raise_floor(conn: Connection, producer: Producer, floor_us: int) -> None:
+def raise_floor(conn: Connection, source_config: SourceConfig, floor_us: int) -> None:
     """Raise a producer's replay floor, which alone allows digests to go.
 
     Raises:
         ActionRejectedError: its events carry no signed time, or the floor would sink.
     """
-    if not producer.has_signed_event_time:
+    if not source_config.has_signed_event_time:
         raise ActionRejectedError(
-            f"{producer.namespace} signs no event time: old events could not be told from new ones, "
+            f"{source_config.namespace} signs no event time: old events could not be told from new ones, "
             "so their digests stay"
         )
-    known = replay_floor(conn, producer.namespace)
+    known = replay_floor(conn, source_config.namespace)
     if known is not None and floor_us < known:
         raise ActionRejectedError(
-            f"the replay floor of {producer.namespace} is {known} and never sinks"
+            f"the replay floor of {source_config.namespace} is {known} and never sinks"
         )
-    migrations.write(conn, f"replay_floor/{producer.namespace}", str(floor_us))
+    migrations.write(conn, f"replay_floor/{source_config.namespace}", str(floor_us))
 
 
 def report(db: AppConnection, policy: bytes, counts: Erased, ids: Sequence[UUID]) -> None:
@@ -428,7 +428,7 @@ def _due_messages(db: AppConnection, age_us: int | None, *, limit: int) -> list[
     cancelled = select(id).where(finished, outbox.c.done_at.is_(None)).limit(limit)
     db.conn.execute(update(outbox).where(is_among(db.conn, id, cancelled)).values(done_at=db.now))
     is_old = outbox.c.done_at <= db.now_us() - age_us
-    due = select(id).where(finished, is_old, _nobody_looks(db.conn, id))
+    due = select(id).where(finished, is_old, _has_no_open_incident(db.conn, id))
     return list(db.conn.execute(due.order_by(outbox.c.done_at).limit(limit)).scalars())
 
 
@@ -446,7 +446,7 @@ def _due(
     settled = select(id).where(
         table.c.settled_at.is_not(None),
         table.c.erased_level == literal_column(str(level)),  # as its index has it
-        _nobody_looks(conn, id),
+        _has_no_open_incident(conn, id),
         condition,
     )
     found: list[UUID] = []
@@ -465,7 +465,7 @@ def _has_open_outbox(cause: Column[UUID]) -> ColumnElement[bool]:
     return exists().where(outbox.c.cause_id == cause, outbox.c.state.not_in(["done", "cancelled"]))
 
 
-def _nobody_looks(conn: Connection, column: Column[UUID]) -> ColumnElement[bool]:
+def _has_no_open_incident(conn: Connection, column: Column[UUID]) -> ColumnElement[bool]:
     """No review of it is open."""
     return ~exists().where(IS_OPEN, reviews.c.subject_id == uuid_text(conn, column))
 
@@ -513,22 +513,22 @@ def periods_of(registry: Registry, installation: InstallationDelays) -> Retentio
 
     Any producer may cause an effect at any recipient: handlers say which only when they run.
     """
-    producers = {name: spans_of(producer) for name, producer in registry.producers.items()}
+    sources = {name: spans_of(source_config) for name, source_config in registry.sources.items()}
     return RetentionPeriods(
-        receipts={
-            name: receipt_retention(spans, installation) for name, spans in producers.items()
-        },
+        receipts={name: receipt_retention(spans, installation) for name, spans in sources.items()},
         effects={
-            name: effect_retention(memory_of(contract), producers.values(), installation)
+            name: effect_retention(memory_of(contract), sources.values(), installation)
             for name, contract in registry.recipients.items()
         },
     )
 
 
-def spans_of(producer: Producer) -> ProducerDelays:
+def spans_of(source_config: SourceConfig) -> SourceDelays:
     """What a producer's declaration says of late deliveries."""
-    return ProducerDelays(
-        retry_s=producer.retry_s, transit_s=producer.transit_s, replay_s=producer.replay_s
+    return SourceDelays(
+        retry_s=source_config.retry_s,
+        transit_s=source_config.transit_s,
+        replay_s=source_config.replay_s,
     )
 
 
@@ -585,12 +585,12 @@ def unsafe(
             continue
         for name, period in sorted(found.items()):
             yield from _below(f"{kind} {name}", limit, period)
-    for name, producer in sorted(registry.producers.items()):
-        if None not in (limits.receipts_s, producer.retry_s) and (
-            producer.retry_s > limits.receipts_s  # type: ignore[operator]  # neither is None here
+    for name, source_config in sorted(registry.sources.items()):
+        if None not in (limits.receipts_s, source_config.retry_s) and (
+            source_config.retry_s > limits.receipts_s  # type: ignore[operator]  # neither is None here
         ):
             yield (
-                f"{name} retries for {days(producer.retry_s)}, longer than the "
+                f"{name} retries for {days(source_config.retry_s)}, longer than the "
                 f"{days(limits.receipts_s)} that its receipts would live"
             )
     operator_s = 0.0 if installation.operator_s is None else installation.operator_s

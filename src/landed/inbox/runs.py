@@ -22,7 +22,7 @@ from landed._internal.task_errors import (
 )
 from landed.db.connection import AppConnection, is_postgres
 from landed.db.tables import runs
-from landed.inbox.receipts import Conflicting, ReceiptResult, SeenBefore
+from landed.inbox.receipts import ConflictingReceipt, DuplicateReceipt, ReceiptResult
 
 BACKFILL: Final = "backfill"
 REPROCESS: Final = "reprocess"
@@ -266,11 +266,11 @@ def count_items(
     """Count items and move the cursor, in the transaction that keeps them (rule H30).
 
     Args:
-        db: the transaction of ``receipts.keep``.
+        db: the transaction of ``receipts.store_receipts``.
         replay_id: whose items they are.
         cursor_from: where the caller read from: another worker's progress refuses it.
         cursor_to: the first item that is still to be taken.
-        taken: what ``receipts.keep`` returned.
+        taken: what ``receipts.store_receipts`` returned.
         rejected: items refused before receipt.
 
     Raises:
@@ -322,9 +322,9 @@ def tally_of(taken: Sequence[ReceiptResult]) -> dict[str, int]:
     """Count what became of items, in the words of a run's counters."""
     tally = dict.fromkeys(("accepted", "duplicates", "ignored", "quarantined", "conflicts"), 0)
     for item in taken:
-        if isinstance(item, SeenBefore):
+        if isinstance(item, DuplicateReceipt):
             tally["duplicates"] += 1
-        elif isinstance(item, Conflicting):
+        elif isinstance(item, ConflictingReceipt):
             tally["conflicts"] += 1
         else:
             tally[item.disposition] += 1

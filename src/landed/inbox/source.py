@@ -22,13 +22,13 @@ from sqlalchemy.orm import Session
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json
-from landed.inbox.admission import Headers, read_vendor_events
-from landed.inbox.asgi import HttpResponse, WebhookApp, answer_challenge, respond, with_query
+from landed.inbox.admission import Headers, read_provider_events
+from landed.inbox.asgi import HttpResponse, WebhookApp, respond, respond_to_challenge, with_query
 from landed.inbox.classification import (
     EventType,
     Invalid,
-    Producer,
     SchemaCheck,
+    SourceConfig,
     UnsupportedVersionError,
 )
 from landed.inbox.events import DeliveredEvent, split_query
@@ -148,7 +148,7 @@ class Source:
     def __init__(
         self,
         intake: Intake,
-        vendor: Provider,
+        provider: Provider,
         *,
         ignore: Iterable[str] = (),
         order_by: OrderBy | None = None,
@@ -157,8 +157,8 @@ class Source:
         rate_limit: float | None = None,
         max_event_age: timedelta | None = None,
     ) -> None:
-        self.vendor = vendor
-        self.name = name = vendor.name
+        self.provider = provider
+        self.name = name = provider.name
         self._intake = intake
         self._handlers: list[_Handler] = []
         self._ignore = frozenset(check_strings(name, "ignore", ignore))
@@ -167,9 +167,9 @@ class Source:
         for option, value in (("max_body_bytes", max_body_bytes), ("rate_limit", rate_limit)):
             if value is not None and not (type(value) in (int, float) and 0 < value < math.inf):
                 raise ConfigurationError(f"{name}: {option}={value!r} must be a positive number.")
-        self._max_body_bytes = int(max_body_bytes or vendor.max_body_bytes)
+        self._max_body_bytes = int(max_body_bytes or provider.max_body_bytes)
         self._rate_limit = rate_limit
-        self._max_age_s = None if max_event_age is None else _max_age_s(vendor, max_event_age)
+        self._max_age_s = None if max_event_age is None else _max_age_s(provider, max_event_age)
 
     def on(
         self,
@@ -262,7 +262,7 @@ class Source:
             )
         lines = _header_lines(headers, body, query)
         return _response(
-            answer_challenge(receiver, self.name, lines, body)
+            respond_to_challenge(receiver, self.name, lines, body)
             or respond(receiver, self.name, await receiver.receive(self.name, lines, body))
         )
 
@@ -281,7 +281,7 @@ class Source:
             )
         lines = _header_lines(headers, body, query)
         receiver = self._intake.app_sync().intake
-        response = answer_challenge(receiver, self.name, lines, body)
+        response = respond_to_challenge(receiver, self.name, lines, body)
         if response is None:
             conn = None if db is None else self._intake.runtime.join(db).conn
             response = respond(
@@ -307,26 +307,26 @@ class Source:
 
     def declare(self, registry: Registry) -> None:
         """Add the source and its handlers to the registry."""
-        vendor, types = self.vendor, self.types
+        provider, types = self.provider, self.types
         sessions = self._intake.runtime.sessions
-        producer = Producer(
+        source_config = SourceConfig(
             namespace=self.name,
-            authentication=vendor,
+            authentication=provider,
             types={type: EventType(name=type, validate=self._validate) for type in types},
-            ignore=self._ignore | (set(vendor.ignored) - set(types)),
+            ignore=self._ignore | (set(provider.ignored) - set(types)),
             owner=self._owner,
-            excluded_paths=vendor.volatile_paths,
+            excluded_paths=provider.volatile_paths,
             order_by=None if self._order_by is None else self._order_key,
-            stored_headers=frozenset(vendor.stored_headers),
-            parse=partial(read_vendor_events, vendor),
+            stored_headers=frozenset(provider.stored_headers),
+            parse=partial(read_provider_events, provider),
             body_bytes_max=self._max_body_bytes,
             rate_per_s=self._rate_limit,
-            webhook_origins=vendor.origins,
-            has_signed_event_time=bool(vendor.time_member),
+            webhook_origins=provider.origins,
+            has_signed_event_time=bool(provider.time_member),
             max_age_s=self._max_age_s,
             retry_s=self._max_age_s,  # no later retry is accepted
         )
-        registry.add_producer(producer)
+        registry.add_source(source_config)
         registry.subscriptions += self._subscriptions()
         for handler in self._handlers:
             registry.add_handler(
@@ -355,8 +355,8 @@ class Source:
 
     def _decode(self, check: SchemaCheck | None, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
         try:
-            body = self.vendor.document(event.data)
-            found = self.vendor.object_of(body)
+            body = self.provider.document(event.data)
+            found = self.provider.object_of(body)
             return replace(
                 event, body=body, object=found, data=body if check is None else check(found)
             )
@@ -404,14 +404,14 @@ def check_strings(source: str, option: str, given: Iterable[str]) -> tuple[str, 
     return tuple(dict.fromkeys(map(str, values)))
 
 
-def _max_age_s(vendor: Provider, given: object) -> float:
+def _max_age_s(provider: Provider, given: object) -> float:
     if not isinstance(given, timedelta) or given <= timedelta(0):
         raise ConfigurationError(
-            f"{vendor.name}: max_event_age={given!r} must be a positive timedelta, such as timedelta(days=30)."
+            f"{provider.name}: max_event_age={given!r} must be a positive timedelta, such as timedelta(days=30)."
         )
-    if not vendor.time_member:
+    if not provider.time_member:
         raise ConfigurationError(
-            f"{vendor.name}: the provider signs no event time, so max_event_age cannot be applied. Remove it."
+            f"{provider.name}: the provider signs no event time, so max_event_age cannot be applied. Remove it."
         )
     return given.total_seconds()
 
@@ -508,11 +508,11 @@ class Intake:
                 f"There is already a source named {source.name!r}. Give the second one another name: "
                 f'landed.webhooks(…, name="{source.name}_2").'
             )
-        vendor = source.vendor
-        fake = cache(vendor.with_test_secret)  # the same at each start
+        provider = source.provider
+        fake = cache(provider.with_test_secret)  # the same at each start
         self.runtime.declarations.append(source.declare)
         self.runtime.secrets[source] = Secrets(
-            vendor.load, lambda: vendor.load(fake()), is_outbound=False
+            provider.load, lambda: provider.load(fake()), is_outbound=False
         )
 
     async def app(self) -> WebhookApp:

@@ -122,7 +122,7 @@ def event_of(row: StoredEvent, registry: Registry, handler: Handler) -> Received
         PayloadUnreadableError: the key of its payload is missing.
         ConfigurationError: its producer or type is no longer declared, or its payload does not fit.
     """
-    if row.namespace not in registry.producers:
+    if row.namespace not in registry.sources:
         raise ConfigurationError(f"producer {row.namespace} is no longer declared")
     headers, query = split_query(stored_headers(row.headers))
     event: ReceivedEvent[Any] = ReceivedEvent(
@@ -277,7 +277,7 @@ def _event(
     stored = events[row.cause_id]
     event = event_of(stored, registry, handler)
     cause = Cause(kind="receipt", id=str(row.cause_id), handler=name, origin=row.origin)
-    owner = registry.producers[stored.namespace].owner
+    owner = registry.sources[stored.namespace].owner
     return Job(claim, row, handler, cause, event, event, owner, 0.0)
 
 
@@ -306,7 +306,7 @@ class Failure(NamedTuple):
 
 
 @dataclass(frozen=True, repr=False)
-class FailedHandling:
+class FailureLogEntry:
     """For the program's own log. Lines for operators name the error's class only: its text may hold a payload."""
 
     about: str
@@ -380,7 +380,7 @@ class FailedJobs:
         retries = job.handler.limits.retries
         return self._settings.tries_max if retries is None else retries + 1
 
-    async def ended_its_process(self, job: Job) -> str:
+    async def record_crashes(self, job: Job) -> str:
         """A handler ends its process each time."""
         failure = self._unraised(job, queue.WORKER_DIED)
         return await self._set_aside(job, QuarantineReason.HANDLER_POISON, failure)
@@ -423,7 +423,7 @@ class FailedJobs:
         return Failure(error, None, incidents.cause_digest(job.handler.name, error))
 
     def _note_failed(self, job: Job, error: str, cause: BaseException | None = None) -> None:
-        failed = FailedHandling(job.about, error, cause)
+        failed = FailureLogEntry(job.about, error, cause)
         self._note("handling.failed", {"handler": job.handler.name, "error": failed})
 
     async def put_off(self, job: Job, error: str) -> str:
@@ -455,7 +455,7 @@ class FailedJobs:
                 subject_id=str(job.row.outbox_id),
                 severity="warning" if reason is QuarantineReason.HANDLER_POISON else "critical",
                 owner=job.owner,
-                note=f"handler {job.handler.name}: {failure.error}",
+                description=f"handler {job.handler.name}: {failure.error}",
                 cause=failure.cause,
             ),
         )

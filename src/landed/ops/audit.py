@@ -20,7 +20,7 @@ from landed.db.connection import AppConnection, insert_into
 from landed.db.tables import actions, effects, payloads, quarantine
 from landed.inbox import quarantine as quarantined_events
 from landed.inbox import runs
-from landed.inbox.classification import Producer
+from landed.inbox.classification import SourceConfig
 from landed.inbox.receipts import Routes
 from landed.ops import invariants
 from landed.worker import incidents
@@ -28,7 +28,7 @@ from landed.worker import queue as task_queue
 
 # --- What people do, each a row: who, when, what, why, and what it changed (rule H42).
 
-Facts = Mapping[str, object]
+Details = Mapping[str, object]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -43,8 +43,8 @@ class Action:
 class ActionResult(NamedTuple):
     """What an action changed. ``is_repeat``: it was done before, and nothing happened now."""
 
-    before: Facts
-    after: Facts
+    before: Details
+    after: Details
     is_repeat: bool = False
 
 
@@ -53,7 +53,7 @@ def perform(
     action: Action,
     verb: str,
     subject: str,
-    work: Callable[[], tuple[Facts, Facts]],
+    work: Callable[[], tuple[Details, Details]],
 ) -> ActionResult:
     """Do something once, and write down that it was done; in one transaction.
 
@@ -84,7 +84,7 @@ def perform(
         .values(
             action_id=action.action_id,
             actor=action.actor,
-            verb=verb,
+            action=verb,
             subject=subject,
             reason=action.reason,
             before=json.dumps(before),
@@ -115,9 +115,9 @@ def find_same(conn: Connection, action_id: UUID, verb: str, subject: str) -> Row
         ActionRejectedError: the id belongs to another act, whose answer is no answer to this one.
     """
     known = find(conn, action_id)
-    if known is not None and (known["verb"], known["subject"]) != (verb, subject):
+    if known is not None and (known["action"], known["subject"]) != (verb, subject):
         raise ActionRejectedError(
-            f"action {action_id} was {known['verb']} of {known['subject']}; give this one "
+            f"action {action_id} was {known['action']} of {known['subject']}; give this one "
             "an id of its own"
         )
     return known
@@ -128,14 +128,19 @@ def release_quarantine(
     action: Action,
     receipt_id: UUID,
     *,
-    producer: Producer,
+    source_config: SourceConfig,
     routes: Routes,
 ) -> ActionResult:
     """``quarantine.release``: see ``quarantine.release``."""
 
-    def work() -> tuple[Facts, Facts]:
+    def work() -> tuple[Details, Details]:
         released = quarantined_events.release(
-            db, receipt_id, by=action.actor, why=action.reason, producer=producer, routes=routes
+            db,
+            receipt_id,
+            by=action.actor,
+            why=action.reason,
+            source_config=source_config,
+            routes=routes,
         )
         return {"decision": "open"}, {
             "decision": "released",
@@ -149,7 +154,7 @@ def release_previewed(
     db: AppConnection,
     action: Action,
     *,
-    producer: Producer,
+    source_config: SourceConfig,
     reason: str | None,
     digest: bytes,
     routes: Routes,
@@ -160,8 +165,8 @@ def release_previewed(
         ActionRejectedError: the set changed since its preview, or one of it is still not acceptable.
     """
 
-    def work() -> tuple[Facts, Facts]:
-        found = quarantined_events.preview(db.conn, producer.namespace, reason=reason)
+    def work() -> tuple[Details, Details]:
+        found = quarantined_events.preview(db.conn, source_config.namespace, reason=reason)
         if found.digest != digest:
             raise ActionRejectedError(
                 f"the set changed since it was looked at: it has {len(found.receipt_ids)} events now; "
@@ -169,18 +174,23 @@ def release_previewed(
             )
         for receipt_id in found.receipt_ids:
             quarantined_events.release(
-                db, receipt_id, by=action.actor, why=action.reason, producer=producer, routes=routes
+                db,
+                receipt_id,
+                by=action.actor,
+                why=action.reason,
+                source_config=source_config,
+                routes=routes,
             )
         return {"open": len(found.receipt_ids)}, {"released": len(found.receipt_ids)}
 
-    subject = f"quarantine/{producer.namespace}/{digest.hex()[:16]}"
+    subject = f"quarantine/{source_config.namespace}/{digest.hex()[:16]}"
     return perform(db, action, "quarantine.release_all", subject, work)
 
 
 def reject_quarantine(db: AppConnection, action: Action, receipt_id: UUID) -> ActionResult:
     """``quarantine.reject``: the event is never handled."""
 
-    def work() -> tuple[Facts, Facts]:
+    def work() -> tuple[Details, Details]:
         quarantined_events.reject(db, receipt_id, by=action.actor, why=action.reason)
         return {"decision": "open"}, {"decision": "rejected"}
 
@@ -190,7 +200,7 @@ def reject_quarantine(db: AppConnection, action: Action, receipt_id: UUID) -> Ac
 def resume_queue(db: AppConnection, action: Action, queue: str) -> ActionResult:
     """``queue.resume``: a queue that was stopped is worked on again."""
 
-    def work() -> tuple[Facts, Facts]:
+    def work() -> tuple[Details, Details]:
         why = task_queue.pause_reason_of(db.conn, queue)
         if not task_queue.resume(db.conn, queue):
             raise ActionRejectedError(f"cannot resume {queue}: it is not stopped")
@@ -203,7 +213,7 @@ def resume_queue(db: AppConnection, action: Action, queue: str) -> ActionResult:
 def resume_run(db: AppConnection, action: Action, replay_id: UUID) -> ActionResult:
     """``replay.resume``: a paused run goes on."""
 
-    def work() -> tuple[Facts, Facts]:
+    def work() -> tuple[Details, Details]:
         run = runs.load(db.conn, replay_id)
         if run["state"] != "paused":
             raise ActionRejectedError(
@@ -218,7 +228,7 @@ def resume_run(db: AppConnection, action: Action, replay_id: UUID) -> ActionResu
 def rebuild_schedule(db: AppConnection, action: Action) -> ActionResult:
     """``queue.rebuild``: see ``rebuild.rebuild_schedule``."""
 
-    def work() -> tuple[Facts, Facts]:
+    def work() -> tuple[Details, Details]:
         rebuilt = invariants.rebuild_schedule(db)
         return {}, dict(rebuilt._asdict())
 
@@ -229,7 +239,7 @@ def rebuild_schedule(db: AppConnection, action: Action) -> ActionResult:
 
 REVEAL: Final = "payload.reveal"
 """A content was shown."""
-STORY: Final = "payload.timeline"
+TIMELINE: Final = "payload.timeline"
 """A story was shown, whose errors may quote a content. Written down where contents are encrypted."""
 _CONTENTS: Final = {
     "receipt": (
@@ -251,7 +261,7 @@ def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes
     """
     found: list[bytes] = []
 
-    def work() -> tuple[Facts, Facts]:
+    def work() -> tuple[Details, Details]:
         for column, content in _CONTENTS[kind]:
             stored: StoredPayload | None = db.conn.execute(
                 select(content).where(column == id)
@@ -267,19 +277,19 @@ def reveal(db: AppConnection, action: Action, kind: str, id: UUID) -> list[bytes
     return found
 
 
-def note_stories(db: AppConnection, action: Action, told: Mapping[UUID, str]) -> None:
+def audit_timelines(db: AppConnection, action: Action, told: Mapping[UUID, str]) -> None:
     """``payload.timeline``: a person reads these stories, by id and kind."""
     if get_encryption_keys().newest is None:
         return
     for id, kind in told.items():
         own = uuid5(action.action_id, f"story/{id}")
         one = Action(action_id=own, actor=action.actor, reason=action.reason)
-        perform(db, one, STORY, f"{kind}/{id}", lambda: ({}, {}))
+        perform(db, one, TIMELINE, f"{kind}/{id}", lambda: ({}, {}))
 
 
 def looks(conn: Connection, ids: Collection[UUID] | None, *, limit: int) -> list[RowMapping]:
     """Who looked at what, the newest first; of some subjects only, if ids are given."""
-    query = select(actions).where(actions.c.verb.in_([REVEAL, STORY]))
+    query = select(actions).where(actions.c.action.in_([REVEAL, TIMELINE]))
     if ids is not None:
         subjects = [f"{kind}/{id}" for kind in (*_CONTENTS, "outbox") for id in ids]
         query = query.where(actions.c.subject.in_(subjects))

@@ -17,19 +17,19 @@ from landed.db.sessions import KeptOpen
 from landed.db.tables import effect_causes, receipts
 from landed.db.tables import effects as effect_rows
 from landed.inbox import runs
-from landed.inbox.admission import AdmittedDelivery, RefusedDelivery
+from landed.inbox.admission import AdmittedDelivery, UnadmittedDelivery
 from landed.inbox.events import RejectedDelivery
 from landed.inbox.handlers import run_discarded
-from landed.inbox.receipts import KeptReceipt
+from landed.inbox.receipts import StoredReceipt
 from landed.inbox.tasks import StoredEvent, event_of, stored_rows
-from landed.ops.audit import Action, Facts, perform
+from landed.ops.audit import Action, Details, perform
 from landed.ops.replay import (
     DeliveryFile,
     HandledEvents,
     RunContext,
     chosen_handlers,
-    go,
-    keep_judged,
+    run_replay,
+    store_admitted,
 )
 from landed.worker.transactions import LIVE, AsyncHandler, Cause, Tx
 
@@ -98,7 +98,7 @@ class _DryRun:
                     origin=LIVE,
                     is_stale_approved=self._plan.is_stale_approved,
                 )
-                if isinstance(delivery, RefusedDelivery):
+                if isinstance(delivery, UnadmittedDelivery):
                     self.counts["rejected"] += 1
                 else:
                     await self._run_and_roll_back(partial(self._receive, delivery))
@@ -131,7 +131,7 @@ class _DryRun:
         self._handle(db, call, row, [handler.name for handler in handlers])
 
     def _receive(self, delivery: AdmittedDelivery, db: AppConnection, call: _CallHandler) -> None:
-        results, rejected = keep_judged(self._context, db, delivery)
+        results, rejected = store_admitted(self._context, db, delivery)
         self.counts["rejected"] += len(rejected)
         arrivals = [one for one in delivery.arrivals if not isinstance(one, RejectedDelivery)]
         if len(arrivals) != len(results):
@@ -143,10 +143,10 @@ class _DryRun:
             first = self._fingerprints.get(identity)
             self._fingerprints.setdefault(identity, arrival.fingerprint.digest)
             (disposition,) = [name for name, count in runs.tally_of([result]).items() if count]
-            if isinstance(result, KeptReceipt) and first is not None:
+            if isinstance(result, StoredReceipt) and first is not None:
                 # A real run would have stored the earlier delivery of this event in the file.
                 disposition = "duplicates" if first == arrival.fingerprint.digest else "conflicts"
-            elif isinstance(result, KeptReceipt) and result.disposition == "accepted":
+            elif isinstance(result, StoredReceipt) and result.disposition == "accepted":
                 row = stored_rows(db.conn, [result.receipt_id])[result.receipt_id]
                 self._handle(db, call, row, arrival.handlers)
             self.counts[disposition] += 1
@@ -214,7 +214,7 @@ async def again(run_context: RunContext, action: Action, receipt_id: UUID) -> No
     plan, source = await asyncio.to_thread(_planned, run_context, receipt_id)
 
     def work(db: AppConnection) -> UUID:
-        def create() -> tuple[Facts, Facts]:
+        def create() -> tuple[Details, Details]:
             by, why = action.actor, action.reason
             replay_id = runs.create(db, plan, by=by, why=why)
             runs.approve(db, replay_id, by=by, plan_digest=plan.digest())
@@ -224,7 +224,9 @@ async def again(run_context: RunContext, action: Action, receipt_id: UUID) -> No
         return UUID(str(done.after["run"]))
 
     replay_id = await asyncio.to_thread(run_context.transact, work)
-    await go(run_context, replay_id, source)  # a repeat of a press that was cut short goes on
+    await run_replay(
+        run_context, replay_id, source
+    )  # a repeat of a press that was cut short goes on
 
 
 def _planned(run_context: RunContext, receipt_id: UUID) -> tuple[runs.RunPlan, HandledEvents]:

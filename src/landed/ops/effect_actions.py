@@ -17,7 +17,7 @@ from landed.effects.contracts import Contract
 from landed.effects.models import TERMINAL, Certainty, EffectReason, EffectState, Finality, Method
 from landed.effects.records import EFFECT, EffectView, effect_queue, moved, reconcile_queue, view
 from landed.effects.transitions import Happening, VerdictKind, decide, situation_of
-from landed.ops.audit import Action, ActionResult, Facts, perform
+from landed.ops.audit import Action, ActionResult, Details, perform
 from landed.worker import incidents
 from landed.worker import queue as task_queue
 from landed.worker.transactions import Cause
@@ -38,7 +38,7 @@ class EffectToChange(NamedTuple):
 def hold(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
     """``effect.hold``: nothing of it is begun until it is released. Stops no answer, no question."""
 
-    def work(effect: EffectView) -> tuple[Facts, Facts]:
+    def work(effect: EffectView) -> tuple[Details, Details]:
         if effect.state in TERMINAL:
             raise _refused(effect, "hold", "it is settled; only an open effect can be held")
         _flag(db.conn, effect, held_by=action.actor, held_reason=action.reason)
@@ -51,7 +51,7 @@ def hold(db: AppConnection, action: Action, target: EffectToChange) -> ActionRes
 def release(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
     """``effect.release``: end a hold; what is due is due at once."""
 
-    def work(effect: EffectView) -> tuple[Facts, Facts]:
+    def work(effect: EffectView) -> tuple[Details, Details]:
         if effect.held_by is None:
             raise _refused(effect, "release", "it is not held")
         _flag(db.conn, effect, held_by=None, held_reason=None)
@@ -66,7 +66,7 @@ def release(db: AppConnection, action: Action, target: EffectToChange) -> Action
 def requeue(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
     """``effect.requeue``: a parked effect may be sent again, with a fresh budget."""
 
-    def work(effect: EffectView) -> tuple[Facts, Facts]:
+    def work(effect: EffectView) -> tuple[Details, Details]:
         verdict = decide(Happening.REQUEUE, situation_of(effect.doubt, target.contract))
         if verdict.kind is not VerdictKind.MOVE:
             raise _refused(effect, "requeue", "only a parked effect can be sent again by a person")
@@ -88,7 +88,7 @@ def requeue(db: AppConnection, action: Action, target: EffectToChange) -> Action
 def repeat(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
     """``effect.repeat``: what its recipient refused is done again, under a new idempotency key."""
 
-    def work(effect: EffectView) -> tuple[Facts, Facts]:
+    def work(effect: EffectView) -> tuple[Details, Details]:
         cause = Cause(kind="operator", id=str(action.action_id))
         made = records.repeat(db, effect, cause)
         incidents.transfer(db.conn, effect.effect_id, made.effect_id, action.action_id)
@@ -101,7 +101,7 @@ def repeat(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
 def give_up(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
     """``effect.give_up``: end an effect whose outcome is unknown, without claiming that it failed."""
 
-    def work(effect: EffectView) -> tuple[Facts, Facts]:
+    def work(effect: EffectView) -> tuple[Details, Details]:
         verdict = decide(Happening.GIVEN_UP, situation_of(effect.doubt, target.contract))
         if verdict.kind is not VerdictKind.MOVE:
             raise _refused(effect, "give up", "only an effect with an unknown outcome is given up")
@@ -124,7 +124,7 @@ def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
     cancel takes place if the attempt proves not to have acted.
     """
 
-    def work(effect: EffectView) -> tuple[Facts, Facts]:
+    def work(effect: EffectView) -> tuple[Details, Details]:
         verdict = decide(Happening.CANCEL, situation_of(effect.doubt, target.contract))
         if verdict.kind is VerdictKind.MOVE:
             values = {
@@ -157,7 +157,7 @@ def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
 def reconcile(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
     """``effect.reconcile``: ask the recipient now rather than later."""
 
-    def work(effect: EffectView) -> tuple[Facts, Facts]:
+    def work(effect: EffectView) -> tuple[Details, Details]:
         may_be_challenge = effect.state in (EffectState.UNKNOWN, EffectState.ACCEPTED) or (
             effect.state is EffectState.PARKED and effect.is_contradicted
         )
@@ -169,7 +169,7 @@ def reconcile(db: AppConnection, action: Action, target: EffectToChange) -> Acti
     return _act(db, action, "effect.reconcile", target, work)
 
 
-def decide_by_hand(
+def resolve_manually(
     db: AppConnection,
     action: Action,
     target: EffectToChange,
@@ -192,7 +192,7 @@ def decide_by_hand(
     if approved_by is not None and approved_by == action.actor:
         raise ActionRejectedError("the second person must be another one")
 
-    def work(effect: EffectView) -> tuple[Facts, Facts]:
+    def work(effect: EffectView) -> tuple[Details, Details]:
         if not evidence.strip():
             raise _refused(effect, "decide", "say what it rests on")
         happening = Happening.DECIDED_SUCCEEDED if has_acted else Happening.DECIDED_ABSENT
@@ -229,9 +229,9 @@ def _act(
     action: Action,
     verb: str,
     target: EffectToChange,
-    work: Callable[[EffectView], tuple[Facts, Facts]],
+    work: Callable[[EffectView], tuple[Details, Details]],
 ) -> ActionResult:
-    def on_effect() -> tuple[Facts, Facts]:
+    def on_effect() -> tuple[Details, Details]:
         effect = view(db.conn, target.effect_id)
         if effect is None:
             raise ActionRejectedError(f"there is no effect {target.effect_id}")
@@ -273,7 +273,7 @@ def _ask(db: AppConnection, effect: EffectView, kind: str, note: str) -> None:
             subject_id=str(effect.effect_id),
             severity="warning",
             owner="installation",
-            note=note,
+            description=note,
             is_known=True,
         ),
     )
@@ -297,7 +297,7 @@ def _record_decision(
     )
 
 
-def _states(effect: EffectView, to: EffectState) -> tuple[Facts, Facts]:
+def _states(effect: EffectView, to: EffectState) -> tuple[Details, Details]:
     return {"state": effect.state.value}, {"state": to.value}
 
 

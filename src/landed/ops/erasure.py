@@ -29,7 +29,7 @@ from landed.db.tables import (
 )
 from landed.effects.models import TERMINAL
 from landed.inbox import retention
-from landed.ops.audit import Action, ActionResult, Facts, perform
+from landed.ops.audit import Action, ActionResult, Details, perform
 from landed.ops.timeline import subjects_named
 
 _PAGE: Final = 500
@@ -64,7 +64,7 @@ class Kept:
         return self.receipts | self.effects | self.messages
 
 
-def kept_of(conn: Connection, reference: str) -> Kept:
+def find_mentions(conn: Connection, reference: str) -> Kept:
     """Find everything that speaks of a reference, or came of what does. Looks through all contents.
 
     Args:
@@ -103,7 +103,7 @@ def forget(
     With their names it is not found again, and a repeat is still known by its digest. Neither the reference nor what was found is written down: only how much, when, by whom and why.
     """
 
-    def work() -> tuple[Facts, Facts]:
+    def work() -> tuple[Details, Details]:
         kept.needed = set(_needed(db.conn, kept))
         over = {name: sorted(getattr(kept, name) - kept.needed) for name in _PARTS}
         for page in _pages(over["receipts"]):

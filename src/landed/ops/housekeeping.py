@@ -37,7 +37,7 @@ class Housekeeper:
         self._worker_context = worker_context
         self._flows = tuple(rate_limiters)
         self._policy = policy_of(worker_context.registry)
-        self._has_sources = bool(worker_context.registry.producers)
+        self._has_sources = bool(worker_context.registry.sources)
         handlers = worker_context.registry.all_handlers()
         self._destinations = [name for handler in handlers for name in handler.destinations]
         self._erased_ms: float | None = None
@@ -56,7 +56,7 @@ class Housekeeper:
         changed = await self._expire() + await self._pause_runs()
         if self._is_due(self._gauged_ms, self._worker_context.worker_settings.gauge_every_s):
             self._gauged_ms = self._now_ms()
-            changed += await self._look_at_doubt()
+            changed += await self._check_unknown_outcomes()
             changed += await self._worker_context.transact(self._report_unclaimed, is_durable=False)
             await self._gauge()
         if self._is_due(self._erased_ms, self._worker_context.worker_settings.erase_every_s):
@@ -104,7 +104,7 @@ class Housekeeper:
 
     # --- Doubt ---------------------------------------------------------------------------------
 
-    async def _look_at_doubt(self) -> int:
+    async def _check_unknown_outcomes(self) -> int:
         """Page through the open doubts: whose resend is over, whose age needs a person."""
         worker_context = self._worker_context
         ids = await worker_context.transact(

@@ -38,7 +38,7 @@ from landed.worker.tasks import OUTBOX
 # --- What needs a person, in sentences: one table for the page and for ``landed incidents list``.
 
 
-class Way(NamedTuple):
+class ActionOption(NamedTuple):
     """One decision that ends it: a button, and a word of ``landed incidents list``."""
 
     do: str
@@ -58,7 +58,7 @@ class Kind(NamedTuple):
 
     what: str
     says: str
-    ways: tuple[Way, ...] = ()
+    ways: tuple[ActionOption, ...] = ()
     what_many: str = ""
     says_many: str = ""
 
@@ -99,14 +99,18 @@ RESOLUTIONS: Final[Mapping[str, str]] = {
 
 _HOW: Final = "How do you know?"
 _WHY: Final = "Why?"
-_DROP: Final = Way(
+_DROP: Final = ActionOption(
     "discard", "Leave it undone", "Leave all {count} undone", ask=_WHY, is_quiet=True
 )
-_AGAIN: Final = Way("retry", "Run it again", "Run all {count} again", is_main=True)
-_HAPPENED: Final = Way("mark-succeeded", "It happened", ask=_HOW)
-_RESOLVE: Final = (_HAPPENED, Way("mark-failed", "It did not: {act} {sum}now", ask=_HOW), _DROP)
+_AGAIN: Final = ActionOption("retry", "Run it again", "Run all {count} again", is_main=True)
+_HAPPENED: Final = ActionOption("mark-succeeded", "It happened", ask=_HOW)
+_RESOLVE: Final = (
+    _HAPPENED,
+    ActionOption("mark-failed", "It did not: {act} {sum}now", ask=_HOW),
+    _DROP,
+)
 _RELEASE: Final = (
-    Way(
+    ActionOption(
         "mark-failed",
         "Nothing was executed: retry",
         "Nothing was executed: retry all {count}",
@@ -127,10 +131,10 @@ _NO_SINGLE_WRITE: Final = (
 )
 _RUN_AGAIN: Final = (_AGAIN, _DROP)
 _DO_AGAIN: Final = (_AGAIN._replace(label="Do it again", many="Do all {count} again"), _DROP)
-_SEEN: Final = Way("acknowledge", "Seen", is_main=True)
+_SEEN: Final = ActionOption("acknowledge", "Seen", is_main=True)
 _HANDLED_BY_ITSELF: Final = "Nothing is lost: it waits here."
 
-ONE_FIRST: Final = Way("retry-first", "Try one first", "Try one first", is_main=True)
+ONE_FIRST: Final = ActionOption("retry-first", "Try one first", "Try one first", is_main=True)
 """Stands before *all again* of a group, and is the filled one there."""
 
 KINDS: Final[Mapping[str, Kind]] = {
@@ -196,7 +200,7 @@ KINDS: Final[Mapping[str, Kind]] = {
     "absent": Kind(
         "{act} did not happen",
         "{detail}. Nothing is sent again by itself.",
-        (Way("retry", "{act} {sum}now", ask=_WHY), _DROP),
+        (ActionOption("retry", "{act} {sum}now", ask=_WHY), _DROP),
         what_many="were not executed: {act}",
     ),
     "not_executed": Kind(
@@ -223,7 +227,7 @@ KINDS: Final[Mapping[str, Kind]] = {
     "held": Kind(
         "{act} is held",
         "{detail}. Nothing is sent while it is.",
-        (Way("resume", "Let it go on", is_main=True), _DROP),
+        (ActionOption("resume", "Let it go on", is_main=True), _DROP),
     ),
     "late_success": Kind(
         "{act} happened after all",
@@ -233,7 +237,7 @@ KINDS: Final[Mapping[str, Kind]] = {
     "contradiction": Kind(
         "{act} happened after all",
         "It is {state} on record, but {recipient} shows that it acted. Look at what followed from it.",
-        (Way("acknowledge", "Seen", ask="What did you do about it?"),),
+        (ActionOption("acknowledge", "Seen", ask="What did you do about it?"),),
     ),
     # Functions of the program
     "failing": Kind(
@@ -282,8 +286,8 @@ KINDS: Final[Mapping[str, Kind]] = {
         "was set aside",
         "{detail}",
         (
-            Way("release", "Handle it after all", "Handle all {count} after all"),
-            Way("reject", "Reject it", "Reject all {count}", ask=_WHY, is_quiet=True),
+            ActionOption("release", "Handle it after all", "Handle all {count} after all"),
+            ActionOption("reject", "Reject it", "Reject all {count}", ask=_WHY, is_quiet=True),
         ),
         what_many="were set aside",
     ),
@@ -291,8 +295,8 @@ KINDS: Final[Mapping[str, Kind]] = {
         "came twice, with two contents",
         "The first stands. The second is set aside and has changed nothing.",
         (
-            Way("keep-first", "Keep the first", "Keep the first of all {count}", ask=_WHY),
-            Way(
+            ActionOption("keep-first", "Keep the first", "Keep the first of all {count}", ask=_WHY),
+            ActionOption(
                 "accept-both", "Handle the second too", "Handle all {count} a second time", ask=_WHY
             ),
         ),
@@ -315,29 +319,32 @@ KINDS: Final[Mapping[str, Kind]] = {
     "stopped": Kind(
         "is stopped",
         "{detail}. What is to be sent there waits.",
-        (Way("resume", "Let it go on", is_main=True),),
+        (ActionOption("resume", "Let it go on", is_main=True),),
     ),
     "draft": Kind(
         "waits for approval",
         "{detail}. Nothing has begun.",
-        (Way("approve", "Approve"), Way("cancel", "Cancel it", ask=_WHY, is_quiet=True)),
+        (
+            ActionOption("approve", "Approve"),
+            ActionOption("cancel", "Cancel it", ask=_WHY, is_quiet=True),
+        ),
     ),
     "approved": Kind(
         "is approved, and has not begun",
         "{detail}.",
-        (Way("cancel", "Cancel it", ask=_WHY, is_quiet=True),),
+        (ActionOption("cancel", "Cancel it", ask=_WHY, is_quiet=True),),
     ),
     "stalled": Kind(
         "has stopped on its way",
         "Nothing has been taken for ten minutes. It goes on where it was, and takes nothing twice.",
-        (Way("cancel", "Cancel it", ask=_WHY, is_quiet=True),),
+        (ActionOption("cancel", "Cancel it", ask=_WHY, is_quiet=True),),
     ),
     "paused": Kind(
         "is paused",
         "{detail}. It goes on where it was.",
         (
-            Way("resume", "Let it go on", is_main=True),
-            Way("cancel", "Cancel it", ask=_WHY, is_quiet=True),
+            ActionOption("resume", "Let it go on", is_main=True),
+            ActionOption("cancel", "Cancel it", ask=_WHY, is_quiet=True),
         ),
     ),
     "no_worker": Kind(
@@ -350,13 +357,13 @@ KINDS: Final[Mapping[str, Kind]] = {
         "cannot be sent",
         "{detail}. Nothing is lost, and the rest goes on.",
         (
-            Way("resume", "Let it try again", is_main=True),
-            Way("discard", "Skip it", ask=_WHY, is_quiet=True),
+            ActionOption("resume", "Let it try again", is_main=True),
+            ActionOption("discard", "Skip it", ask=_WHY, is_quiet=True),
         ),
     ),
 }
 
-SET_ASIDE: Final[Mapping[str, str]] = {
+QUARANTINE_TEXT: Final[Mapping[str, str]] = {
     "unparseable": "The signature is valid, but the body could not be parsed as an event. The body is stored.",
     "unsupported_type": "No handler is registered for this type. Add one, or list the type in ignore=.",
     "unsupported_schema_version": "It comes in a version that your program does not know yet.",
@@ -372,7 +379,7 @@ def moment(us: int | None) -> str | None:
     return None if us is None else datetime.fromtimestamp(us / 1_000_000, UTC).isoformat()
 
 
-def told(kind: str, count: int, words: Mapping[str, Any]) -> dict[str, Any]:
+def format_texts(kind: str, count: int, words: Mapping[str, Any]) -> dict[str, Any]:
     """The sentences and buttons of one thing that needs a person."""
     found = KINDS[kind]
     is_many = count > 1
@@ -392,7 +399,7 @@ def told(kind: str, count: int, words: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-def _way(way: Way, words: Mapping[str, Any], *, is_many: bool) -> dict[str, Any]:
+def _way(way: ActionOption, words: Mapping[str, Any], *, is_many: bool) -> dict[str, Any]:
     label = (way.many if is_many and way.many else way.label).format(**words)
     drawn: dict[str, Any] = {"action": way.do, "label": label[:1].upper() + label[1:]}
     if way.ask:
@@ -431,7 +438,7 @@ KIND_OF: Final[Mapping[str, str]] = {
     "publisher_skipped": "skipped",
     "receipt_conflict": "conflict",
     "destination_gone": "stopped",
-    **dict.fromkeys(SET_ASIDE, "quarantined"),
+    **dict.fromkeys(QUARANTINE_TEXT, "quarantined"),
 }
 """The kind of sentences, by the kind of a review."""
 
@@ -440,7 +447,7 @@ Review = Mapping[str, Any] | RowMapping
 """A row of the reviews."""
 
 
-class Told(NamedTuple):
+class SubjectInfo(NamedTuple):
     """One subject as a person knows it."""
 
     kind: str
@@ -469,7 +476,7 @@ class Subjects:
     def _abouts(self) -> Mapping[str, str]:
         return releases.abouts(self._conn)
 
-    def tell(self, review: Review) -> Told:
+    def tell(self, review: Review) -> SubjectInfo:
         """One review in words."""
         kind = KIND_OF.get(review["kind"], "failing")
         match review["subject_kind"]:
@@ -486,7 +493,7 @@ class Subjects:
         """``order/77``: what the effect's key is about, and the key."""
         return releases.format_key(self._abouts, effect.effect_type, effect.effect_key)
 
-    def _effect(self, kind: str, review: Review, effect: EffectView) -> Told:
+    def _effect(self, kind: str, review: Review, effect: EffectView) -> SubjectInfo:
         values = plain_values(if_readable(effect.payload), self._abouts.get(effect.effect_type))
         money = [v if n in _PLAIN_NAMES else f"{v} {n}" for n, v in values]
         words = {
@@ -495,12 +502,12 @@ class Subjects:
             "recipient": get_display_name(effect.recipient),
             "state": effect.state.value,
             "sum": " ".join([*money, ""]),
-            "detail": review["note"],
+            "detail": review["description"],
         }
         if effect.is_contradicted:
             kind = "contradiction" if effect.state in TERMINAL else "late_success"
         if kind == "no_key":
-            return Told(kind, self.about(effect), _for_key(review))
+            return SubjectInfo(kind, self.about(effect), _for_key(review))
         error = _error(self._errors.get(effect.effect_id))
         # What a person can search the recipient's own list for.
         sought = (
@@ -508,46 +515,48 @@ class Subjects:
         )
         if kind == "unknown_outcome" and effect.doubt.is_halted:
             kind = str(effect.reason)
-        return Told(kind, self.about(effect), words, error, [*values, *sought])
+        return SubjectInfo(kind, self.about(effect), words, error, [*values, *sought])
 
-    def _handling(self, kind: str, review: Review, row: Row[Any]) -> Told:
+    def _handling(self, kind: str, review: Review, row: Row[Any]) -> SubjectInfo:
         if kind == "no_key":
-            return Told(kind, row.subject or row.message_id, _for_key(review))
+            return SubjectInfo(kind, row.subject or row.message_id, _for_key(review))
         error = _error(row.last_error, row.error_location)
         function = releases.function_name(row.destination)
         words = {
             "function": function,
             "source": get_display_name(row.namespace or ""),
-            "release": review["note"].partition(":")[0],
+            "release": review["description"].partition(":")[0],
         }
         if row.kind == "settled":
             effect = self._effects[row.cause_id]
             words |= {"recipient": get_display_name(effect.recipient), "happened": _ended(effect)}
             kind = "unsettled" if kind == "failing" else kind
-            return Told(kind, self.about(effect), words, error)
+            return SubjectInfo(kind, self.about(effect), words, error)
         if row.kind == "job":
             key = releases.format_key(self._abouts, row.type, row.message_id)
-            return Told(kind, key, words | {"function": row.type}, error)
+            return SubjectInfo(kind, key, words | {"function": row.type}, error)
         about = row.subject or row.event_id
         words |= {"is_unnamed": about is None}
-        return Told(kind, about or row.message_id, words, error, _known_as(row))
+        return SubjectInfo(kind, about or row.message_id, words, error, _known_as(row))
 
-    def _receipt(self, kind: str, review: Review, row: Row[Any]) -> Told:
+    def _receipt(self, kind: str, review: Review, row: Row[Any]) -> SubjectInfo:
         about = row.subject or row.event_id or str(row.receipt_id)
         if kind == "conflict":
             facts = [*self._differences(row.receipt_id), *_known_as(row)]
-            return Told(kind, about, {}, None, facts)
+            return SubjectInfo(kind, about, {}, None, facts)
         detail = row.detail if row.detail != row.type else ""
-        why = SET_ASIDE.get(review["kind"], review["note"])
+        why = QUARANTINE_TEXT.get(review["kind"], review["description"])
         facts = [("Type", row.type), *_known_as(row)]
         many = f"{row.type or 'deliveries'}{' events' if row.type else ''} from {get_display_name(row.namespace)}"
-        return Told(kind, about, {"detail": why, "many": many}, _error(detail or None), facts)
+        return SubjectInfo(
+            kind, about, {"detail": why, "many": many}, _error(detail or None), facts
+        )
 
-    def _queue(self, kind: str, review: Review) -> Told:
+    def _queue(self, kind: str, review: Review) -> SubjectInfo:
         name = review["subject_id"]
         query = select(stopped_queues.c.reason).where(stopped_queues.c.queue == name)
         reason = self._conn.execute(query).scalar()
-        return Told(kind, name, {"detail": reason or review["note"]})
+        return SubjectInfo(kind, name, {"detail": reason or review["description"]})
 
     def _differences(self, receipt_id: UUID) -> Sequence[tuple[str, str]]:
         """Numbers that differ between the first content and the second."""
@@ -570,7 +579,7 @@ class Subjects:
 
 
 def _for_key(review: Review) -> Mapping[str, Any]:
-    why = review["note"]
+    why = review["description"]
     return {"detail": why[:1].upper() + why[1:], "command": "landed worker MODULE:APP"}
 
 

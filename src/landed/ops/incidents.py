@@ -41,8 +41,8 @@ from landed.db.tables import (
 from landed.effects.records import EFFECT, reconcile_queue
 from landed.inbox.receipts import RECEIPT
 from landed.inbox.runs import BACKFILL
-from landed.ops.incident_text import DID, RESOLUTIONS, Subjects, Told, moment, told
-from landed.ops.timeline import StoryLine, stories, subjects_named
+from landed.ops.incident_text import DID, RESOLUTIONS, SubjectInfo, Subjects, format_texts, moment
+from landed.ops.timeline import TimelineEntry, load_timelines, subjects_named
 from landed.providers import get_display_name
 from landed.worker.incidents import IS_OPEN
 from landed.worker.tasks import OUTBOX
@@ -60,26 +60,26 @@ _RUNS: Final = {"draft": "draft", "approved": "approved", "paused": "paused", "r
 """The kind of sentences, by the state of a run that does not end by itself."""
 
 
-class OtherEntry(NamedTuple):
+class DerivedIncident(NamedTuple):
     """One entry as it stands now."""
 
     id: str
     since: int
     size: int
-    told: Told
+    info: SubjectInfo
 
 
-class Elsewhere(Protocol):
+class ExternalIncidents(Protocol):
     """What needs a person and is in no table here, such as devices' queues."""
 
-    def entries(self) -> Sequence[OtherEntry]:
+    def entries(self) -> Sequence[DerivedIncident]:
         """What there is now."""
 
     def decide(self, id: str, do: str, why: str) -> None:
         """Do what a person says; raises ActionRejectedError where it has ended."""
 
 
-def other_entries(conn: Connection, now_us: int) -> list[OtherEntry]:
+def derived_incidents(conn: Connection, now_us: int) -> list[DerivedIncident]:
     """All of them, in no particular order. There are few."""
     return [
         *_runs(conn, now_us),
@@ -90,7 +90,7 @@ def other_entries(conn: Connection, now_us: int) -> list[OtherEntry]:
     ]
 
 
-def _runs(conn: Connection, now_us: int) -> Iterator[OtherEntry]:
+def _runs(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
     for row in conn.execute(select(runs).where(runs.c.state.in_(list(_RUNS)))):
         # An approved run begins by itself, unless it reads a file that no worker may have.
         is_going = row.state == "running" or (row.state == "approved" and row.kind != BACKFILL)
@@ -100,18 +100,20 @@ def _runs(conn: Connection, now_us: int) -> Iterator[OtherEntry]:
         words = {"detail": because}
         if row.state in ("approved", "running"):
             words["command"] = f"landed replay start {row.replay_id} --app MODULE:APP"
-        told = Told(_RUNS[row.state], f"replay/{row.label}", words)
-        yield OtherEntry(f"replay.{row.replay_id}", row.changed_at, 1, told)
+        info = SubjectInfo(_RUNS[row.state], f"replay/{row.label}", words)
+        yield DerivedIncident(f"replay.{row.replay_id}", row.changed_at, 1, info)
 
 
-def _queues(conn: Connection) -> Iterator[OtherEntry]:
+def _queues(conn: Connection) -> Iterator[DerivedIncident]:
     told_of = select(reviews.c.subject_id).where(IS_OPEN, reviews.c.subject_kind == "queue")
     for row in conn.execute(select(stopped_queues).where(stopped_queues.c.queue.not_in(told_of))):
         words = {"detail": f"{row.stopped_by} stopped it: {row.reason}"}
-        yield OtherEntry(row.queue, row.stopped_at, 1, Told("stopped", row.queue, words))
+        yield DerivedIncident(
+            row.queue, row.stopped_at, 1, SubjectInfo("stopped", row.queue, words)
+        )
 
 
-def _forged(conn: Connection, now_us: int) -> Iterator[OtherEntry]:
+def _forged(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
     """Deliveries whose signature does not fit, where none has fitted since: elsewhere they are forged."""
     rows = conn.execute(
         select(
@@ -134,11 +136,11 @@ def _forged(conn: Connection, now_us: int) -> Iterator[OtherEntry]:
                 "many": "deliveries",
                 "detail": since,
             }
-            told = Told("invalid_signature", "1 delivery", words)
-            yield OtherEntry(id, row.first_at, int(row.size), told)
+            info = SubjectInfo("invalid_signature", "1 delivery", words)
+            yield DerivedIncident(id, row.first_at, int(row.size), info)
 
 
-def _oversized(conn: Connection, now_us: int) -> Iterator[OtherEntry]:
+def _oversized(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
     """Deliveries over a source's size limit. They are not stored, because their signature was never checked."""
     for namespace in conn.execute(
         select(rejections.c.namespace).where(rejections.c.reason == "too_large").distinct()
@@ -155,7 +157,9 @@ def _oversized(conn: Connection, now_us: int) -> Iterator[OtherEntry]:
         ).one()
         if count:
             words = {"source": get_display_name(namespace), "many": "deliveries"}
-            yield OtherEntry(id, first_us, int(count), Told("oversized", "1 delivery", words))
+            yield DerivedIncident(
+                id, first_us, int(count), SubjectInfo("oversized", "1 delivery", words)
+            )
 
 
 def _newest(conn: Connection, namespace: str) -> int:
@@ -175,7 +179,7 @@ def _newest(conn: Connection, namespace: str) -> int:
         newest = max(newest, conn.execute(came).scalar() or 0)
 
 
-def _idle(conn: Connection, now_us: int) -> Iterator[OtherEntry]:
+def _idle(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
     """Work is due, and no worker has given a sign for a while."""
     sign_us = int(migrations.read(conn, migrations.NEWEST) or 0)
     if sign_us > now_us - IDLE_US:
@@ -184,8 +188,8 @@ def _idle(conn: Connection, now_us: int) -> Iterator[OtherEntry]:
     waiting = due.limit(_COUNTED_MAX).subquery()
     count, since = conn.execute(select(func.count(), func.min(waiting.c.ready_at))).one()
     if count:
-        told = Told("no_worker", "1 piece of work", {"many": "pieces of work"})
-        yield OtherEntry("no-worker", since, count, told)
+        info = SubjectInfo("no_worker", "1 piece of work", {"many": "pieces of work"})
+        yield DerivedIncident("no-worker", since, count, info)
 
 
 # --- What failed and is tried again by itself: shown from the first failure on, and not counted.
@@ -205,7 +209,12 @@ def retrying(conn: Connection) -> list[dict[str, Any]]:
         return []
     kinds = {OUTBOX: "handler_poison", EFFECT: "unknown_outcome"}
     rows = [
-        {"subject_kind": found[id], "subject_id": str(id), "kind": kinds[found[id]], "note": ""}
+        {
+            "subject_kind": found[id],
+            "subject_id": str(id),
+            "kind": kinds[found[id]],
+            "description": "",
+        }
         for id in ids
     ]
     subjects = Subjects(conn, rows)
@@ -213,12 +222,12 @@ def retrying(conn: Connection) -> list[dict[str, Any]]:
         schedule.c.kind.in_([OUTBOX, EFFECT]), schedule.c.subject_id.in_(ids)
     )
     next_us = {row.subject_id: row.ready_at for row in conn.execute(due)}
-    told = []
+    info = []
     for id, row in zip(ids, rows, strict=True):
         subject = subjects.tell(row)
         what = "fails in {function}" if found[id] == OUTBOX else "waits for {act}"
         error = None if subject.error is None else subject.error["text"]
-        told.append(
+        info.append(
             {
                 "subject": subject.about,
                 "summary": what.format(**subject.words),
@@ -226,7 +235,7 @@ def retrying(conn: Connection) -> list[dict[str, Any]]:
                 "next_at": moment(next_us.get(id)),
             }
         )
-    return told
+    return info
 
 
 def _ids(conn: Connection, queries: Iterator[Select[Any]]) -> list[UUID]:
@@ -296,7 +305,7 @@ class Decision(NamedTuple):
     def read(cls, row: RowMapping) -> Decision:
         """Read an action."""
         before = json.loads(row["before"])
-        do = row["verb"].removeprefix(VERB)
+        do = row["action"].removeprefix(VERB)
         return cls(row["at"], row["actor"], do, row["reason"], before["subject"], before["of"])
 
     def drawn(self) -> Json:
@@ -313,9 +322,9 @@ def resolve_command(name: str, way: Json) -> str:
     return f"landed incidents resolve {name} {RESOLUTIONS[way['action']]}{reason}{approver}"
 
 
-def entry_of(id: str, since: int, count: int, subject: Told, *, now_us: int) -> Json:
+def format_incident(id: str, since: int, count: int, subject: SubjectInfo, *, now_us: int) -> Json:
     """One entry as pages and programs get it, without its story."""
-    sentences = told(subject.kind, count, subject.words)
+    sentences = format_texts(subject.kind, count, subject.words)
     first = next(iter(sentences["actions"]), None)
     is_named = count == 1 and " " not in subject.about and not subject.words.get("is_unnamed")
     name = shlex.quote(subject.about) if is_named else id
@@ -346,17 +355,17 @@ def metrics(total: int) -> str:
     )
 
 
-class Todo:
-    """What needs a person, within a transaction that reads; ``elsewhere``: and what is in no table."""
+class IncidentList:
+    """What needs a person, within a transaction that reads; ``external``: and what is in no table."""
 
-    def __init__(self, db: AppConnection, elsewhere: Elsewhere | None = None) -> None:
+    def __init__(self, db: AppConnection, external: ExternalIncidents | None = None) -> None:
         self.db = db
-        self._elsewhere = elsewhere
+        self._elsewhere = external
         self.now_us = db.now_us()
 
     @cached_property
-    def _others(self) -> Sequence[OtherEntry]:
-        found = other_entries(self.db.conn, self.now_us)
+    def _others(self) -> Sequence[DerivedIncident]:
+        found = derived_incidents(self.db.conn, self.now_us)
         return found if self._elsewhere is None else [*found, *self._elsewhere.entries()]
 
     def document(self, program: str, who: str, after: str = "") -> Json:
@@ -405,9 +414,10 @@ class Todo:
         ]
         entries.sort(key=lambda entry: entry[:2])
         shown = [entry[2] for entry in entries[:limit]]
-        drawn = self._drawn([one for one in shown if not isinstance(one, OtherEntry)])
+        drawn = self._drawn([one for one in shown if not isinstance(one, DerivedIncident)])
         found = [
-            self._other(one) if isinstance(one, OtherEntry) else drawn[one.cause] for one in shown
+            self._other(one) if isinstance(one, DerivedIncident) else drawn[one.cause]
+            for one in shown
         ]
         is_more = len(entries) > limit
         return found, f"{entries[limit - 1][0]}-{entries[limit - 1][1]}" if is_more else None
@@ -421,7 +431,7 @@ class Todo:
 
     def named(self, text: str) -> list[Json]:
         """The entries that a text names: their id, or what is known of ``order/77`` and the like."""
-        id = next((one.id for one in self._others if one.told.about == text), text)
+        id = next((one.id for one in self._others if one.info.about == text), text)
         entry = self.one(id)
         if entry is not None:
             return [self._detailed(entry)]
@@ -452,14 +462,14 @@ class Todo:
 
     def find(self, text: str) -> list[Json]:
         """Everything known of what a text names, and what it needs."""
-        found = stories(self.db, subjects_named(self.db.conn, text))
+        found = load_timelines(self.db, subjects_named(self.db.conn, text))
         causes = self._causes(found)
         others = [
-            one for one in self._others if text in (one.told.about, *dict(one.told.facts).values())
+            one for one in self._others if text in (one.info.about, *dict(one.info.facts).values())
         ]
         return [
             {
-                "subject": one.told.about,
+                "subject": one.info.about,
                 "event": None,
                 "timeline": None,
                 "incident": self._other(one),
@@ -467,12 +477,12 @@ class Todo:
             for one in others
         ] + [
             {
-                "subject": story.about,
-                "event": str(id) if story.kind == RECEIPT else None,
-                "timeline": format_timeline(story.lines, self.now_us),
+                "subject": timeline.about,
+                "event": str(id) if timeline.kind == RECEIPT else None,
+                "timeline": format_timeline(timeline.lines, self.now_us),
                 "incident": self.one(causes[id]) if id in causes else None,
             }
-            for id, story in found.items()
+            for id, timeline in found.items()
         ]
 
     def items(self, id: str, after: str = "") -> Json:
@@ -484,12 +494,12 @@ class Todo:
         order = (reviews.c.opened_at, reviews.c.subject_id)
         rows = self.db.conn.execute(query.order_by(*order).limit(ITEMS_SHOWN + 1)).mappings().all()
         if position is None and len({row["subject_id"] for row in rows}) == 1:
-            only = [UUID(row["subject_id"]) for row in rows[:1] if _has_story(row)]
-            told_ = stories(self.db, only)
+            only = [UUID(row["subject_id"]) for row in rows[:1] if _has_timeline(row)]
+            told_ = load_timelines(self.db, only)
             drawn = [
                 line
-                for story in told_.values()
-                for line in format_timeline(story.lines, self.now_us)
+                for timeline in told_.values()
+                for line in format_timeline(timeline.lines, self.now_us)
             ]
             return {"items": [], "next": None, "timeline": drawn}
         subjects = Subjects(self.db.conn, rows)
@@ -509,7 +519,7 @@ class Todo:
 
     def ended(self, *, limit: int = 5) -> list[Json]:
         """The newest decisions."""
-        pressed = select(actions).where(actions.c.verb.startswith(VERB))
+        pressed = select(actions).where(actions.c.action.startswith(VERB))
         newest = self.db.conn.execute(pressed.order_by(actions.c.at.desc()).limit(limit)).mappings()
         return [Decision.read(row).drawn() for row in newest]
 
@@ -568,7 +578,7 @@ class Todo:
         for row in groups:
             sample = samples[row.cause]
             subject, size = subjects.tell(sample), sizes[row.cause]
-            drawn = entry_of(row.cause, row.since, size, subject, now_us=self.now_us)
+            drawn = format_incident(row.cause, row.since, size, subject, now_us=self.now_us)
             if names := first.get(row.cause):
                 more = f" and {size - len(names):,} more" if size > len(names) else ""
                 drawn["details"] = [["Affected", ", ".join(names) + more]]
@@ -604,10 +614,10 @@ class Todo:
             return {**entry, "details": [["Affected", ", ".join(names)]]}
         return {**entry, "timeline": self.items(entry["id"])["timeline"]}
 
-    def _other(self, one: OtherEntry) -> Json:
-        drawn = entry_of(one.id, one.since, one.size, one.told, now_us=self.now_us)
+    def _other(self, one: DerivedIncident) -> Json:
+        drawn = format_incident(one.id, one.since, one.size, one.info, now_us=self.now_us)
         # It ends with the decision: what is here after one has come back.
-        is_back = one.told.kind == "device" and self.decisions([one.id])
+        is_back = one.info.kind == "device" and self.decisions([one.id])
         return {**drawn, "note": _FAILED_AGAIN} if is_back else drawn
 
     def decisions(self, ids: Sequence[str]) -> Mapping[str, Decision]:
@@ -653,11 +663,11 @@ def _size(row: Row[Any], sample: RowMapping) -> int:
     return 1 if sample["cause"] == sample["subject_id"] else int(row.size)
 
 
-def _has_story(review: RowMapping) -> bool:
+def _has_timeline(review: RowMapping) -> bool:
     return review["subject_kind"] in (EFFECT, OUTBOX, RECEIPT)
 
 
-def format_timeline(lines: Iterable[StoryLine], now_us: int) -> list[Json]:
+def format_timeline(lines: Iterable[TimelineEntry], now_us: int) -> list[Json]:
     """Return timeline entries as JSON, oldest first. Those without a time describe the present."""
     return [
         {

@@ -319,7 +319,7 @@ def _of_people(conn: Connection) -> Iterator[_Query]:
         "decided by hand without an action on record",
         select(reconciliations.c.effect_id).where(
             reconciliations.c.method == "operator",
-            ~exists().where(actions.c.subject == subject, actions.c.verb == "effect.decide"),
+            ~exists().where(actions.c.subject == subject, actions.c.action == "effect.decide"),
         ),
     )
     yield (

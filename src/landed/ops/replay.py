@@ -34,7 +34,7 @@ from landed.inbox.admission import (
     AdmittedDelivery,
     Delivery,
     DeliveryVerifier,
-    RefusedDelivery,
+    UnadmittedDelivery,
     remember,
 )
 from landed.inbox.classification import TYPE_IGNORED
@@ -43,15 +43,15 @@ from landed.inbox.provider import Provider
 from landed.inbox.quarantine import reclassify, stored_event
 from landed.inbox.receipts import (
     HANDLE_QUEUE,
-    Conflicting,
-    KeptReceipt,
+    ConflictingReceipt,
+    DuplicateReceipt,
     ReceiptResult,
-    SeenBefore,
+    StoredReceipt,
     accept_ignored,
     handling,
     take_positions,
 )
-from landed.inbox.receiver import keep_all
+from landed.inbox.receiver import store_deliveries
 from landed.inbox.releases import function_name
 from landed.worker import tasks
 from landed.worker.registry import Handler, Registry
@@ -68,14 +68,14 @@ class StoredDelivery:
 
     def admit(
         self, verifier: DeliveryVerifier, *, namespace: str, origin: str, is_stale_approved: bool
-    ) -> AdmittedDelivery | RefusedDelivery:
+    ) -> AdmittedDelivery | UnadmittedDelivery:
         """Authenticate it by its own signature, as if it came now."""
         delivery = self._delivery(origin, is_stale_approved)
         if delivery is None:
             reason = RejectedDelivery(
                 status=400, reason="bad_syntax", detail="not a stored delivery"
             )
-            return RefusedDelivery(reason, namespace)
+            return UnadmittedDelivery(reason, namespace)
         return verifier.admit(delivery, namespace)
 
     def _delivery(self, origin: str, is_stale_approved: bool) -> Delivery | None:
@@ -170,7 +170,7 @@ class ReceiptList:
 # What the functions ask for at other systems is known by its keys, and is not done twice. What they write to the
 # program's own tables they write again.
 
-_HELD: Final = ("accepted", "released", "ignored")
+_REPLAYABLE: Final = ("accepted", "released", "ignored")
 
 
 class HandledEvents:
@@ -196,7 +196,7 @@ class HandledEvents:
                 receipts.c.receipt_id >= first,
                 receipts.c.receipt_id < min(last, not_after),
                 receipts.c.namespace == namespace,
-                receipts.c.disposition.in_(_HELD),
+                receipts.c.disposition.in_(_REPLAYABLE),
                 (receipts.c.disposition != "ignored")
                 | (receipts.c.disposition_reason == TYPE_IGNORED.reason),
                 payloads.c.body.is_not(None),
@@ -232,7 +232,7 @@ def chosen_handlers(
 
 def queue_again(
     db: AppConnection, registry: Registry, run: RowMapping, receipt_id: UUID
-) -> KeptReceipt | SeenBefore:
+) -> StoredReceipt | DuplicateReceipt:
     """Hand one event on once more, as part of a run; in the transaction that counts it."""
     name = json.loads(run["plan"])["selection"].get("handler")
     query = (
@@ -244,12 +244,12 @@ def queue_again(
     namespace, type = run["namespace"], row["type"]
     handlers = chosen_handlers(registry, namespace, type, row["schema_version"], name)
     if not handlers:
-        return SeenBefore(receipt_id, "no_handler")
+        return DuplicateReceipt(receipt_id, "no_handler")
     accept_ignored(db.conn, receipt_id)  # otherwise a resend would handle it a second time
-    producer, position = registry.producers[namespace], None
-    if producer.order_by is not None and isinstance(row["body"], bytes):
+    source_config, position = registry.sources[namespace], None
+    if source_config.order_by is not None and isinstance(row["body"], bytes):
         arrival = reclassify(
-            row, stored_event(row, row["body"]), producer, registry.routes(namespace)
+            row, stored_event(row, row["body"]), source_config, registry.routes(namespace)
         )
         position = take_positions(db, [(receipt_id, arrival)]).get(receipt_id)
     origin = origin_of(run["kind"], run["replay_id"])
@@ -258,7 +258,7 @@ def queue_again(
         for handler in handlers
     ]
     tasks.add(db, [replace(m, message_id=f"{m.message_id}:{run['replay_id']}") for m in messages])
-    return KeptReceipt(receipt_id, "accepted")
+    return StoredReceipt(receipt_id, "accepted")
 
 
 # --- Runs: stored deliveries, or events set aside, through the functions of live traffic.
@@ -273,10 +273,10 @@ REST_S: Final = 0.2
 LIVE_LAG_MAX_US: Final = 60_000_000
 """How long a live event may wait for its handlers before runs make room for it."""
 QUARANTINE_RATIO_MAX: Final = 0.2
-QUARANTINES_LOOKED_AT: Final = 50
+QUARANTINE_SAMPLE_MIN: Final = 50
 """From so many items on the share of quarantines may pause a run."""
-DOUBT_RATIO_MAX: Final = 0.2
-DOUBTS_LOOKED_AT: Final = 20
+UNKNOWN_RATIO_MAX: Final = 0.2
+UNKNOWN_SAMPLE_MIN: Final = 20
 """From so many new effects on the share of those in doubt may pause a run."""
 
 
@@ -313,15 +313,15 @@ class RunProgress(NamedTuple):
     why: str | None = None
 
 
-Shown = Callable[[RunProgress], None]
+ProgressCallback = Callable[[RunProgress], None]
 
 
-async def go(
+async def run_replay(
     run_context: RunContext,
     replay_id: UUID,
     source: RunSource,
     *,
-    shown: Shown = lambda _progress: None,
+    on_progress: ProgressCallback = lambda _progress: None,
 ) -> RunProgress:
     """Do a run until it is completed, paused, or ended elsewhere.
 
@@ -334,9 +334,9 @@ async def go(
     verifier = await asyncio.to_thread(run_context.verifier)
     if isinstance(source, DeliveryFile):
         run = await asyncio.to_thread(_load, run_context, replay_id)
-        producer = run_context.registry.producers.get(run["namespace"])
-        if producer is not None and isinstance(producer.authentication, Provider):
-            producer.authentication.load(
+        source_config = run_context.registry.sources.get(run["namespace"])
+        if source_config is not None and isinstance(source_config.authentication, Provider):
+            source_config.authentication.load(
                 os.environ
             )  # a missing secret must not leave the run "running"
 
@@ -350,7 +350,7 @@ async def go(
     await asyncio.to_thread(run_context.transact, start)
     while True:
         progress = await asyncio.to_thread(step, run_context, verifier, replay_id, source)
-        shown(progress)
+        on_progress(progress)
         if progress.state != "running":
             return progress
         if progress.why is not None:
@@ -369,7 +369,7 @@ def step(
     if left <= 0:
         run_context.transact(lambda db: runs.complete(db, replay_id))
         return RunProgress(source.total, source.total, "completed")
-    if run_context.transact(lambda db: _pause_on_doubt(db, run)):
+    if run_context.transact(lambda db: _pause_on_unknown_outcomes(db, run)):
         run = _load(run_context, replay_id)
         return RunProgress(cursor, source.total, run["state"], run["pause_reason"])
     if run_context.transact(_is_live_late, is_durable=False):
@@ -380,29 +380,29 @@ def step(
     )
     if given == 0:
         return RunProgress(cursor, source.total, "running", "its rate")
-    todo = _todo(run_context, verifier, run, source, cursor, given)
+    items = _prepare_items(run_context, verifier, run, source, cursor, given)
     try:
-        _take(run_context, replay_id, todo, cursor)
+        _take(run_context, replay_id, items, cursor)
     except CeilingReachedError:
-        _take_singly(run_context, replay_id, todo, cursor)
+        _take_singly(run_context, replay_id, items, cursor)
     except ActionRejectedError:
         run_context.note("replay.superseded", {"run": str(replay_id)})
     run = _load(run_context, replay_id)
     return RunProgress(int(run["cursor"]), source.total, run["state"], run["pause_reason"])
 
 
-Todo = Callable[[AppConnection], tuple[list[ReceiptResult], list[RejectedDelivery]]]
+ItemWork = Callable[[AppConnection], tuple[list[ReceiptResult], list[RejectedDelivery]]]
 """Take one item in the caller's transaction: what was taken, and what was refused."""
 
 
-def _todo(
+def _prepare_items(
     run_context: RunContext,
     verifier: DeliveryVerifier,
     run: RowMapping,
     source: RunSource,
     cursor: int,
     count: int,
-) -> list[Todo]:
+) -> list[ItemWork]:
     if isinstance(source, HandledEvents):
         registry = run_context.registry
         return [
@@ -414,13 +414,13 @@ def _todo(
             lambda db, receipt_id=receipt_id: _release(run_context, db, run, receipt_id)  # type: ignore[misc]
             for receipt_id in source.read(cursor, count)
         ]
-    judged = [judge(verifier, item, run) for item in source.read(cursor, count)]
-    return [lambda db, one=one: keep_judged(run_context, db, one) for one in judged]  # type: ignore[misc]
+    admitted = [admit_item(verifier, item, run) for item in source.read(cursor, count)]
+    return [lambda db, one=one: store_admitted(run_context, db, one) for one in admitted]  # type: ignore[misc]
 
 
-def judge(
+def admit_item(
     verifier: DeliveryVerifier, item: StoredDelivery, run: RowMapping
-) -> AdmittedDelivery | RefusedDelivery:
+) -> AdmittedDelivery | UnadmittedDelivery:
     """Judge one item as live traffic is judged; only its origin is another."""
     return item.admit(
         verifier,
@@ -430,13 +430,13 @@ def judge(
     )
 
 
-def keep_judged(
-    run_context: RunContext, db: AppConnection, judged: AdmittedDelivery | RefusedDelivery
+def store_admitted(
+    run_context: RunContext, db: AppConnection, admitted: AdmittedDelivery | UnadmittedDelivery
 ) -> tuple[list[ReceiptResult], list[RejectedDelivery]]:
     """Keep what one item holds, by the function of live traffic."""
-    if isinstance(judged, RefusedDelivery):
-        return [], [judged.rejected]
-    (outcome,) = keep_all(db, [judged], note=run_context.note)
+    if isinstance(admitted, UnadmittedDelivery):
+        return [], [admitted.rejected]
+    (outcome,) = store_deliveries(db, [admitted], note=run_context.note)
     items = (outcome,) if isinstance(outcome, RejectedDelivery) else outcome
     return (
         [item for item in items if not isinstance(item, RejectedDelivery)],
@@ -448,15 +448,15 @@ def _release(
     run_context: RunContext, db: AppConnection, run: RowMapping, receipt_id: UUID
 ) -> tuple[list[ReceiptResult], list[RejectedDelivery]]:
     """Release one event if the declarations of today accept it; else it stays where it is."""
-    producer = run_context.registry.producers[run["namespace"]]
+    source_config = run_context.registry.sources[run["namespace"]]
     try:
         released = quarantined_events.release(
             db,
             receipt_id,
             by=run["approved_by"],
             why=f"run {run['replay_id']}: {run['reason']}",
-            producer=producer,
-            routes=run_context.registry.routes(producer.namespace),
+            source_config=source_config,
+            routes=run_context.registry.routes(source_config.namespace),
             replay_id=run["replay_id"],
         )
     except TooOldError as e:
@@ -464,31 +464,31 @@ def _release(
     except ActionRejectedError:
         found = quarantined_events.find(db.conn, receipt_id)
         if found is not None and found["decision"] == "open":
-            return [KeptReceipt(receipt_id, "quarantined")], []
-        return [SeenBefore(receipt_id, "decided")], []
-    return [KeptReceipt(receipt_id, "accepted" if released.handlings else "ignored")], []
+            return [StoredReceipt(receipt_id, "quarantined")], []
+        return [DuplicateReceipt(receipt_id, "decided")], []
+    return [StoredReceipt(receipt_id, "accepted" if released.handlings else "ignored")], []
 
 
-def _take(run_context: RunContext, replay_id: UUID, todo: Sequence[Todo], cursor: int) -> None:
+def _take(run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], cursor: int) -> None:
     """Take items and count them in one transaction; pause the run in it where a rule says so."""
 
     def _work(db: AppConnection) -> None:
         taken: list[ReceiptResult] = []
         rejected = 0
-        for take in todo:
-            kept, refused = take(db)
-            taken += kept
-            rejected += len(refused)
+        for take in items:
+            stored, rejections = take(db)
+            taken += stored
+            rejected += len(rejections)
         run_context.note("crash_point", {"point": "crash-27"})
         runs.count_items(
             db,
             replay_id,
             cursor_from=cursor,
-            cursor_to=cursor + len(todo),
+            cursor_to=cursor + len(items),
             taken=taken,
             rejected=rejected,
         )
-        because = _alarm(taken, runs.load(db.conn, replay_id))
+        because = _pause_reason(taken, runs.load(db.conn, replay_id))
         if because is not None:
             runs.pause(db, replay_id, because=because)
 
@@ -496,10 +496,10 @@ def _take(run_context: RunContext, replay_id: UUID, todo: Sequence[Todo], cursor
 
 
 def _take_singly(
-    run_context: RunContext, replay_id: UUID, todo: Sequence[Todo], cursor: int
+    run_context: RunContext, replay_id: UUID, items: Sequence[ItemWork], cursor: int
 ) -> None:
     """One by one, so that the run stops before the item that would be one too many (rule H31)."""
-    for number, take in enumerate(todo):
+    for number, take in enumerate(items):
         try:
             _take(run_context, replay_id, [take], cursor + number)
         except CeilingReachedError as e:
@@ -514,35 +514,35 @@ def _take_singly(
             return
 
 
-def _alarm(taken: Sequence[ReceiptResult], run: RowMapping) -> str | None:
+def _pause_reason(taken: Sequence[ReceiptResult], run: RowMapping) -> str | None:
     """Why a run pauses itself (rule H34)."""
-    conflicts = sum(isinstance(item, Conflicting) for item in taken)
+    conflicts = sum(isinstance(item, ConflictingReceipt) for item in taken)
     if conflicts:
         return f"{conflicts} of its events are held with another payload"
-    looked_at = int(run["cursor"])
+    processed = int(run["cursor"])
     is_more = any(
-        isinstance(item, KeptReceipt) and item.disposition == "quarantined" for item in taken
+        isinstance(item, StoredReceipt) and item.disposition == "quarantined" for item in taken
     )
-    is_high = is_more and run["quarantined"] > QUARANTINE_RATIO_MAX * looked_at
-    if run["kind"] == runs.BACKFILL and looked_at >= QUARANTINES_LOOKED_AT and is_high:
-        return f"{run['quarantined']} of {looked_at} events were quarantined"
+    is_high = is_more and run["quarantined"] > QUARANTINE_RATIO_MAX * processed
+    if run["kind"] == runs.BACKFILL and processed >= QUARANTINE_SAMPLE_MIN and is_high:
+        return f"{run['quarantined']} of {processed} events were quarantined"
     return None
 
 
-def _pause_on_doubt(db: AppConnection, run: RowMapping) -> bool:
+def _pause_on_unknown_outcomes(db: AppConnection, run: RowMapping) -> bool:
     """Pause a run of whose effects too many are in doubt: more of them would not help."""
-    if run["new_effects"] < DOUBTS_LOOKED_AT:
+    if run["new_effects"] < UNKNOWN_SAMPLE_MIN:
         return False
-    doubts = db.conn.execute(
+    unknown = db.conn.execute(
         select(func.count()).where(
             IS_IN_DOUBT,
             effects.c.state == EffectState.UNKNOWN.value,
             effects.c.origin == origin_of(run["kind"], run["replay_id"]),
         )
     ).scalar_one()
-    if doubts <= DOUBT_RATIO_MAX * run["new_effects"]:
+    if unknown <= UNKNOWN_RATIO_MAX * run["new_effects"]:
         return False
-    because = f"{doubts} of its {run['new_effects']} effects are in doubt"
+    because = f"{unknown} of its {run['new_effects']} effects are in doubt"
     return runs.pause(db, run["replay_id"], because=because)
 
 
@@ -586,27 +586,27 @@ class ReplayAgent:
             registry=worker_context.registry,
             note=worker_context.note,
         )
-        self._begun: dict[UUID, tuple[DeliveryVerifier, ReceiptList | HandledEvents]] = {}
+        self._started: dict[UUID, tuple[DeliveryVerifier, ReceiptList | HandledEvents]] = {}
 
     async def run_once(self) -> int:
         """Returns how many runs went on; not those that wait for their rate or for live events."""
         context = self._run_context
-        look = partial(runs.for_workers, namespaces=list(context.registry.producers))
-        rows = await asyncio.to_thread(read, context.engine, look)
+        query = partial(runs.for_workers, namespaces=list(context.registry.sources))
+        rows = await asyncio.to_thread(read, context.engine, query)
         ids = {row["replay_id"] for row in rows}
-        self._begun = {id: begun for id, begun in self._begun.items() if id in ids}
+        self._started = {id: started for id, started in self._started.items() if id in ids}
         done = 0
         for row in rows:
             async with self._database.turn:
-                done += await asyncio.to_thread(self._goes_on, row)
+                done += await asyncio.to_thread(self._advance, row)
         return done
 
-    def _goes_on(self, run: RowMapping) -> bool:
+    def _advance(self, run: RowMapping) -> bool:
         context, id = self._run_context, run["replay_id"]
-        if id not in self._begun:
+        if id not in self._started:
             context.transact(lambda db: runs.begin(db, id))
-            self._begun[id] = context.verifier(), stored_events(context.engine, run)
-        verifier, source = self._begun[id]
+            self._started[id] = context.verifier(), stored_events(context.engine, run)
+        verifier, source = self._started[id]
         return step(context, verifier, id, source).why is None
 
 

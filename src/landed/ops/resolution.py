@@ -25,12 +25,12 @@ from landed.effects.completion import Delays
 from landed.effects.models import EffectState
 from landed.effects.records import EffectView, view
 from landed.inbox import quarantine, runs
-from landed.inbox.classification import Producer
+from landed.inbox.classification import SourceConfig
 from landed.inbox.receipts import Routes
 from landed.ops import effect_actions
 from landed.ops.audit import (
     Action,
-    Facts,
+    Details,
     find_same,
     perform,
     reject_quarantine,
@@ -39,7 +39,7 @@ from landed.ops.audit import (
 )
 from landed.ops.effect_actions import EffectToChange
 from landed.ops.incident_text import DID, moment
-from landed.ops.incidents import VERB, Elsewhere, Json, Todo
+from landed.ops.incidents import VERB, ExternalIncidents, IncidentList, Json
 from landed.ops.timeline import subjects_named
 from landed.outbox.sinks import Delivered, OutgoingMessage, SendResult
 from landed.worker import tasks
@@ -53,12 +53,12 @@ WHY_CHARS_MIN: Final = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Press:
+class ResolutionRequest:
     """A button that was pressed, or a command."""
 
-    do: str
-    why: str
-    who: str
+    action: str
+    reason: str
+    actor: str
     key: str
     """Of this press: a repeat under the same key is the same act."""
     seen_us: int
@@ -81,8 +81,8 @@ def decide(
     db: AppConnection,
     registry: Registry | None,
     id: str,
-    press: Press,
-    elsewhere: Elsewhere | None = None,
+    request: ResolutionRequest,
+    external: ExternalIncidents | None = None,
 ) -> Json:
     """Do what a person says; returns the entry as it is then, with ``ended`` if nothing of it is left.
 
@@ -98,62 +98,64 @@ def decide(
         ActionRejectedError: another person was faster, or it cannot be done; the text says why.
         RetryTransactionError: the same press ran at the same time; run the transaction again.
     """
-    action_id = _action_id(press.who, press.key)
-    known = find_same(db.conn, action_id, VERB + press.do, VERB + id)
+    action_id = _action_id(request.actor, request.key)
+    known = find_same(db.conn, action_id, VERB + request.action, VERB + id)
     if known is not None:
         answered: Json = json.loads(known["after"])["entry"]
         return answered
     rows = _locked(db.conn, id)
-    todo = Todo(db, elsewhere)
+    todo = IncidentList(db, external)
     entry = todo.one(id)
-    if entry is None or press.do not in {way["action"] for way in entry["actions"]}:
-        raise ActionRejectedError(_overtaken(todo, id, press))
-    way = next(way for way in entry["actions"] if way["action"] == press.do)
-    if way.get("prompt") and len(press.why) < WHY_CHARS_MIN:
+    if entry is None or request.action not in {way["action"] for way in entry["actions"]}:
+        raise ActionRejectedError(_overtaken(todo, id, request))
+    way = next(way for way in entry["actions"] if way["action"] == request.action)
+    if way.get("prompt") and len(request.reason) < WHY_CHARS_MIN:
         raise ReasonMissingError("Say why, in a few words: it is kept with your name")
-    _check_approval(press, is_needed=bool(way.get("needs_approver")))
-    if press.expected_count not in (None, entry["count"]):
+    _check_approval(request, is_needed=bool(way.get("needs_approver")))
+    if request.expected_count not in (None, entry["count"]):
         raise ActionRejectedError(
-            f"The incident has {entry['count']} subjects now, not {press.expected_count}. Review it again."
+            f"The incident has {entry['count']} subjects now, not {request.expected_count}. Review it again."
         )
-    chosen = _chosen(_of_subject(db.conn, rows, press.subject), press)
+    chosen = _chosen(_of_subject(db.conn, rows, request.subject), request)
     if rows and not chosen:  # all of it runs again already
-        raise ActionRejectedError(_overtaken(todo, id, press))
-    action = Action(action_id=action_id, actor=press.who, reason=press.why or DID[press.do])
+        raise ActionRejectedError(_overtaken(todo, id, request))
+    action = Action(
+        action_id=action_id, actor=request.actor, reason=request.reason or DID[request.action]
+    )
     after: dict[str, Any] = {}
 
-    def work() -> tuple[Facts, Facts]:
-        if elsewhere is not None and entry["kind"] == "device":
-            elsewhere.decide(id, press.do, action.reason)
+    def work() -> tuple[Details, Details]:
+        if external is not None and entry["kind"] == "device":
+            external.decide(id, request.action, action.reason)
         else:
-            _Acting(db, registry, action, press.approver).act(id, chosen, press.do)
-        now = _afterwards(Todo(db, elsewhere), id, entry, press)
+            _Acting(db, registry, action, request.approver).act(id, chosen, request.action)
+        now = _afterwards(IncidentList(db, external), id, entry, request)
         # Errors and amounts say what a payload says, and what is written down of an act can never be erased.
         after["entry"] = {**now, "error": None, "details": []}
-        told = {name: entry[name] for name in ("subject", "summary", "count")}
+        info = {name: entry[name] for name in ("subject", "summary", "count")}
         if way.get("needs_approver"):
-            after["approved_by"] = press.approver
-        return {**told, "of": max(1, len(chosen))}, after
+            after["approved_by"] = request.approver
+        return {**info, "of": max(1, len(chosen))}, after
 
-    perform(db, action, VERB + press.do, VERB + id, work)
+    perform(db, action, VERB + request.action, VERB + id, work)
     result: Json = after["entry"]
     return result
 
 
 def find_decision(conn: Connection, actor: str, key: str) -> tuple[str, Json] | None:
     """Return the decision that an actor made under a key, and the incident as it was afterwards."""
-    query = select(actions.c.verb, actions.c.after)
+    query = select(actions.c.action, actions.c.after)
     row = conn.execute(query.where(actions.c.action_id == _action_id(actor, key))).first()
-    return None if row is None else (row.verb.removeprefix(VERB), json.loads(row.after)["entry"])
+    return None if row is None else (row.action.removeprefix(VERB), json.loads(row.after)["entry"])
 
 
 def _action_id(actor: str, key: str) -> UUID:
     return uuid5(NAMESPACE_URL, f"{actor}/{key}")
 
 
-def _check_approval(press: Press, *, is_needed: bool) -> None:
+def _check_approval(request: ResolutionRequest, *, is_needed: bool) -> None:
     """Apply the approval rule, which is the same for the command line and the dashboard."""
-    given = (press.approver is not None) + press.no_approver
+    given = (request.approver is not None) + request.no_approver
     if not is_needed:
         if given:
             raise ReasonMissingError("Only a decision about an unknown outcome takes an approver.")
@@ -162,9 +164,9 @@ def _check_approval(press: Press, *, is_needed: bool) -> None:
             "The outcome is unknown, so this decision cannot be verified. Either name a second "
             "approver (--approver NAME), or confirm that there is none (--no-approver)."
         )
-    elif press.approver is not None and press.approver.strip().casefold() in (
+    elif request.approver is not None and request.approver.strip().casefold() in (
         "",
-        press.who.casefold(),
+        request.actor.casefold(),
     ):
         raise ReasonMissingError("The approver must be someone other than you.")
 
@@ -195,36 +197,36 @@ def _locked(conn: Connection, id: str) -> Sequence[RowMapping]:
     )
 
 
-def _chosen(rows: Sequence[RowMapping], press: Press) -> Sequence[RowMapping]:
+def _chosen(rows: Sequence[RowMapping], request: ResolutionRequest) -> Sequence[RowMapping]:
     """The subjects that a decision is about: nobody gives up what he has not seen."""
     still = [row for row in rows if row["state"] == "open"]
-    if press.do == "retry-first":
+    if request.action == "retry-first":
         return still[:1]
-    if press.do in ("discard", "reject", "mark-failed", "mark-succeeded"):
-        return [row for row in still if row["opened_at"] <= press.seen_us]
+    if request.action in ("discard", "reject", "mark-failed", "mark-succeeded"):
+        return [row for row in still if row["opened_at"] <= request.seen_us]
     return still
 
 
-def _overtaken(todo: Todo, id: str, press: Press) -> str:
+def _overtaken(todo: IncidentList, id: str, request: ResolutionRequest) -> str:
     last = todo.decisions([id]).get(id)
     if last is None:
         return "It has ended by itself since you looked. Yours was not taken."
-    who = "You" if last.by == press.who else last.by
-    if last.do == press.do:
+    who = "You" if last.by == request.actor else last.by
+    if last.do == request.action:
         return f"{who} did the same a moment before. It is done once."
     return f"{who} {'were' if who == 'You' else 'was'} faster. Yours was not taken."
 
 
-def _afterwards(todo: Todo, id: str, before: Json, press: Press) -> Json:
+def _afterwards(todo: IncidentList, id: str, before: Json, request: ResolutionRequest) -> Json:
     """The entry after a decision that is not written down yet."""
-    now = None if press.do == "acknowledge" else todo.one(id)
+    now = None if request.action == "acknowledge" else todo.one(id)
     if now is None:
-        told = {"at": moment(todo.now_us), "by": press.who, "subject": before["subject"]}
-        end = {**told, "resolution": DID[press.do], "reason": press.why}
+        info = {"at": moment(todo.now_us), "by": request.actor, "subject": before["subject"]}
+        end = {**info, "resolution": DID[request.action], "reason": request.reason}
         return {**before, "version": todo.now_us, "timeline": None, "ended": end}
-    if press.do == "retry-first":
+    if request.action == "retry-first":
         now["note"] = {"text": "The first one is tried now.", "tone": "good"}
-    elif press.do in ("retry", "mark-failed"):
+    elif request.action in ("retry", "mark-failed"):
         now["progress"] = {"done": 0, "of": now["count"], "failed": 0}
     return {**now, "timeline": None}
 
@@ -285,7 +287,7 @@ class _Acting:
             effect_actions.give_up(self._db, self._part(f"{effect.effect_id}/{do}"), target)
             return
         if is_unknown or do == "mark-succeeded":
-            effect_actions.decide_by_hand(
+            effect_actions.resolve_manually(
                 self._db,
                 self._part(f"{effect.effect_id}/decide"),
                 target,
@@ -326,34 +328,34 @@ class _Acting:
                 reject_quarantine(self._db, self._part(str(id)), id)
             else:
                 if do == "accept-both":
-                    producer, routes = self._producer(id)
-                    quarantine.accept(self._db, id, producer=producer, routes=routes)
+                    source_config, routes = self._producer(id)
+                    quarantine.accept(self._db, id, source_config=source_config, routes=routes)
                 self._close([id])
 
     def _release(self, ids: Sequence[UUID]) -> None:
         """Release the events that are acceptable now. The others stay in the incident."""
         errors = []
         for id in ids:
-            producer, routes = self._producer(id)
+            source_config, routes = self._producer(id)
             try:
                 release_quarantine(
-                    self._db, self._part(str(id)), id, producer=producer, routes=routes
+                    self._db, self._part(str(id)), id, source_config=source_config, routes=routes
                 )
             except ActionRejectedError as e:
                 errors.append(e)
         if errors and len(errors) == len(ids):
             raise errors[0]
 
-    def _producer(self, receipt_id: UUID) -> tuple[Producer, Routes]:
+    def _producer(self, receipt_id: UUID) -> tuple[SourceConfig, Routes]:
         namespace = self._db.conn.execute(
             select(receipts.c.namespace).where(receipts.c.receipt_id == receipt_id)
         ).scalar_one()
-        producer = None if self._registry is None else self._registry.producers.get(namespace)
-        if producer is None or self._registry is None:
+        source_config = None if self._registry is None else self._registry.sources.get(namespace)
+        if source_config is None or self._registry is None:
             raise ActionRejectedError(
                 f"this needs the program that handles {namespace}: say --app MODULE:APP"
             )
-        return producer, self._registry.routes(namespace)
+        return source_config, self._registry.routes(namespace)
 
     def _replay(self, replay_id: UUID, do: str) -> None:
         run = runs.load(self._db.conn, replay_id)
@@ -374,7 +376,7 @@ class _Acting:
 # --- ``@landed.on_incident``: a function of the program that hears when something needs a person.
 
 
-class TodoHook:
+class IncidentHook:
     """Hands alerts to a function; what it raises is tried again, like any alert that was not taken."""
 
     def __init__(self, runtime: Runtime, function: Callable[[Json], Any]) -> None:
@@ -384,7 +386,7 @@ class TodoHook:
     async def send(self, message: OutgoingMessage) -> SendResult:
         """Tell of what is listed now; of what has ended meanwhile nothing is told."""
         subject = json.loads(message.data)["subject"].partition("/")[2]
-        for entry in await self._runtime.query(lambda db: Todo(db).named(subject)):
+        for entry in await self._runtime.query(lambda db: IncidentList(db).named(subject)):
             if inspect.iscoroutinefunction(self._function):
                 await self._function(entry)
                 continue

@@ -32,7 +32,7 @@ from landed.effects.records import EFFECT, EffectView, views
 from landed.effects.transitions import may_resend, resend_limit_us
 from landed.inbox import releases
 from landed.inbox.receipts import RECEIPT
-from landed.ops.audit import STORY
+from landed.ops.audit import TIMELINE
 from landed.providers import get_display_name
 from landed.worker.incidents import IS_OPEN
 from landed.worker.tasks import OUTBOX
@@ -124,7 +124,7 @@ BAD: Final = "bad"
 _ANY: Final[Mapping[str, str]] = {}
 
 
-class StoryLine(NamedTuple):
+class TimelineEntry(NamedTuple):
     """One thing that happened. ``at_us`` is microseconds since 1970, None if it was not recorded."""
 
     at_us: int | None
@@ -135,7 +135,7 @@ class StoryLine(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Story:
+class Timeline:
     """What is known of one event, effect or job. Holds no payload."""
 
     kind: str
@@ -146,7 +146,7 @@ class Story:
     state: str
     why: str
     """One sentence: why it is in this state, and on what evidence."""
-    lines: tuple[StoryLine, ...]
+    lines: tuple[TimelineEntry, ...]
     waits_for: str = ""
     """What comes next, and when."""
     would_settle: tuple[str, ...] = ()
@@ -154,18 +154,18 @@ class Story:
     """(kind, id) of what it comes from and what came of it."""
 
 
-def explain(db: AppConnection, id: UUID) -> Story | None:
+def explain(db: AppConnection, id: UUID) -> Timeline | None:
     """Tell one story, by any id (``lookup.ids_of``); None if nothing has it."""
     found = ids_of(db.conn, id)
-    return next(iter(stories(db, found).values()), None)
+    return next(iter(load_timelines(db, found).values()), None)
 
 
-def stories(db: AppConnection, ids: Collection[UUID]) -> Mapping[UUID, Story]:
+def load_timelines(db: AppConnection, ids: Collection[UUID]) -> Mapping[UUID, Timeline]:
     """Tell the stories of effects, events and outbox rows, by their own ids; all in a few statements."""
-    return _Stories(db, ids).told() if ids else {}
+    return _TimelineLoader(db, ids).told() if ids else {}
 
 
-class _Stories:
+class _TimelineLoader:
     """Rows of many subjects, read together as they are asked for."""
 
     def __init__(self, db: AppConnection, ids: Collection[UUID]) -> None:
@@ -184,17 +184,17 @@ class _Stories:
         self._ids |= {row["outbox_id"] for row in handlings}
         self._effects = {effect.effect_id: effect for effect in views(db.conn, self._subjects)}
 
-    def told(self) -> dict[UUID, Story]:
+    def told(self) -> dict[UUID, Timeline]:
         found = {}
         for id in self._subjects:
-            story = self._one(id)
-            if story is not None:
-                found[id] = story
+            timeline = self._one(id)
+            if timeline is not None:
+                found[id] = timeline
         for id, row in self._outbox.items():
             found[id] = found.get(row["cause_id"]) or self._job(row)
         return found
 
-    def _one(self, id: UUID) -> Story | None:
+    def _one(self, id: UUID) -> Timeline | None:
         if id in self._effects:
             return self._effect(self._effects[id])
         for receipt in self._of(receipts.c.receipt_id, id):
@@ -226,11 +226,11 @@ class _Stories:
 
     # --- Events -----------------------------------------------------------------------------------
 
-    def _receipt(self, receipt: RowMapping) -> Story:
+    def _receipt(self, receipt: RowMapping) -> Timeline:
         id: UUID = receipt["receipt_id"]
         about = receipt["subject"] or receipt["event_id"] or str(id)
         lines = [
-            StoryLine(
+            TimelineEntry(
                 receipt["received_at"],
                 f"{get_display_name(receipt['namespace'])} sent {receipt['type']}",
                 f"{receipt['event_id'] or id}, {receipt['auth_result']} by {receipt['auth_method']}",
@@ -239,19 +239,19 @@ class _Stories:
         aside = next(iter(self._of(quarantine.c.receipt_id, id)), None)
         if aside is not None:
             why = f"{aside['reason']}: {aside['detail']}"
-            lines.append(StoryLine(aside["opened_at"], "set aside", why, BAD))
+            lines.append(TimelineEntry(aside["opened_at"], "set aside", why, BAD))
             if aside["decision"] != "open":
                 by = f"{aside['decided_by']}: {aside['decision_reason']}"
-                lines.append(StoryLine(aside["decided_at"], aside["decision"], by))
+                lines.append(TimelineEntry(aside["decided_at"], aside["decision"], by))
         text = "it came again with other content"
         lines += [
-            StoryLine(row["received_at"], text, "the first one stands", BAD)
+            TimelineEntry(row["received_at"], text, "the first one stands", BAD)
             for row in self._of(receipt_conflicts.c.receipt_id, id)
         ]
         handed = self._of(outbox.c.cause_id, id)
         lines += [line for row in handed for line in _handling(row)]
         caused = self._of(effect_causes.c.cause_id, id, kinds={"cause_kind": RECEIPT})
-        return Story(
+        return Timeline(
             kind=RECEIPT,
             id=id,
             about=about,
@@ -262,10 +262,10 @@ class _Stories:
             related=tuple((EFFECT, str(row["effect_id"])) for row in caused),
         )
 
-    def _job(self, row: RowMapping) -> Story:
+    def _job(self, row: RowMapping) -> Timeline:
         about = releases.format_key(self._abouts, row["type"], row["message_id"])
-        asked = StoryLine(row["created_at"], f"{row['type']} was asked for")
-        return Story(
+        asked = TimelineEntry(row["created_at"], f"{row['type']} was asked for")
+        return Timeline(
             kind=OUTBOX,
             id=row["outbox_id"],
             about=about,
@@ -277,13 +277,13 @@ class _Stories:
 
     # --- Effects ----------------------------------------------------------------------------------
 
-    def _effect(self, effect: EffectView) -> Story:
+    def _effect(self, effect: EffectView) -> Timeline:
         id, digest = effect.effect_id, effect.contract_digest
         if digest not in self._contracts:
             self._contracts[digest] = records.load(self._conn, digest)
         causes = self._of(effect_causes.c.effect_id, id)
         lines = [
-            StoryLine(
+            TimelineEntry(
                 row["requested_at"],
                 f"{(row['handler'] or 'the program').partition('/')[0]} asked for {effect.effect_type}",
                 f"{row['cause_kind']} {row['cause_id']}",
@@ -293,7 +293,7 @@ class _Stories:
         for row in self._of(attempts.c.effect_id, id):
             lines += _attempt(row, get_display_name(effect.recipient))
         lines += [
-            StoryLine(
+            TimelineEntry(
                 row["checked_at"],
                 f"{_ASKED.get(row['method'], row['method'])}: {row['result'].replace('_', ' ')}",
                 row["evidence"] or (f"{row['repeats']} times" if row["repeats"] > 1 else ""),
@@ -305,8 +305,8 @@ class _Stories:
         if effect.settled_at is not None:
             certainty = (effect.certainty or "").replace("_", " ")
             tone = GOOD if effect.state is EffectState.CONFIRMED else BAD
-            lines.append(StoryLine(effect.settled_at, effect.state.value, certainty, tone))
-        return Story(
+            lines.append(TimelineEntry(effect.settled_at, effect.state.value, certainty, tone))
+        return Timeline(
             kind=EFFECT,
             id=id,
             about=releases.format_key(self._abouts, effect.effect_type, effect.effect_key),
@@ -338,17 +338,19 @@ class _Stories:
             return ""
         return f"a worker, at {_utc(due)}" if due > self._now_us else "a worker: it is due now"
 
-    def _people(self, kind: str, id: UUID) -> list[StoryLine]:
+    def _people(self, kind: str, id: UUID) -> list[TimelineEntry]:
         lines = []
         for row in self._of(reviews.c.subject_id, id):
-            lines.append(StoryLine(row["opened_at"], "needs a person", row["note"], BAD))
+            lines.append(TimelineEntry(row["opened_at"], "needs a person", row["description"], BAD))
             if row["closed_at"] is not None:
                 by = f"{row['closed_by']}: {row['resolution_note']}"
-                lines.append(StoryLine(row["closed_at"], "needs nobody any more", by, GOOD))
+                lines.append(TimelineEntry(row["closed_at"], "needs nobody any more", by, GOOD))
         lines += [
-            StoryLine(row["at"], row["verb"].replace(".", " "), f"{row['actor']}: {row['reason']}")
+            TimelineEntry(
+                row["at"], row["action"].replace(".", " "), f"{row['actor']}: {row['reason']}"
+            )
             for row in self._of(actions.c.subject, id, f"{kind}/")
-            if row["verb"] != STORY
+            if row["action"] != TIMELINE
         ]
         return lines
 
@@ -362,32 +364,38 @@ _ASKED: Final = {
 """How a doubt was looked into."""
 
 
-def _handling(row: RowMapping) -> list[StoryLine]:
+def _handling(row: RowMapping) -> list[TimelineEntry]:
     """What became of one function's work on it."""
     function = releases.function_name(row["destination"])
     match row["state"]:
         case "done":
-            return [StoryLine(row["done_at"], f"{function} handled it", "", GOOD)]
+            return [TimelineEntry(row["done_at"], f"{function} handled it", "", GOOD)]
         case "cancelled":
-            return [StoryLine(None, f"{function} is left undone", row["last_error"] or "")]
+            return [TimelineEntry(None, f"{function} is left undone", row["last_error"] or "")]
         case _ if row["last_error"]:
             where = f" ({row['error_location']})" if row["error_location"] else ""
             tries = f", {row['attempts']} times so far" if row["attempts"] > 1 else ""
-            return [StoryLine(None, f"{function} fails{tries}", f"{row['last_error']}{where}", BAD)]
+            return [
+                TimelineEntry(None, f"{function} fails{tries}", f"{row['last_error']}{where}", BAD)
+            ]
         case _:
             return []
 
 
-def _attempt(row: RowMapping, recipient: str) -> list[StoryLine]:
+def _attempt(row: RowMapping, recipient: str) -> list[TimelineEntry]:
     number = f", attempt {row['attempt_no']}" if row["attempt_no"] > 1 else ""
-    lines = [StoryLine(row["started_at"], f"sent to {recipient}{number}", f"by {row['worker']}")]
+    lines = [
+        TimelineEntry(row["started_at"], f"sent to {recipient}{number}", f"by {row['worker']}")
+    ]
     if row["ended_at"] is not None:
         said = " ".join(str(row[name]) for name in ("response_code", "error") if row[name])
         tone = GOOD if row["outcome"] == "success" else BAD
         outcome = row["outcome"].replace("_", " ")
-        lines.append(StoryLine(row["ended_at"], f"{recipient}: {outcome}", said, tone))
+        lines.append(TimelineEntry(row["ended_at"], f"{recipient}: {outcome}", said, tone))
     if row["late_outcome"] is not None:
-        lines.append(StoryLine(row["late_at"], f"{recipient} answered late", row["late_outcome"]))
+        lines.append(
+            TimelineEntry(row["late_at"], f"{recipient} answered late", row["late_outcome"])
+        )
     return lines
 
 
@@ -454,5 +462,5 @@ def _utc(at_us: int) -> str:
     return datetime.fromtimestamp(at_us / 1_000_000, UTC).isoformat(" ", "seconds")
 
 
-def _in_order(lines: list[StoryLine]) -> tuple[StoryLine, ...]:
+def _in_order(lines: list[TimelineEntry]) -> tuple[TimelineEntry, ...]:
     return tuple(sorted(lines, key=lambda line: (line.at_us is None, line.at_us or 0)))

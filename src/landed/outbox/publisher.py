@@ -258,7 +258,7 @@ class Publisher:
                 subject_kind=tasks.OUTBOX,
                 subject_id=str(row.outbox_id),
                 severity="warning",
-                note=f"{self.queue}: message {row.message_id} was not taken: {error}",
+                description=f"{self.queue}: message {row.message_id} was not taken: {error}",
             ),
         )
 
@@ -272,7 +272,7 @@ class Publisher:
                 subject_kind="queue",
                 subject_id=self.queue,
                 severity="critical",
-                note=f"{self.queue} is stopped: {error}",
+                description=f"{self.queue} is stopped: {error}",
             ),
         )
 

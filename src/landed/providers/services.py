@@ -354,7 +354,7 @@ class SendGrid(Provider):
             tolerance_s=86_400,
         )
 
-    def _made_up_secret(self) -> str:
+    def _test_secret(self) -> str:
         from cryptography.hazmat.primitives import serialization  # noqa: PLC0415  # an extra
         from cryptography.hazmat.primitives.asymmetric import ec  # noqa: PLC0415
 

@@ -33,9 +33,9 @@ from landed.effects.api import Smtp
 from landed.effects.effect import Effect
 from landed.effects.models import Success
 from landed.inbox.events import RejectedDelivery
-from landed.inbox.receiver import receive_within
+from landed.inbox.receiver import receive_in_transaction
 from landed.inbox.source import Source
-from landed.inbox.tasks import FailedHandling
+from landed.inbox.tasks import FailureLogEntry
 from landed.ops.replay import ReplayAgent
 from landed.outbox.sinks import Delivered, OutgoingMessage
 from landed.outbox.topic import Topic
@@ -146,13 +146,15 @@ class Harness:
 
     async def receive(self, source: Source, type: str, data: Any, *, id: str | None = None) -> None:
         """Store an event as if its provider had delivered it. :meth:`settle` runs the handlers."""
-        vendor = source.vendor
-        vendor.load(vendor.with_test_secret())
+        provider = source.provider
+        provider.load(provider.with_test_secret())
         event_id = id or f"evt_{secrets.token_hex(8)}"
-        headers, body = vendor.sign(type, data, event_id, now_s=self._clock.us // 1_000_000)
+        headers, body = provider.sign(type, data, event_id, now_s=self._clock.us // 1_000_000)
         lines = {name.lower(): [value] for name, value in headers.items()}
         receipt = await self._database.transact(
-            lambda db: receive_within(db, self._registry, source.name, lines, body, note=self._note)
+            lambda db: receive_in_transaction(
+                db, self._registry, source.name, lines, body, note=self._note
+            )
         )
         assert not isinstance(receipt, RejectedDelivery), receipt.detail
 
@@ -251,7 +253,7 @@ class Harness:
 
     def _note(self, name: str, fields: Mapping[str, object]) -> None:
         if name == "handling.failed":
-            failed = cast("FailedHandling", fields["error"])
+            failed = cast("FailureLogEntry", fields["error"])
             self._errors.append(failed.cause or AssertionError(f"{failed.about}: {failed.error}"))
         elif name in ("worker.loop_failed", "worker.storage_failed"):
             self._errors.append(AssertionError(f"The worker failed: {dict(fields)}"))
@@ -418,7 +420,7 @@ async def deliver(landed: Landed, source: str, type: str, data: Any, *, id: str 
         AssertionError: The application did not acknowledge it.
     """
     await landed.start()
-    headers, body = landed.intake.sources[source].vendor.sign(type, data, id)
+    headers, body = landed.intake.sources[source].provider.sign(type, data, id)
     transport = httpx.ASGITransport(landed.asgi(only="webhooks"))
     async with httpx.AsyncClient(transport=transport, base_url="http://test") as client:
         response = await client.post(f"/{source}", content=body, headers=headers)

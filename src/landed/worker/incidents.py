@@ -45,7 +45,7 @@ class NewIncident:
     subject_id: str
     severity: str
     """``warning`` or ``critical``."""
-    note: str
+    description: str
     owner: str = "installation"
     cause: str = ""
     """What it has in common with others that one decision ends (``cause_digest``); empty: it stands alone."""
@@ -66,7 +66,7 @@ def open_incident(db: AppConnection, review: NewIncident) -> bool:
     Returns whether it is news: new, or the work was done again and failed again.
     """
     if review.subject_kind == tasks.OUTBOX:  # work waits for one reason at a time
-        id, why = review.subject_id, f"now: {review.note}"[:2000]
+        id, why = review.subject_id, f"now: {review.description}"[:2000]
         close_subjects(db, [id], note=storable(why), but=review.kind)
     at = db.now
     statement = insert_into(db.conn, reviews).values(
@@ -77,7 +77,7 @@ def open_incident(db: AppConnection, review: NewIncident) -> bool:
         cause=review.cause or review.subject_id,
         severity=review.severity,
         owner=review.owner,
-        note=storable(review.note[:2000]),
+        description=storable(review.description[:2000]),
         opened_at=at,
     )
     opened = db.conn.execute(
@@ -86,7 +86,7 @@ def open_incident(db: AppConnection, review: NewIncident) -> bool:
             index_where=IS_OPEN,
             set_={
                 "state": "open",
-                "note": statement.excluded.note,
+                "description": statement.excluded.description,
                 "cause": statement.excluded.cause,
             },
             where=reviews.c.state == "retrying",
@@ -252,7 +252,7 @@ def wait_for_key(db: AppConnection, claim: queue.Claim, why: str) -> None:
             subject_kind=claim.kind,
             subject_id=str(claim.subject_id),
             severity="critical",
-            note=why,
+            description=why,
             cause=cause_digest(NO_KEY, claim.kind, why),
         ),
     )

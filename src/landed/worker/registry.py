@@ -20,7 +20,7 @@ from landed.worker.tasks import Subscription
 if TYPE_CHECKING:
     from landed.effects.contracts import Contract
     from landed.effects.effect import Effect
-    from landed.inbox.classification import Producer
+    from landed.inbox.classification import SourceConfig
     from landed.inbox.events import DeliveredEvent as Delivered
 
 
@@ -209,7 +209,7 @@ class Destination:
 class Registry:
     """Everything that one application has registered."""
 
-    producers: dict[str, Producer] = field(default_factory=dict)
+    sources: dict[str, SourceConfig] = field(default_factory=dict)
     handlers: dict[str, Handler] = field(default_factory=dict)
     jobs: dict[str, Handler] = field(default_factory=dict)
     """By job name."""
@@ -236,13 +236,13 @@ class Registry:
     contracts: dict[bytes, Contract] = field(default_factory=dict)
     """By digest, including earlier contracts that open effects are bound to. Filled at startup."""
 
-    def add_producer(self, producer: Producer) -> None:
+    def add_source(self, source_config: SourceConfig) -> None:
         """Add a source."""
-        if producer.namespace in self.producers:
+        if source_config.namespace in self.sources:
             raise ConfigurationError(
-                f"Source {producer.namespace} is declared twice. Rename one of them."
+                f"Source {source_config.namespace} is declared twice. Rename one of them."
             )
-        self.producers[producer.namespace] = producer
+        self.sources[source_config.namespace] = source_config
 
     def add_handler(self, handler: Handler) -> None:
         """Add an event handler."""

@@ -68,7 +68,7 @@ class Shop:
 
     async def deliver(self) -> int:
         id = f"evt_{next(_EVENT_IDS)}"
-        headers, body = self.stripe.vendor.sign("invoice.paid", {"id": f"order of {id}"}, id)
+        headers, body = self.stripe.provider.sign("invoice.paid", {"id": f"order of {id}"}, id)
         transport = httpx.ASGITransport(self.landed.asgi())  # type: ignore[arg-type]
         async with httpx.AsyncClient(transport=transport, base_url="http://shop") as client:
             return (await client.post("/stripe", content=body, headers=headers)).status_code

@@ -75,7 +75,7 @@ def test_every_path_takes_the_statements_that_the_table_states(ledger_db):
 
 
 def _receive(c):
-    keep = lambda *arrivals: lambda conn: receipts.keep(c.app_context.on(conn), arrivals)  # noqa: E731
+    keep = lambda *arrivals: lambda conn: receipts.store_receipts(c.app_context.on(conn), arrivals)  # noqa: E731
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
     c.path("new event, one handler", keep(*(worker_lives.arrival(f"e{n}") for n in range(5))))
     c.path(
@@ -399,7 +399,9 @@ def walks(db, rows, *, level="2"):
     app_context = db.app_context
 
     def some(conn):
-        receipts.keep(app_context.on(conn), [worker_lives.arrival(f"e{n}") for n in range(20)])
+        receipts.store_receipts(
+            app_context.on(conn), [worker_lives.arrival(f"e{n}") for n in range(20)]
+        )
         worker_lives.doubted(app_context.on(conn), "d")
         order = effects.Ordered(domain="d", key="k", version=10**7, policy=OrderPolicy.STRICT)
         asked = effects.request(app_context.on(conn), worker_lives.intent("s", order=order))
@@ -564,7 +566,7 @@ def handle_many(db, start, end):
 
     def work(conn):
         ids = [str(n) for n in range(start, end)]
-        kept = receipts.keep(db.on(conn), [worker_lives.arrival(id) for id in ids])
+        kept = receipts.store_receipts(db.on(conn), [worker_lives.arrival(id) for id in ids])
         for id, one in zip(ids, kept, strict=True):
             cause = Cause(kind="receipt", id=str(one.receipt_id))
             intent = worker_lives.intent(id, cause=cause)

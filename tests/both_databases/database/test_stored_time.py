@@ -61,7 +61,9 @@ def life(folder: Path, host: Host, told: list[Any] | None = None) -> Iterator[An
 
 def receive(runtime: Any) -> None:
     given = arrival("e1", b'{"id":"i1","cents":1}', handlers=(f"shop.bill/{TYPE}",))
-    transact(runtime.engine, lambda conn: receipts.keep(runtime.app_context.on(conn), [given]))
+    transact(
+        runtime.engine, lambda conn: receipts.store_receipts(runtime.app_context.on(conn), [given])
+    )
 
 
 def claim(runtime: Any, owner: str) -> int:

@@ -209,7 +209,7 @@ async def test_a_published_message_keeps_large_integers(ledger_db: LedgerDb) -> 
 def open_incidents(db: LedgerDb) -> list[str]:
     with db.engine.connect() as conn:
         return list(
-            conn.execute(select(reviews.c.note).where(reviews.c.state != "closed")).scalars()
+            conn.execute(select(reviews.c.description).where(reviews.c.state != "closed")).scalars()
         )
 
 

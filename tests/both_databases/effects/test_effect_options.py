@@ -29,8 +29,8 @@ from landed._internal.task_errors import EffectInProgressError, NotReplaceableEr
 from landed.db.tables import effects, reviews, schedule
 from landed.effects.contracts import Expiry, Key, Lookup, StatusMap
 from landed.effects.models import Finality
-from landed.ops.incidents import Todo
-from landed.ops.resolution import Press, decide
+from landed.ops.incidents import IncidentList
+from landed.ops.resolution import ResolutionRequest, decide
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program
 
@@ -121,13 +121,13 @@ def incidents(program: Program) -> list[Any]:
 def give_up(program: Program, approver: str | None) -> None:
     def press(conn: Any) -> None:
         db = program.db.on(conn)
-        press = Press(
-            do="discard",
+        press = ResolutionRequest(
+            action="discard",
             approver=approver,
-            why="not needed",
-            who="ann",
+            reason="not needed",
+            actor="ann",
             key="1",
-            seen_us=Todo(db).now_us + 10**6,
+            seen_us=IncidentList(db).now_us + 10**6,
         )
         decide(db, program.landed.runtime.registry, incident.cause, press)
 

@@ -53,7 +53,7 @@ def test_killed_at_any_statement_a_release_is_whole_or_absent(ledger_db: LedgerD
     aside = worker_lives.arrival(
         "e", disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "v2")
     )
-    (kept,) = ledger_db.transact(lambda conn: receipts.keep(ledger_db.on(conn), [aside]))
+    (kept,) = ledger_db.transact(lambda conn: receipts.store_receipts(ledger_db.on(conn), [aside]))
     action_id = uuid4()
 
     def decision() -> str:
@@ -84,7 +84,7 @@ def test_killed_after_its_commit_an_act_is_repeated_and_is_one_act(ledger_db: Le
     aside = worker_lives.arrival(
         "e", disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "v2")
     )
-    (kept,) = ledger_db.transact(lambda conn: receipts.keep(ledger_db.on(conn), [aside]))
+    (kept,) = ledger_db.transact(lambda conn: receipts.store_receipts(ledger_db.on(conn), [aside]))
     action_id = uuid4()
     given = (kept.receipt_id, action_id)
     assert cut_short.cut_short(cut_short.release, ledger_db.url, *given, at=AFTER)
@@ -122,9 +122,9 @@ def test_killed_at_any_statement_an_erasure_took_the_whole_batch_or_nothing(ledg
     assert (levels(), count(ledger_db, erasure_reports)) == ({1}, 1), "again is harmless"
     assert is_whole(ledger_db)
     again = ledger_db.transact(
-        lambda conn: receipts.keep(ledger_db.on(conn), [worker_lives.arrival("e0")])
+        lambda conn: receipts.store_receipts(ledger_db.on(conn), [worker_lives.arrival("e0")])
     )
-    assert type(again[0]) is receipts.SeenBefore
+    assert type(again[0]) is receipts.DuplicateReceipt
 
 
 @SQLITE_FIRST

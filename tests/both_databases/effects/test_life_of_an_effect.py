@@ -59,17 +59,17 @@ def test_the_answer_to_a_first_attempt_decides_the_state(ledger_db, answer, stat
 def test_smoke_of_claims_and_receipts(ledger_db):
     app_context = ledger_db.app_context
     taken = ledger_db.transact(
-        lambda conn: receipts.keep(
+        lambda conn: receipts.store_receipts(
             app_context.on(conn), [worker_lives.arrival("e1"), worker_lives.arrival("e2")]
         )
     )
-    assert [type(t).__name__ for t in taken] == ["KeptReceipt", "KeptReceipt"]
+    assert [type(t).__name__ for t in taken] == ["StoredReceipt", "StoredReceipt"]
     again = ledger_db.transact(
-        lambda conn: receipts.keep(
+        lambda conn: receipts.store_receipts(
             app_context.on(conn), [worker_lives.arrival("e1"), worker_lives.arrival("e2", b"{}")]
         )
     )
-    assert [type(t).__name__ for t in again] == ["SeenBefore", "Conflicting"]
+    assert [type(t).__name__ for t in again] == ["DuplicateReceipt", "ConflictingReceipt"]
     claims = ledger_db.transact(
         lambda conn: schedule.claim(app_context.on(conn), queue="handle", owner="w", limit=10)
     )

@@ -101,10 +101,10 @@ def test_a_receipt_tells_of_its_quarantine_and_what_came_of_it(ledger_db):
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
 
     def work(conn):
-        kept = receipts.keep(app_context.on(conn), [worker_lives.arrival("e", disposition=aside)])[
-            0
-        ]
-        plain = receipts.keep(app_context.on(conn), [worker_lives.arrival("p")])[0]
+        kept = receipts.store_receipts(
+            app_context.on(conn), [worker_lives.arrival("e", disposition=aside)]
+        )[0]
+        plain = receipts.store_receipts(app_context.on(conn), [worker_lives.arrival("p")])[0]
         cause = Cause(kind="receipt", id=str(plain.receipt_id))
         asked = effects.request(app_context.on(conn), worker_lives.intent("k", cause=cause))
         return kept.receipt_id, plain.receipt_id, asked.effect_id
@@ -160,7 +160,7 @@ def test_each_breach_is_noticed(ledger_db, rule, damage):
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
 
     def fill(conn):
-        receipts.keep(
+        receipts.store_receipts(
             app_context.on(conn),
             [worker_lives.arrival("e"), worker_lives.arrival("q", disposition=aside)],
         )

@@ -333,7 +333,9 @@ async def test_an_event_proves_only_the_type_of_effect_that_it_is_about(ledger_d
                 type="refund.succeeded", handlers=(),
             )  # fmt: skip
             ledger_db.transact(
-                lambda conn: receipts.keep(acme.worker_context.app_context.on(conn), [event])
+                lambda conn: receipts.store_receipts(
+                    acme.worker_context.app_context.on(conn), [event]
+                )
             )
             far.hides = True
             await acme.reconciler.run_once()
@@ -371,7 +373,9 @@ async def test_an_event_about_one_refund_does_not_settle_another_of_the_order(
                 type="refund.succeeded", handlers=(),
             )  # fmt: skip
             ledger_db.transact(
-                lambda conn: receipts.keep(acme.worker_context.app_context.on(conn), [arrival])
+                lambda conn: receipts.store_receipts(
+                    acme.worker_context.app_context.on(conn), [arrival]
+                )
             )
             far.hides = True
             for _ in range(2):
@@ -406,7 +410,9 @@ async def test_an_event_settles_a_doubt_at_once_however_many_others_came(ledger_
                 for number in range(77, 300)
             ]  # fmt: skip
             ledger_db.transact(
-                lambda conn: receipts.keep(acme.worker_context.app_context.on(conn), arrivals)
+                lambda conn: receipts.store_receipts(
+                    acme.worker_context.app_context.on(conn), arrivals
+                )
             )
             await acme.reconciler.run_once()
             assert acme.see(effect_id).state is EffectState.CONFIRMED
@@ -433,7 +439,7 @@ async def test_an_event_of_the_recipient_settles_a_doubt_without_a_call(ledger_d
                     handlers=(),
                 )
                 ledger_db.transact(
-                    lambda conn, arrival=arrival: receipts.keep(
+                    lambda conn, arrival=arrival: receipts.store_receipts(
                         acme.worker_context.app_context.on(conn), [arrival]
                     )
                 )

@@ -200,7 +200,7 @@ def test_a_late_success_against_an_absence_decided_by_hand_is_an_incident(ledger
     begun = begin(ledger_db, ask(ledger_db))
     abandon(ledger_db, begun)
     ledger_db.transact(
-        lambda conn: effect_actions.decide_by_hand(
+        lambda conn: effect_actions.resolve_manually(
             ledger_db.on(conn), act(), case(begun.effect), has_acted=False, evidence="statement"
         )
     )
@@ -349,7 +349,7 @@ def test_what_a_person_decides_settles_it_as_decided_by_hand(ledger_db):
     effect = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_db.on(conn), "k"))
     with pytest.raises(ActionRejectedError, match="another one"):
         ledger_db.transact(
-            lambda conn: effect_actions.decide_by_hand(
+            lambda conn: effect_actions.resolve_manually(
                 ledger_db.on(conn),
                 act(),
                 case(effect),
@@ -360,12 +360,12 @@ def test_what_a_person_decides_settles_it_as_decided_by_hand(ledger_db):
         )
     with pytest.raises(ActionRejectedError, match="what it rests on"):
         ledger_db.transact(
-            lambda conn: effect_actions.decide_by_hand(
+            lambda conn: effect_actions.resolve_manually(
                 ledger_db.on(conn), act(), case(effect), has_acted=True, evidence=" "
             )
         )
     ledger_db.transact(
-        lambda conn: effect_actions.decide_by_hand(
+        lambda conn: effect_actions.resolve_manually(
             ledger_db.on(conn), act(), case(effect), has_acted=True, evidence="statement 12"
         )
     )
@@ -460,7 +460,7 @@ def test_an_emptied_schedule_is_rebuilt_from_what_remembers(ledger_db):
     app_context = ledger_db.app_context
 
     def fill(conn):
-        receipts.keep(
+        receipts.store_receipts(
             app_context.on(conn),
             [worker_lives.arrival("e1"), worker_lives.arrival("e2", order_key="s")],
         )

@@ -129,7 +129,7 @@ class Deployment:
 
     async def deliver(self, shop: Shop, event: Event) -> None:
         data = {"order": event.order, "customer": event.customer}
-        headers, body = shop.source.vendor.sign(event.type, data, f"evt_{event.order}")
+        headers, body = shop.source.provider.sign(event.type, data, f"evt_{event.order}")
         assert (await shop.source.receive(headers, body)).status_code == 200
 
     async def step(self) -> None:

@@ -11,7 +11,7 @@ from sqlalchemy.orm import Session
 
 from landed.inbox import runs
 from landed.ops.dry_run import Preview, preview
-from landed.ops.replay import HandledEvents, RunContext, go
+from landed.ops.replay import HandledEvents, RunContext, run_replay
 from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program, note
@@ -79,6 +79,8 @@ async def test_handled_events_go_once_more_through_the_corrected_function_and_ch
 
         replay_id = ledger_db.transact(approved)
         await program.work()  # the approval was the last thing that a person had to do
-        assert (await go(run_context, replay_id, source)).state == "completed", "no harm is done"
+        assert (await run_replay(run_context, replay_id, source)).state == "completed", (
+            "no harm is done"
+        )
         assert sorted(program.notes()[2:]) == ["evt_1 right", "evt_2 right"]
         assert len(program.asked) == 4, "only what is new is asked for"

@@ -12,7 +12,7 @@ from sqlalchemy.orm import Session
 
 from landed.db.tables import outbox, schedule
 from landed.effects.effect import Result
-from landed.ops.incidents import Todo
+from landed.ops.incidents import IncidentList
 from landed.ops.invariants import check
 from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
@@ -182,7 +182,9 @@ async def test_events_that_fail_for_one_cause_are_one_matter(ledger_db: LedgerDb
         going = (await press(page, left, "retry", key="2")).json()["incident"]
         assert going["progress"] == {"done": 0, "of": 2, "failed": 0}, "not over when it is pressed"
         await program.work()
-        ended = ledger_db.transact(lambda conn: Todo(ledger_db.on(conn)).after_all(left["id"]))
+        ended = ledger_db.transact(
+            lambda conn: IncidentList(ledger_db.on(conn)).after_all(left["id"])
+        )
         assert ended["version"] > going["version"], "else an open page would not take it"
         assert sorted(program.notes()) == ["evt_0", "evt_1", "evt_2"]
         assert (await page.get("/api/incidents")).json()["total"] == 0

@@ -106,7 +106,7 @@ async def test_an_event_is_sent_again_as_it_was_or_as_a_new_one(ledger_db: Ledge
 
     for source in (program.stripe, paystack):
 
-        @source.on("charge.success", name=f"paid_at_{source.vendor.name}")
+        @source.on("charge.success", name=f"paid_at_{source.provider.name}")
         def paid(event: ReceivedEvent, db: Session) -> None:
             db.execute(note(event.namespace))
 

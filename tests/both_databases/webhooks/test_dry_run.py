@@ -42,7 +42,7 @@ async def test_a_dry_run_reports_effects_and_failures(ledger_db, driver, tmp_pat
 
     app.stripe.on("x", name="handle")(handle_async if driver else handle)
     async with app:
-        deliveries = [app.stripe.vendor.sign("x", {"order": n}, f"evt_{n}") for n in (1, 2, 3)]
+        deliveries = [app.stripe.provider.sign("x", {"order": n}, f"evt_{n}") for n in (1, 2, 3)]
         file = tmp_path / "deliveries.jsonl"
         file.write_text(
             "\n".join(json.dumps({"headers": h, "body": b.decode()}) for h, b in deliveries)

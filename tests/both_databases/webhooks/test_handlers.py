@@ -23,7 +23,7 @@ from landed.db.connection import read
 from landed.db.tables import effect_causes, effects, schedule
 from landed.inbox import runs
 from landed.inbox.tasks import HandlingSettings
-from landed.ops.incidents import Todo
+from landed.ops.incidents import IncidentList
 from landed.testing import no_sockets
 from landed.worker import incidents as reviews
 from landed.worker.queue import QueueEntry, put
@@ -484,7 +484,12 @@ def test_what_a_release_has_no_function_for_is_one_matter_and_names_that_release
             for row in before.outbox()
             if row.destination == f"handler:shop.gone/{TYPE}"
         ]
-    about = {"subject_kind": "outbox", "subject_id": str(id), "severity": "warning", "note": ""}
+    about = {
+        "subject_kind": "outbox",
+        "subject_id": str(id),
+        "severity": "warning",
+        "description": "",
+    }
     failed = reviews.NewIncident(kind="handler_poison", **about)
     ledger_db.transact(lambda conn: reviews.open_incident(ledger_db.on(conn), failed))
     monkeypatch.setenv("LANDED_RELEASE", "4f2c")
@@ -492,7 +497,7 @@ def test_what_a_release_has_no_function_for_is_one_matter_and_names_that_release
         ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
         asyncio.run(made.landed.worker().run_until_idle())
     monkeypatch.setenv("LANDED_RELEASE", "the next one")
-    found = read(ledger_db.engine, lambda c: Todo(ledger_db.on(c)).page()[0])
+    found = read(ledger_db.engine, lambda c: IncidentList(ledger_db.on(c)).page()[0])
     (entry,) = [entry for entry in found if entry["subject"] == "i1"]
     assert entry["summary"] == "cannot be read by release 4f2c"
 

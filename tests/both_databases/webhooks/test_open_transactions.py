@@ -34,7 +34,7 @@ def program(ledger_db: LedgerDb, monkeypatch: pytest.MonkeyPatch) -> Program:
 
 
 def delivery(program: Program, id: str) -> tuple[dict[str, str], bytes]:
-    return program.stripe.vendor.sign(TYPE, {"id": "481"}, id)
+    return program.stripe.provider.sign(TYPE, {"id": "481"}, id)
 
 
 async def test_an_open_transaction_holds_up_its_own_event_and_nobody_else(program: Program):

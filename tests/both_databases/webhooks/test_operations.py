@@ -79,7 +79,7 @@ async def test_alerts_that_do_not_get_out_hold_up_no_receipt_and_are_few(
             worker_lives.arrival(f"e{n}", disposition=aside) for n in range(start, start + 250)
         ]
         taken = ledger_db.transact(
-            lambda conn, group=group: receipts.keep(ledger_db.on(conn), group)
+            lambda conn, group=group: receipts.store_receipts(ledger_db.on(conn), group)
         )
         assert {one.disposition for one in taken} == {"quarantined"}
     worker = landed.worker(queues=["alert", "housekeeping"])

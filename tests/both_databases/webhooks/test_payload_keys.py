@@ -28,9 +28,9 @@ from landed.effects.effect import Result
 from landed.inbox import receipts
 from landed.inbox import releases as names
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
-from landed.ops.erasure import kept_of
-from landed.ops.incidents import Todo
-from landed.ops.resolution import Press, decide
+from landed.ops.erasure import find_mentions
+from landed.ops.incidents import IncidentList
+from landed.ops.resolution import ResolutionRequest, decide
 from landed.worker.registry import ReceivedEvent
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
@@ -115,7 +115,7 @@ def make_due(db: LedgerDb) -> None:
 
 
 def entries(db: LedgerDb) -> list[dict[str, Any]]:
-    return read(db.engine, lambda conn: Todo(db.on(conn)).page()[0])
+    return read(db.engine, lambda conn: IncidentList(db.on(conn)).page()[0])
 
 
 async def test_nothing_that_a_payload_says_stands_readable_in_any_table(
@@ -140,7 +140,7 @@ async def test_nothing_that_a_payload_says_stands_readable_in_any_table(
         for id, event in (("ch_1", "evt_1"), ("ch_bad", "evt_2")):
             assert await program.deliver("charge.refunded", refund(id), event) == 200
         assert await program.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
-        ledger_db.transact(lambda conn: receipts.keep(ledger_db.on(conn), [sent]))
+        ledger_db.transact(lambda conn: receipts.store_receipts(ledger_db.on(conn), [sent]))
         with program.sessions.begin() as db:
             complain.later(db, 1, to=PERSON)
         await program.work()
@@ -154,8 +154,8 @@ async def test_nothing_that_a_payload_says_stands_readable_in_any_table(
         await program.work()
         (failing,) = (entry for entry in entries(ledger_db) if entry["kind"] == "failing")
         assert PERSON in failing["error"]["text"]
-        press = Press(
-            do="discard", why="not wanted", who="ann", key="1", seen_us=failing["version"]
+        press = ResolutionRequest(
+            action="discard", reason="not wanted", actor="ann", key="1", seen_us=failing["version"]
         )
         ledger_db.transact(lambda conn: decide(ledger_db.on(conn), None, failing["id"], press))
     tables = stored(ledger_db)
@@ -327,7 +327,7 @@ async def test_a_persons_data_is_erased_everywhere_and_nothing_is_done_twice_for
         await program.work()
         assert program.notes() == done
     with ledger_db.engine.connect() as conn:
-        (act,) = conn.execute(select(actions).where(actions.c.verb == "data.erase")).all()
+        (act,) = conn.execute(select(actions).where(actions.c.action == "data.erase")).all()
     assert (act.reason, PERSON in act.subject + act.after) == ("asked to", False)
 
 
@@ -416,11 +416,11 @@ def test_erasing_an_order_leaves_a_customer_of_the_same_number(ledger_db: Ledger
     sent = [replace(one, event=replace(one.event, id=one.event.type, subject="77")) for one in sent]
 
     def keep(conn: Connection) -> None:
-        names.remember_abouts(conn, {"refund": "order"})
-        receipts.keep(ledger_db.on(conn), sent)
+        names.store_subjects(conn, {"refund": "order"})
+        receipts.store_receipts(ledger_db.on(conn), sent)
 
     ledger_db.transact(keep)
-    assert len(read(ledger_db.engine, lambda conn: kept_of(conn, "order/77")).receipts) == 1
+    assert len(read(ledger_db.engine, lambda conn: find_mentions(conn, "order/77")).receipts) == 1
 
 
 async def test_an_erasure_that_could_not_look_everywhere_says_so(

@@ -16,19 +16,19 @@ from landed.db.tables import quarantine as quarantine_rows
 from landed.db.tables import receipts as receipt_rows
 from landed.effects import records as effects
 from landed.inbox import receipts, retention
-from landed.inbox.classification import EventType, Producer, QuarantinedEvent, QuarantineReason
-from landed.inbox.receipts import SeenBefore
+from landed.inbox.classification import EventType, QuarantinedEvent, QuarantineReason, SourceConfig
+from landed.inbox.receipts import DuplicateReceipt
 from landed.ops import audit as actions
 from landed.ops import audit as looking
 from landed.worker import tasks as outbox
 from landed.worker.transactions import Cause
 from tests.both_databases import worker_lives
 
-SHOP = Producer(
+SHOP = SourceConfig(
     namespace="shop",
     types={"invoice.finalized": EventType(name="invoice.finalized")},
 )
-STRICTER = Producer(
+STRICTER = SourceConfig(
     namespace="shop",
     types={"other": EventType(name="other")},
 )
@@ -46,14 +46,14 @@ def set_aside(db, id="e", **more):
     arrival = worker_lives.arrival(
         id, disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new"), **more
     )
-    return db.transact(lambda conn: receipts.keep(db.on(conn), [arrival]))[0].receipt_id
+    return db.transact(lambda conn: receipts.store_receipts(db.on(conn), [arrival]))[0].receipt_id
 
 
-def release(db, receipt_id, action=None, producer=SHOP, engine=None):
+def release(db, receipt_id, action=None, source_config=SHOP, engine=None):
     return transact(
         engine or db.engine,
         lambda conn: actions.release_quarantine(
-            db.on(conn), action or act(), receipt_id, producer=producer, routes=routes
+            db.on(conn), action or act(), receipt_id, source_config=source_config, routes=routes
         ),
     )
 
@@ -65,8 +65,8 @@ def test_a_released_event_goes_the_way_of_every_other(ledger_db):
     done = release(ledger_db, receipt_id)
     assert len(done.after["handlings"]) == 1
     assert isinstance(
-        ledger_db.transact(lambda c: receipts.keep(ledger_db.on(c), [again]))[0],
-        SeenBefore,
+        ledger_db.transact(lambda c: receipts.store_receipts(ledger_db.on(c), [again]))[0],
+        DuplicateReceipt,
     )
     with ledger_db.engine.connect() as conn:
         row = conn.execute(select(quarantine_rows)).one()
@@ -83,7 +83,7 @@ def test_a_released_event_goes_the_way_of_every_other(ledger_db):
 def test_what_todays_declarations_still_refuse_is_not_released(ledger_db):
     receipt_id = set_aside(ledger_db)
     with pytest.raises(ActionRejectedError, match="unsupported_type"):
-        release(ledger_db, receipt_id, producer=STRICTER)
+        release(ledger_db, receipt_id, source_config=STRICTER)
     with ledger_db.engine.connect() as conn:
         assert conn.execute(select(quarantine_rows.c.decision)).scalar() == "open"
         assert worker_lives.counts(conn)["landed_audit_log"] == 0
@@ -91,18 +91,18 @@ def test_what_todays_declarations_still_refuse_is_not_released(ledger_db):
 
 def test_an_event_that_is_ignored_today_is_released_and_settled(ledger_db):
     receipt_id = set_aside(ledger_db)
-    ignoring = Producer(
+    ignoring = SourceConfig(
         namespace="shop",
         types={},
         ignore=frozenset({"invoice.finalized"}),
     )
-    assert release(ledger_db, receipt_id, producer=ignoring).after["handlings"] == []
+    assert release(ledger_db, receipt_id, source_config=ignoring).after["handlings"] == []
     with ledger_db.engine.connect() as conn:
         assert conn.execute(select(receipt_rows.c.settled_at)).scalar() is not None
 
 
 def test_an_event_below_the_replay_floor_is_not_released(ledger_db):
-    signed = Producer(
+    signed = SourceConfig(
         namespace="shop",
         types=SHOP.types,
         has_signed_event_time=True,
@@ -113,12 +113,12 @@ def test_an_event_below_the_replay_floor_is_not_released(ledger_db):
         "e", disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
     )
     old = replace(arrival, event=replace(arrival.event, occurred_us=1_000))
-    receipt_id = ledger_db.transact(lambda conn: receipts.keep(ledger_db.on(conn), [old]))[
-        0
-    ].receipt_id
+    receipt_id = ledger_db.transact(
+        lambda conn: receipts.store_receipts(ledger_db.on(conn), [old])
+    )[0].receipt_id
     ledger_db.transact(lambda conn: retention.raise_floor(conn, signed, 2_000))
     with pytest.raises(TooOldError):
-        release(ledger_db, receipt_id, producer=signed)
+        release(ledger_db, receipt_id, source_config=signed)
 
 
 def test_two_who_release_and_one_who_rejects_make_one_decision(ledger_db):
@@ -179,7 +179,7 @@ def test_an_act_repeated_under_its_id_is_done_once(ledger_db):
             lambda conn: actions.reject_quarantine(ledger_db.on(conn), action, receipt_id)
         )
     with ledger_db.engine.connect() as conn:
-        assert conn.execute(select(action_rows.c.verb)).scalars().all() == ["quarantine.release"]
+        assert conn.execute(select(action_rows.c.action)).scalars().all() == ["quarantine.release"]
 
 
 def test_one_act_sent_many_times_at_once_is_done_once(ledger_db):
@@ -210,9 +210,9 @@ def test_a_rejected_event_stays_a_duplicate_and_is_settled(ledger_db):
         lambda conn: actions.reject_quarantine(ledger_db.on(conn), act(), receipt_id)
     )
     again = ledger_db.transact(
-        lambda conn: receipts.keep(ledger_db.on(conn), [worker_lives.arrival("e")])
+        lambda conn: receipts.store_receipts(ledger_db.on(conn), [worker_lives.arrival("e")])
     )
-    assert again == [SeenBefore(receipt_id, "rejected")]
+    assert again == [DuplicateReceipt(receipt_id, "rejected")]
     with ledger_db.engine.connect() as conn:
         assert conn.execute(select(receipt_rows.c.settled_at)).scalar() is not None
 
@@ -225,7 +225,7 @@ def test_reading_a_payload_is_an_act(ledger_db):
     assert body == [b'{"cents": 1200}']
     with ledger_db.engine.connect() as conn:
         row = conn.execute(select(action_rows)).one()
-    assert (row.verb, row.subject) == ("payload.reveal", f"receipt/{receipt_id}")
+    assert (row.action, row.subject) == ("payload.reveal", f"receipt/{receipt_id}")
     assert "1200" not in row.before + row.after
 
 
@@ -294,7 +294,7 @@ def test_what_was_not_handed_on_may_be_given_up_and_what_is_done_stays(ledger_db
 
 def test_a_parked_handling_keeps_no_place_on_the_schedule_until_it_is_retried(ledger_db):
     kept = ledger_db.transact(
-        lambda conn: receipts.keep(ledger_db.on(conn), [worker_lives.arrival("e")])
+        lambda conn: receipts.store_receipts(ledger_db.on(conn), [worker_lives.arrival("e")])
     )[0]
     with ledger_db.engine.connect() as conn:
         (handling,) = conn.execute(select(outbox_rows.c.outbox_id)).scalars().all()

@@ -13,13 +13,13 @@ from landed.db.tables import receipts as receipt_rows
 from landed.inbox import receipts
 from landed.inbox import receipts as rejections
 from landed.inbox.classification import IgnoredEvent, QuarantinedEvent, QuarantineReason
-from landed.inbox.receipts import Conflicting, KeptReceipt, SeenBefore
+from landed.inbox.receipts import ConflictingReceipt, DuplicateReceipt, StoredReceipt
 from landed.worker import queue as schedule
 from tests.both_databases import worker_lives
 
 
 def keep(db, *arrivals):
-    return db.transact(lambda conn: receipts.keep(db.on(conn), arrivals))
+    return db.transact(lambda conn: receipts.store_receipts(db.on(conn), arrivals))
 
 
 def test_a_batch_with_a_repeat_reports_exactly_that_one(ledger_db):
@@ -27,15 +27,15 @@ def test_a_batch_with_a_repeat_reports_exactly_that_one(ledger_db):
     keep(ledger_db, a["m2"])
     first = keep(ledger_db, a["m1"], a["m2"], a["m3"])
     second = keep(ledger_db, a["m3"], a["m2"], a["m4"])
-    assert [type(t) for t in first] == [KeptReceipt, SeenBefore, KeptReceipt]
-    assert [type(t) for t in second] == [SeenBefore, SeenBefore, KeptReceipt]
+    assert [type(t) for t in first] == [StoredReceipt, DuplicateReceipt, StoredReceipt]
+    assert [type(t) for t in second] == [DuplicateReceipt, DuplicateReceipt, StoredReceipt]
     with ledger_db.engine.connect() as conn:
         assert worker_lives.counts(conn)["landed_receipts"] == 4
 
 
 def test_one_event_twice_in_one_group_is_kept_once(ledger_db):
     taken = keep(ledger_db, worker_lives.arrival("m1"), worker_lives.arrival("m1"))
-    assert [type(t) for t in taken] == [KeptReceipt, SeenBefore]
+    assert [type(t) for t in taken] == [StoredReceipt, DuplicateReceipt]
     assert taken[0].receipt_id == taken[1].receipt_id
 
 
@@ -43,7 +43,9 @@ def test_a_repeat_writes_no_row_in_any_table(ledger_db):
     kept = keep(ledger_db, worker_lives.arrival("m1"))[0]
     with ledger_db.engine.connect() as conn:
         before = worker_lives.counts(conn)
-    assert keep(ledger_db, worker_lives.arrival("m1")) == [SeenBefore(kept.receipt_id, "accepted")]
+    assert keep(ledger_db, worker_lives.arrival("m1")) == [
+        DuplicateReceipt(kept.receipt_id, "accepted")
+    ]
     with ledger_db.engine.connect() as conn:
         assert worker_lives.counts(conn) == before
 
@@ -54,8 +56,8 @@ def test_two_producers_with_equal_source_and_id_are_two_events(ledger_db):
         worker_lives.arrival("e", namespace="a"),
         worker_lives.arrival("e", namespace="b"),
     )
-    assert [type(t) for t in taken] == [KeptReceipt, KeptReceipt]
-    assert type(keep(ledger_db, worker_lives.arrival("e", namespace="a"))[0]) is SeenBefore
+    assert [type(t) for t in taken] == [StoredReceipt, StoredReceipt]
+    assert type(keep(ledger_db, worker_lives.arrival("e", namespace="a"))[0]) is DuplicateReceipt
 
 
 def test_identities_that_only_look_alike_are_distinct(ledger_db):
@@ -70,14 +72,14 @@ def test_identities_that_only_look_alike_are_distinct(ledger_db):
         ("x", decomposed),
     ]
     taken = keep(ledger_db, *(worker_lives.arrival(id, source=source) for source, id in pairs))
-    assert {type(t) for t in taken} == {KeptReceipt}
+    assert {type(t) for t in taken} == {StoredReceipt}
     assert len({t.receipt_id for t in taken}) == len(pairs)
 
 
 def test_an_ignored_event_is_stored_and_leaves_no_work(ledger_db):
     arrival = worker_lives.arrival("e", disposition=IgnoredEvent("its type is ignored"))
     assert keep(ledger_db, arrival)[0].disposition == "ignored"
-    assert type(keep(ledger_db, arrival)[0]) is SeenBefore
+    assert type(keep(ledger_db, arrival)[0]) is DuplicateReceipt
     with ledger_db.engine.connect() as conn:
         rows = worker_lives.counts(conn)
         assert conn.execute(select(receipt_rows.c.settled_at)).scalar() is not None
@@ -89,7 +91,7 @@ def test_another_payload_under_one_identity_is_kept_once_as_evidence(ledger_db):
     for _ in range(100):
         again = keep(ledger_db, worker_lives.arrival("e", b'{"a":2}'))[0]
         assert again.receipt_id == first.receipt_id
-        assert isinstance(again, Conflicting)
+        assert isinstance(again, ConflictingReceipt)
     with ledger_db.engine.connect() as conn:
         assert [bytes(b) for b in conn.execute(select(receipt_conflicts.c.body)).scalars()] == [
             b'{"a":2}'
@@ -104,7 +106,8 @@ def test_another_payload_under_one_identity_is_kept_once_as_evidence(ledger_db):
 def test_spellings_of_one_document_are_one_payload(ledger_db):
     keep(ledger_db, worker_lives.arrival("e", b'{"a":1,"b":"\\u00e9"}'))
     assert isinstance(
-        keep(ledger_db, worker_lives.arrival("e", '{ "b": "é", "a": 1.0 }'.encode()))[0], SeenBefore
+        keep(ledger_db, worker_lives.arrival("e", '{ "b": "é", "a": 1.0 }'.encode()))[0],
+        DuplicateReceipt,
     )
 
 
@@ -114,7 +117,7 @@ def test_a_quarantined_event_brings_its_review_and_alert_or_nothing(ledger_db):
     )
 
     def fails(conn):
-        receipts.keep(ledger_db.on(conn), [aside])
+        receipts.store_receipts(ledger_db.on(conn), [aside])
         raise ZeroDivisionError
 
     with pytest.raises(ZeroDivisionError):
@@ -140,12 +143,14 @@ def test_many_deliveries_of_one_event_at_once_are_one_receipt(ledger_db):
         *(
             lambda engine=engine: transact(
                 engine,
-                lambda conn: receipts.keep(ledger_db.on(conn), [worker_lives.arrival("e")])[0],
+                lambda conn: receipts.store_receipts(
+                    ledger_db.on(conn), [worker_lives.arrival("e")]
+                )[0],
             )
             for engine in engines
         )
     )
-    assert sorted(type(r).__name__ for r in results) == ["KeptReceipt"] + ["SeenBefore"] * 7
+    assert sorted(type(r).__name__ for r in results) == ["StoredReceipt"] + ["DuplicateReceipt"] * 7
     assert len({r.receipt_id for r in results}) == 1
 
 

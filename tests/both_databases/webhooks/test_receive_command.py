@@ -225,7 +225,7 @@ def test_a_decision_about_an_unknown_outcome_needs_a_reason_and_an_approver_or_n
     assert cli(*resolve, *reason, *approval)[0] == 0
     with ledger_db.engine.connect() as conn:
         assert conn.scalars(select(effect_rows.c.state)).one() == state
-        audit = conn.execute(select(actions).where(actions.c.verb.like("incident.%"))).one()
+        audit = conn.execute(select(actions).where(actions.c.action.like("incident.%"))).one()
     approver = "ann" if "ann" in approval else None
     assert (audit.actor, audit.reason) == ("bob", "statement 12")
     assert json.loads(audit.after)["approved_by"] == approver
@@ -282,7 +282,7 @@ def test_a_paused_run_is_resumed_with_a_reason_and_goes_on(cli: Cli, tmp_path: P
     code, _, err = cli(*resume, "--reason", "retry")
     assert (code, "only a paused run is resumed" in err) == (1, True)
     with ledger_db.engine.connect() as conn:
-        (kept,) = conn.execute(select(actions).where(actions.c.verb == "replay.resume")).all()
+        (kept,) = conn.execute(select(actions).where(actions.c.action == "replay.resume")).all()
     assert (kept.actor, kept.reason) == ("ann", "the conflict is looked into")
 
 
@@ -311,7 +311,7 @@ def test_a_set_that_changed_since_it_was_looked_at_is_not_released(
     assert cli(*resolve, seen["id"], "retry", "--expect-count", "3")[0] == 0
     assert decisions() == ["rejected"] + ["released"] * 3
     with ledger_db.engine.connect() as conn:
-        kept = conn.execute(select(actions).where(actions.c.verb == "quarantine.release")).all()
+        kept = conn.execute(select(actions).where(actions.c.action == "quarantine.release")).all()
     assert [row.actor for row in kept] == ["ann"] * 3
 
 
@@ -341,7 +341,7 @@ def test_a_stopped_queue_is_listed_and_resumed_once_with_a_reason(cli: Cli, ledg
     assert cli(*resume)[0] == 2, "it is not stopped any more"
     assert cli("incidents", "list", *database)[0] == 0
     with ledger_db.engine.connect() as conn:
-        (kept,) = conn.execute(select(actions).where(actions.c.verb == "queue.resume")).all()
+        (kept,) = conn.execute(select(actions).where(actions.c.action == "queue.resume")).all()
     assert (kept.actor, kept.reason) == ("ann", "it is back")
     assert json.loads(kept.before) == {"stopped_because": "410 Gone"}
 

@@ -24,7 +24,7 @@ from landed.db.tables import (
 )
 from landed.inbox import retention
 from landed.inbox.asgi import STATUSES
-from landed.inbox.receiver import ReceiverLimits, word_of
+from landed.inbox.receiver import ReceiverLimits, disposition_name
 from landed.inbox.signatures import StandardScheme
 from landed.providers import StandardWebhooks, Stripe
 from tests.both_databases.conftest import LedgerDb
@@ -108,7 +108,7 @@ async def test_what_proves_nothing_leaves_a_count_and_no_payload(ledger_db: Ledg
         assert [answer.status_code for answer in refused] == [401, 401, 401]
         assert (await at.post(unsigned)).status_code == 400, "a header that the scheme needs"
         assert refused[0].headers["content-type"] == "application/problem+json"
-        await at.intake.write_refusals()
+        await at.intake.flush_rejections()
         assert at.counts() == {"rejections": 2}
         with ledger_db.engine.connect() as conn:
             counted = {row.reason: row for row in conn.execute(select(rejections))}
@@ -337,7 +337,7 @@ async def test_a_batch_with_one_repeat_blames_the_right_one(ledger_db: LedgerDb)
             made = at.webhook(body, content_type="application/cloudevents-batch+json")
             headers = {name: [value] for name, value in made["headers"].items()}
             items = (await at.intake.receive("shop", headers, body)).items
-            return [(id, word_of(item)) for id, item in zip(ids, items, strict=True)]
+            return [(id, disposition_name(item)) for id, item in zip(ids, items, strict=True)]
 
         await batch("m2")
         assert await batch("m1", "m2", "m3") == [
@@ -360,7 +360,7 @@ async def test_an_event_older_than_the_replay_floor_is_refused(ledger_db: Ledger
         assert (await at.post(at.cloudevent("e1", time=old))).status_code == 200
         ledger_db.transact(
             lambda conn: retention.raise_floor(
-                conn, at.runtime.registry.producers["shop"], now_us - DAY_US
+                conn, at.runtime.registry.sources["shop"], now_us - DAY_US
             )
         )
         refused = await at.post(at.cloudevent("e2", time=old))

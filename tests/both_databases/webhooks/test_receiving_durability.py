@@ -161,10 +161,10 @@ async def test_without_its_database_the_boundary_asks_to_come_again(ledger_db: L
         assert (await at.client.get("/.well-known/landed?producer=shop")).status_code == 503
         unsigned = at.webhook(INVOICE, key=b"the secret of another")
         assert (await at.post(unsigned)).status_code == 401
-        await at.intake.write_refusals()
+        await at.intake.flush_rejections()
         is_down = False
         assert (await at.post(at.webhook(INVOICE))).headers["landed-disposition"] == "accepted"
-        await at.intake.write_refusals()
+        await at.intake.flush_rejections()
         with ledger_db.engine.connect() as conn:
             assert conn.execute(select(rejections.c.count)).scalar_one() == 1, "kept meanwhile"
 
@@ -224,7 +224,7 @@ async def test_nothing_of_a_receipt_runs_on_the_event_loop(ledger_db: LedgerDb):
         at.intake.start()
         assert (await at.post(at.webhook(INVOICE))).status_code == 200
         assert (await at.post(at.webhook(INVOICE, key=b"x" * 20))).status_code == 401
-        await at.intake.write_refusals()
+        await at.intake.flush_rejections()
         await at.client.get("/healthz")
         await at.client.get("/.well-known/landed?producer=shop")
         assert on_loop == []

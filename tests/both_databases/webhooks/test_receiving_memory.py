@@ -106,7 +106,7 @@ async def test_what_waits_for_a_person_is_remembered_until_it_was_decided(ledger
         erase(ledger_db, policy)
         assert levels(ledger_db) == {0: 1, 2: 1}, "the parked one is not touched at any age"
     async with door(ledger_db, types=[TYPE, "later"]) as at:
-        producer = at.runtime.registry.producers["shop"]
+        source_config = at.runtime.registry.sources["shop"]
         receipt_id = parked.headers["landed-receipt"]
 
         def release(conn):
@@ -116,7 +116,7 @@ async def test_what_waits_for_a_person_is_remembered_until_it_was_decided(ledger
                     action_id=at.runtime.app_context.new_id(), actor="ann", reason="declared now"
                 ),
                 UUID(receipt_id),
-                producer=producer,
+                source_config=source_config,
                 routes=at.runtime.registry.routes("shop"),
             )
 

@@ -63,7 +63,7 @@ def loaded(db, replay_id):
 
 def take(db, replay_id, arrivals, cursor):
     def work(conn):
-        taken = receipts.keep(db.on(conn), arrivals)
+        taken = receipts.store_receipts(db.on(conn), arrivals)
         runs.count_items(
             db.on(conn),
             replay_id,
@@ -97,7 +97,7 @@ def test_items_and_their_counters_are_one_commit(ledger_db):
     replay_id = running(ledger_db)
     origin = origins.origin_of(runs.BACKFILL, replay_id)
     ledger_db.transact(
-        lambda conn: receipts.keep(
+        lambda conn: receipts.store_receipts(
             ledger_db.on(conn), [worker_lives.arrival("held"), worker_lives.arrival("other", b"{}")]
         )
     )
@@ -130,7 +130,7 @@ def test_two_workers_never_take_the_same_items(ledger_db):
 
     def work(engine):
         def items(conn):
-            taken = receipts.keep(ledger_db.on(conn), [worker_lives.arrival("a")])
+            taken = receipts.store_receipts(ledger_db.on(conn), [worker_lives.arrival("a")])
             runs.count_items(ledger_db.on(conn), replay_id, cursor_from=0, cursor_to=1, taken=taken)
 
         return transact(engine, items)
@@ -235,7 +235,9 @@ def test_gaps_are_exact_against_a_manifest_and_not_measured_without(ledger_db):
     replay_id = running(ledger_db)
     app_context = ledger_db.app_context
     keep = lambda *ids: ledger_db.transact(  # noqa: E731
-        lambda conn: receipts.keep(app_context.on(conn), [worker_lives.arrival(id) for id in ids])
+        lambda conn: receipts.store_receipts(
+            app_context.on(conn), [worker_lives.arrival(id) for id in ids]
+        )
     )
     keep("a", "b", "extra")
     manifest = [("/shop", id) for id in ("a", "b", "c", "d", "d")]

@@ -27,7 +27,7 @@ from landed.inbox import retention, runs
 from landed.inbox.handlers import HandlerAgent
 from landed.inbox.source import Source
 from landed.ops.dry_run import preview
-from landed.ops.replay import DeliveryFile, ReceiptList, RunContext, go, step
+from landed.ops.replay import DeliveryFile, ReceiptList, RunContext, run_replay, step
 from landed.providers import StandardWebhooks
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, LEDGER, LedgerDb
@@ -120,7 +120,7 @@ class Shop:
         )
 
     def run(self, replay_id, source, **more: Any):
-        return asyncio.run(go(self.run_context(**more), replay_id, source))
+        return asyncio.run(run_replay(self.run_context(**more), replay_id, source))
 
     def counts(self, replay_id) -> dict[str, int]:
         row = self.db.transact(lambda conn: runs.load(conn, replay_id))
@@ -374,7 +374,7 @@ def test_a_run_yields_to_live_events_that_wait(shop: Shop):
 
 
 def test_a_run_refuses_what_is_older_than_the_replay_floor(shop: Shop):
-    producer = shop.landed.runtime.registry.producers["shop"]
+    producer = shop.landed.runtime.registry.sources["shop"]
     now_us = shop.landed.runtime.app_context.now_us()
     shop.db.transact(lambda conn: retention.raise_floor(conn, producer, now_us - DAY_US))
     body = json.dumps(

@@ -24,8 +24,8 @@ from landed.effects import records as effects
 from landed.effects.models import Ambiguous, EffectState, Method, Present, Success
 from landed.inbox import receipts, retention
 from landed.inbox import receipts as rejections
-from landed.inbox.classification import Producer, QuarantinedEvent, QuarantineReason
-from landed.inbox.receipts import SeenBefore
+from landed.inbox.classification import QuarantinedEvent, QuarantineReason, SourceConfig
+from landed.inbox.receipts import DuplicateReceipt
 from landed.ops import audit as actions
 from landed.ops import invariants
 from landed.ops.housekeeping import Housekeeper
@@ -61,7 +61,7 @@ def handled_event(db, id="e", key="invoice/1", **more):
     """An event, handled, whose one effect is confirmed."""
 
     def work(conn):
-        kept = receipts.keep(db.on(conn), [worker_lives.arrival(id, **more)])[0]
+        kept = receipts.store_receipts(db.on(conn), [worker_lives.arrival(id, **more)])[0]
         cause = Cause(kind="receipt", id=str(kept.receipt_id))
         asked = effects.request(db.on(conn), worker_lives.intent(key, cause=cause))
         worker_lives.attempted(db.on(conn), asked.effect_id, Success(b"ok", "ref-7", "200"))
@@ -103,9 +103,9 @@ def test_a_repeat_is_a_repeat_at_every_level(ledger_db):
             erase(ledger_db)
         assert levels(ledger_db) == ([level], [level])
         again = ledger_db.transact(
-            lambda conn: receipts.keep(ledger_db.on(conn), [worker_lives.arrival("e")])
+            lambda conn: receipts.store_receipts(ledger_db.on(conn), [worker_lives.arrival("e")])
         )
-        assert again == [SeenBefore(receipt_id, "accepted")]
+        assert again == [DuplicateReceipt(receipt_id, "accepted")]
         asked = ledger_db.transact(
             lambda conn: effects.request(ledger_db.on(conn), worker_lives.intent("invoice/1"))
         )
@@ -191,8 +191,8 @@ def test_what_is_still_needed_is_not_erased_at_any_age(ledger_db):
     contradicted = handled_event(ledger_db, "contradicted", "contradicted")
 
     def more(conn):
-        receipts.keep(app_context.on(conn), [worker_lives.arrival("unhandled")])
-        receipts.keep(
+        receipts.store_receipts(app_context.on(conn), [worker_lives.arrival("unhandled")])
+        receipts.store_receipts(
             app_context.on(conn),
             [
                 worker_lives.arrival(
@@ -200,7 +200,7 @@ def test_what_is_still_needed_is_not_erased_at_any_age(ledger_db):
                 )
             ],
         )
-        doubted = receipts.keep(
+        doubted = receipts.store_receipts(
             app_context.on(conn), [worker_lives.arrival("doubted", handlers=())]
         )[0]
         cause = Cause(kind="receipt", id=str(doubted.receipt_id))
@@ -220,7 +220,7 @@ def test_what_is_still_needed_is_not_erased_at_any_age(ledger_db):
                     subject_id=str(id),
                     severity="warning",
                     owner="ann",
-                    note="",
+                    description="",
                 ),
             )
         effect = worker_lives.seen(conn, contradicted[1])
@@ -280,7 +280,9 @@ def test_an_erasure_to_the_last_tier_while_the_event_keeps_coming(ledger_db):
         while not done.is_set() or len(seen) < 20:
             seen += transact(
                 sender,
-                lambda conn: receipts.keep(ledger_db.on(conn), [worker_lives.arrival("e")]),
+                lambda conn: receipts.store_receipts(
+                    ledger_db.on(conn), [worker_lives.arrival("e")]
+                ),
             )
         return seen
 
@@ -295,10 +297,10 @@ def test_an_erasure_to_the_last_tier_while_the_event_keeps_coming(ledger_db):
 
     seen, swept = worker_lives.together(deliver, sweep)
     assert swept == [2, 2, 0]
-    assert set(seen) == {SeenBefore(receipt_id, "accepted")}
+    assert set(seen) == {DuplicateReceipt(receipt_id, "accepted")}
 
 
-SHOP = Producer(namespace="shop", types={})
+SHOP = SourceConfig(namespace="shop", types={})
 
 
 def test_digests_of_a_producer_without_a_signed_event_time_stay(ledger_db):
@@ -327,7 +329,7 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(ledger_db):
     )
 
     def work(conn):
-        kept, set_aside = receipts.keep(app_context.on(conn), [arrival, aside])
+        kept, set_aside = receipts.store_receipts(app_context.on(conn), [arrival, aside])
         cause = Cause(kind="receipt", id=str(kept.receipt_id))
         asked = effects.request(
             app_context.on(conn),
@@ -406,8 +408,10 @@ def test_erasure_leaves_no_readable_trace_of_a_subject(ledger_db):
     )
     assert (len(erased[0]), erased[1]) == (2, [effect_id])
     assert traces() == []
-    again = ledger_db.transact(lambda conn: receipts.keep(app_context.on(conn), [arrival, aside]))
-    assert [type(t) for t in again] == [SeenBefore, SeenBefore]
+    again = ledger_db.transact(
+        lambda conn: receipts.store_receipts(app_context.on(conn), [arrival, aside])
+    )
+    assert [type(t) for t in again] == [DuplicateReceipt, DuplicateReceipt]
 
 
 async def test_counts_of_refused_deliveries_are_dropped_after_ninety_days(ledger_db):
@@ -432,7 +436,9 @@ async def test_more_events_than_a_batch_begin_to_age_within_the_hour(ledger_db, 
     """Guards against a busy program whose payloads outlive their retention: one batch an hour began to age."""
     monkeypatch.setattr(retention, "BATCH", 2)
     with ledger_db.engine.begin() as conn:
-        receipts.keep(ledger_db.on(conn), [worker_lives.arrival(f"e{n}") for n in range(5)])
+        receipts.store_receipts(
+            ledger_db.on(conn), [worker_lives.arrival(f"e{n}") for n in range(5)]
+        )
         conn.execute(outbox_rows.update().values(state="done"))
     async with workers.acme(ledger_db) as acme:
         housekeeper = Housekeeper(acme.worker_context)

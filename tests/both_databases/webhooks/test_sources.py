@@ -97,7 +97,7 @@ class Shop(Program):
 
     async def send(self, id: str, type: str, data: Any, **envelope: Any) -> None:
         """Deliver one event, and do the work that is due."""
-        vendor = self.source.vendor
+        vendor = self.source.provider
         for name in reversed(vendor.object_path):
             data = {name: data}
         assert await self.post(*vendor.sign_document(type, {**data, **envelope}, id)) == 200
@@ -240,7 +240,7 @@ async def test_a_renamed_handler_runs_once_while_both_releases_run(ledger_db):
     old.on("paid", name="before")
     new.on("paid", name="after", aliases=["before"])
     async with old, new:
-        assert await old.post(*old.source.vendor.sign("paid", {}, "1")) == 200
+        assert await old.post(*old.source.provider.sign("paid", {}, "1")) == 200
         await new.send("2", "paid", {})
         await old.send("3", "paid", {})
         await new.work()
@@ -321,7 +321,7 @@ async def test_binary_cloudevents_are_quarantined_until_they_are_allowed(ledger_
     }
     async with default, binary:
         assert (
-            await default.post(attributes | default.source.vendor.signature(body, "m1"), body)
+            await default.post(attributes | default.source.provider.signature(body, "m1"), body)
             == 200
         )
         (incident,) = await default.incidents()
@@ -342,12 +342,12 @@ async def test_an_unparseable_delivery_is_stored_and_can_be_parsed_later(ledger_
     bodies = [b'{"kind": "created"}', b"\xff\x00", b'{"type": "a\\u0000", "kind": "\\ud800"}']
     async with old, new:
         for id, body in [*enumerate(bodies)] * 2:
-            assert await old.post(old.source.vendor.signature(body, f"m{id}"), body) == 200
+            assert await old.post(old.source.provider.signature(body, f"m{id}"), body) == 200
         (incident,) = await old.incidents()
         assert incident["count"] == 3
         assert await old.resolve(incident, "release") == 409
         assert await new.resolve(incident, "release") == 200
-        assert await new.post(new.source.vendor.signature(bodies[0], "m0"), bodies[0]) == 200
+        assert await new.post(new.source.provider.signature(bodies[0], "m0"), bodies[0]) == 200
         await new.work()
         assert new.notes() == ["m0"]
         assert [incident["count"] for incident in await new.incidents()] == [2]
@@ -365,8 +365,8 @@ async def test_two_endpoints_of_one_provider_have_their_own_secrets_and_events(
         for field in ("type", "event_type", "eventType"):
             body = json.dumps({field: "created"}).encode()
             assert await shop.post(Svix(KEY).signature(body, field), body) == 200
-        assert await shop.post(other.vendor.signature(body, "type"), body) in (401, 403)
-        assert await shop.post(other.vendor.signature(body, "type"), body, "/mail") == 200
+        assert await shop.post(other.provider.signature(body, "type"), body) in (401, 403)
+        assert await shop.post(other.provider.signature(body, "type"), body, "/mail") == 200
         await shop.work()
         assert sorted(shop.notes()) == ["eventType", "event_type", "type"]
 
@@ -376,7 +376,7 @@ async def test_shopify_topics_with_one_event_id_are_all_handled_with_their_shop(
     shop.on("orders/create", "orders/paid", text=lambda event: event.type)
     async with shop:
         for topic in ("orders/create", "orders/paid") * 2:
-            headers, body = shop.source.vendor.sign(topic, {"id": 1}, "one-action")
+            headers, body = shop.source.provider.sign(topic, {"id": 1}, "one-action")
             headers |= {
                 "x-shopify-shop-domain": "north.example",
                 "x-tenant": "7",
@@ -433,7 +433,7 @@ async def test_github_forms_and_large_pushes_are_parsed(ledger_db):
     bodies = [urlencode({"payload": '{"ref": "form"}'}), json.dumps({"ref": "huge" * 500_000})]
     async with shop:
         for id, body in enumerate(bodies):
-            signed = shop.source.vendor.sign_document("push", {}, str(id), body=body.encode())
+            signed = shop.source.provider.sign_document("push", {}, str(id), body=body.encode())
             assert await shop.post(*signed) == 200
         await shop.send("2", "ping", {})
         assert (sorted(shop.notes()), await shop.incidents()) == (["form", "huge"], [])
@@ -442,7 +442,7 @@ async def test_github_forms_and_large_pushes_are_parsed(ledger_db):
 @on_sqlite
 async def test_size_and_rate_limits_apply_and_an_oversized_delivery_is_an_incident(ledger_db):
     async with Shop(ledger_db, max_body_bytes=200, rate_limit=0.001, ignore="*") as shop:
-        sign = shop.source.vendor.sign
+        sign = shop.source.provider.sign
         statuses = [await shop.post(*sign("paid", "x" * size, str(size))) for size in (200, 1, 2)]
         assert statuses == [413, 200, 429]
         assert shop.source.receive_sync(*sign("paid", "x" * 200, "4")).status_code == 413
@@ -478,7 +478,7 @@ async def test_a_route_of_the_application_receives_alone_or_in_its_transaction(l
     shop = Shop(ledger_db, driver=driver)
     slack = shop.landed.webhooks(Slack(SECRET))
     shop.on("paid")
-    sign = shop.source.vendor.sign
+    sign = shop.source.provider.sign
     async with shop:
         for id, then in (("1", "rollback"), ("2", "commit"), ("3", None), ("2", None)):
             assert (
@@ -491,7 +491,7 @@ async def test_a_route_of_the_application_receives_alone_or_in_its_transaction(l
             ).status_code == 401
         challenge = b'{"type": "url_verification", "challenge": "abc"}'
         assert (
-            await receive(shop, slack, (slack.vendor.signature(challenge), challenge))
+            await receive(shop, slack, (slack.provider.signature(challenge), challenge))
         ).body == b"abc"
         await shop.work()
         assert sorted(shop.notes()) == ["2", "3", "commit"]

@@ -20,8 +20,8 @@ from landed.effects import records as contracts
 from landed.effects.api import Api
 from landed.inbox import receipts
 from landed.inbox import receipts as rejections
-from landed.ops.incidents import Todo
-from landed.ops.resolution import Press, ReasonMissingError, decide
+from landed.ops.incidents import IncidentList
+from landed.ops.resolution import ReasonMissingError, ResolutionRequest, decide
 from landed.worker import incidents as reviews
 from landed.worker import tasks as outbox
 from tests.both_databases import worker_lives
@@ -46,13 +46,13 @@ def digest_key(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def listed(db: LedgerDb) -> list[dict[str, Any]]:
-    return read(db.engine, lambda conn: Todo(db.on(conn)).page()[0])
+    return read(db.engine, lambda conn: IncidentList(db.on(conn)).page()[0])
 
 
 def pressed(db: LedgerDb, entry: dict[str, Any], do: str, **more: Any) -> dict[str, Any]:
     given = {"why": "it is in their list", "who": "ann", "key": f"{entry['id']} {do}"} | more
     given["no_approver"] = any(way.get("needs_approver") for way in entry["actions"])
-    press = Press(do=do, seen_us=entry["version"], **given)
+    press = ResolutionRequest(action=do, seen_us=entry["version"], **given)
     registry = declared(db).runtime.registry
     return db.transact(lambda conn: decide(db.on(conn), registry, entry["id"], press))
 
@@ -65,7 +65,7 @@ def doubt(conn: Connection, db: LedgerDb) -> None:
 
 def parked_row(conn: Connection, db: LedgerDb) -> None:
     context = db.app_context
-    receipts.keep(context.on(conn), [worker_lives.arrival("evt_1")])
+    receipts.store_receipts(context.on(conn), [worker_lives.arrival("evt_1")])
     (id,) = conn.execute(outbox_rows.select().where(outbox_rows.c.kind == "handle")).scalars()
     outbox.park(context.on(conn), id, error="KeyError: 'x'", where="paid, in shop.py line 3")
     review = reviews.NewIncident(
@@ -74,7 +74,7 @@ def parked_row(conn: Connection, db: LedgerDb) -> None:
         subject_id=str(id),
         severity="warning",
         owner="o",
-        note="",
+        description="",
     )
     reviews.open_incident(context.on(conn), review)
 
@@ -121,7 +121,7 @@ def parked_again(conn: Connection, db: LedgerDb) -> None:
     (id,) = conn.execute(outbox_rows.select().where(outbox_rows.c.kind == "handle")).scalars()
     outbox.park(db.on(conn), id, error="KeyError: 'x'")
     (review,) = worker_lives.open_reviews(conn)
-    fields = ("kind", "subject_kind", "subject_id", "severity", "owner", "note")
+    fields = ("kind", "subject_kind", "subject_id", "severity", "owner", "description")
     reviews.open_incident(db.on(conn), reviews.NewIncident(**{n: review[n] for n in fields}))
 
 
@@ -140,14 +140,18 @@ def test_forged_deliveries_need_a_person_only_while_none_fits(ledger_db: LedgerD
         "6 deliveries",
         "were refused: not signed by shop",
     )
-    ledger_db.transact(lambda conn: receipts.keep(context.on(conn), [worker_lives.arrival("e1")]))
+    ledger_db.transact(
+        lambda conn: receipts.store_receipts(context.on(conn), [worker_lives.arrival("e1")])
+    )
     assert listed(ledger_db) == []
 
 
 def test_work_that_no_worker_takes_is_listed(ledger_db: LedgerDb) -> None:
     """Guards against a list that says "nothing" while nobody works at all."""
     context = ledger_db.app_context
-    ledger_db.transact(lambda conn: receipts.keep(context.on(conn), [worker_lives.arrival("e1")]))
+    ledger_db.transact(
+        lambda conn: receipts.store_receipts(context.on(conn), [worker_lives.arrival("e1")])
+    )
     assert listed(ledger_db) == []
     ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
     (entry,) = listed(ledger_db)

@@ -38,8 +38,8 @@ from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.ops import audit as actions
 from landed.ops import effect_actions
 from landed.ops.incident_text import KIND_OF, KINDS, RESOLUTIONS
-from landed.ops.incidents import Todo
-from landed.ops.resolution import Press, decide
+from landed.ops.incidents import IncidentList
+from landed.ops.resolution import ResolutionRequest, decide
 from landed.providers.standards import StandardWebhooks
 from landed.worker import incidents as reviews
 from landed.worker import queue as stopped_queues
@@ -83,7 +83,7 @@ def by_hand(conn: Connection, db: LedgerDb, make: Make, act: Any, **more: Any) -
 def did_not_happen(conn: Connection, db: LedgerDb) -> Any:
     doubt = effect_after(Ambiguous("reset"))
     said = {"has_acted": False, "evidence": "their list"}
-    return by_hand(conn, db, doubt, effect_actions.decide_by_hand, **said)
+    return by_hand(conn, db, doubt, effect_actions.resolve_manually, **said)
 
 
 def held(conn: Connection, db: LedgerDb) -> None:
@@ -92,7 +92,12 @@ def held(conn: Connection, db: LedgerDb) -> None:
 
 def mismatched(conn: Connection, db: LedgerDb) -> None:
     id = effect_after()(conn, db).effect_id  # type: ignore[attr-defined]
-    subject = {"subject_kind": "effect", "subject_id": str(id), "severity": "warning", "note": "x"}
+    subject = {
+        "subject_kind": "effect",
+        "subject_id": str(id),
+        "severity": "warning",
+        "description": "x",
+    }
     reviews.open_incident(db.on(conn), reviews.NewIncident(kind="arguments_mismatch", **subject))
 
 
@@ -112,7 +117,7 @@ def row_that(kind: str, of: str, state: str) -> Make:
         if of == "settled":
             effect_after(Success(b"", None, "200"), settled_handlers=("collect.done",))(conn, db)
         elif of == "handle":
-            receipts.keep(context.on(conn), [worker_lives.arrival("evt_1")])
+            receipts.store_receipts(context.on(conn), [worker_lives.arrival("evt_1")])
         else:
             sent = {
                 "destination": "bus",
@@ -131,7 +136,12 @@ def row_that(kind: str, of: str, state: str) -> Make:
         else:
             is_skipping = state == "cancelled"
             outbox.park(context.on(conn), id, error="KeyError", is_skipping=is_skipping)
-        told = {"subject_kind": "outbox", "subject_id": str(id), "severity": "warning", "note": ""}
+        told = {
+            "subject_kind": "outbox",
+            "subject_id": str(id),
+            "severity": "warning",
+            "description": "",
+        }
         reviews.open_incident(context.on(conn), reviews.NewIncident(kind=kind, **told))
 
     return make
@@ -139,12 +149,12 @@ def row_that(kind: str, of: str, state: str) -> Make:
 
 def set_aside(conn: Connection, db: LedgerDb) -> None:
     aside = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
-    receipts.keep(db.on(conn), [worker_lives.arrival("e", disposition=aside)])
+    receipts.store_receipts(db.on(conn), [worker_lives.arrival("e", disposition=aside)])
 
 
 def two_contents(conn: Connection, db: LedgerDb) -> None:
     for data in (b'{"cents": 1}', b'{"cents": 2}'):
-        receipts.keep(db.on(conn), [worker_lives.arrival("e", data)])
+        receipts.store_receipts(db.on(conn), [worker_lives.arrival("e", data)])
 
 
 def forged(conn: Connection, db: LedgerDb) -> None:
@@ -161,7 +171,7 @@ def stopped(conn: Connection, db: LedgerDb) -> None:
 
 
 def no_worker(conn: Connection, db: LedgerDb) -> None:
-    receipts.keep(db.on(conn), [worker_lives.arrival("e1")])
+    receipts.store_receipts(db.on(conn), [worker_lives.arrival("e1")])
     conn.execute(update(schedule).values(ready_at=1))
 
 
@@ -303,7 +313,7 @@ def test_a_state_that_does_not_end_by_itself_is_listed_with_ways_that_end_it(
 
 
 def entries(db: LedgerDb) -> list[dict[str, Any]]:
-    return read(db.engine, lambda conn: Todo(db.on(conn)).page()[0])
+    return read(db.engine, lambda conn: IncidentList(db.on(conn)).page()[0])
 
 
 class TakenBackError(Exception):
@@ -313,8 +323,13 @@ class TakenBackError(Exception):
 def press(conn: Connection, db: LedgerDb, program: Any, entry: dict[str, Any], do: str) -> None:
     """Press one button. What it was about is over then, or a worker has something to do."""
     approver = "bob" if entry["actions"][0].get("needs_approver") else None
-    wish = Press(
-        approver=approver, do=do, why="in their list", who="ann", key=do, seen_us=entry["version"]
+    wish = ResolutionRequest(
+        approver=approver,
+        action=do,
+        reason="in their list",
+        actor="ann",
+        key=do,
+        seen_us=entry["version"],
     )
     now = decide(db.on(conn), program.runtime.registry, entry["id"], wish)
     if not now.get("ended"):

@@ -24,7 +24,7 @@ from landed.db.tables import schedule as schedule_rows
 from landed.effects.context import WorkerContext, WorkerSettings
 from landed.effects.models import EffectState
 from landed.effects.rate_limit import RateLimiter
-from landed.inbox.classification import Producer
+from landed.inbox.classification import SourceConfig
 from landed.inbox.retention import RetentionPolicy
 from landed.ops import invariants
 from landed.ops import invariants as rebuild
@@ -463,7 +463,7 @@ def forgetful(
     limits: RetentionLimits, contract=worker_lives.REPLAYS, **producer: float
 ) -> Registry:
     made = Registry(limits=limits)
-    made.add_producer(Producer(namespace="shop", types={}, **producer))
+    made.add_source(SourceConfig(namespace="shop", types={}, **producer))
     made.recipients["acme"] = contract
     return made
 

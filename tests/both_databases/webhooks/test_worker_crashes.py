@@ -166,7 +166,9 @@ def test_work_that_ends_its_process_is_set_aside_and_the_rest_is_done_meanwhile(
         assert (left.state, left.attempts) == ("parked", QUICK.tries_max)
         assert left.last_error == schedule.WORKER_DIED
     with ledger_db.engine.connect() as conn:
-        (note,) = conn.execute(select(reviews.c.note).where(reviews.c.state == "open")).scalars()
+        (note,) = conn.execute(
+            select(reviews.c.description).where(reviews.c.state == "open")
+        ).scalars()
     assert schedule.WORKER_DIED in note
 
 

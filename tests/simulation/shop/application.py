@@ -202,8 +202,8 @@ class Shop:
         # Hours instead of weeks, so that erasure happens within a run.
         registry = runtime.registry
         registry.installation = INSTALLATION
-        for name, producer in registry.producers.items():
-            registry.producers[name] = replace(
+        for name, producer in registry.sources.items():
+            registry.sources[name] = replace(
                 producer, retry_s=PRODUCER_RETRY_S, transit_s=PRODUCER_TRANSIT_S
             )
         self.landed.runtime.load_secrets({})

@@ -8,7 +8,7 @@ from typing import Any, cast
 import pytest
 from starlette.exceptions import HTTPException
 
-from landed.dashboard import Console
+from landed.dashboard import Dashboard
 from landed.fastapi.exchange import RecordedBody
 
 
@@ -16,7 +16,7 @@ async def test_who_leaves_while_a_button_is_pressed_is_no_error():
     """Guards against a traceback in the log for each connection that breaks."""
     runtime = SimpleNamespace(name="shop", is_dev=False)
     intake = cast("Any", SimpleNamespace(runtime=runtime, sources={}))
-    console = Console(intake, auth=lambda _request: "you", only=None)
+    console = Dashboard(intake, auth=lambda _request: "you", only=None)
     sent: list[Any] = []
     scope = {
         "type": "http",

@@ -15,7 +15,7 @@ from landed.cli.log.copy import copy
 from landed.cli.log.key import keygen
 from landed.cli.log.offline import queue
 from landed.cli.log.serve import serve
-from landed.cli.operator import Answer, command, key_of
+from landed.cli.operator import CommandResult, command, key_of
 
 if TYPE_CHECKING:
     from landed.log import Log
@@ -33,7 +33,7 @@ def rebuild(
         str, typer.Option("--database", metavar="URL", help="postgresql://user@host/database")
     ],
     name: Annotated[str, typer.Option("--name", help="Name of the projection.")] = "accounts",
-) -> Answer:
+) -> CommandResult:
     """Recompute all states from the log.
 
     This is safe while replicas are running, and stored responses are recovered too. Run it after
@@ -46,7 +46,7 @@ def rebuild(
 
     folds = rebuild_projection(database, name)
     line = f"{name}: reset {folds} projection(s). Each state is recomputed when it is next read."
-    return Answer({"projection": name, "folds": folds}, [line])
+    return CommandResult({"projection": name, "folds": folds}, [line])
 
 
 # --- The ``landed log`` group, and its commands that read and write an embedded or remote log.
@@ -92,7 +92,7 @@ def read(
     first: Annotated[
         int, typer.Option("--from", metavar="VERSION", help="First version to print.")
     ] = 1,
-) -> Answer:
+) -> CommandResult:
     """Print the events of an aggregate, oldest first.
 
     Example: landed log read sqlite:///log.db ORG/TYPE/ID --from 10
@@ -105,11 +105,11 @@ def read(
         return [batch async for batch in log.read_all(wanted)]
 
     found = [_describe(batch) for batch in _run_on_log(url, batches)]
-    return Answer(found, [_line(document) for document in found])
+    return CommandResult(found, [_line(document) for document in found])
 
 
 @command(log, name="list")
-def list_(url: _Url) -> Answer:
+def list_(url: _Url) -> CommandResult:
     """Print every aggregate with its latest version.
 
     This reads the whole feed, which can take long on a large log.
@@ -121,7 +121,7 @@ def list_(url: _Url) -> Answer:
         return {str(key): version async for key, version in log.aggregates()}
 
     newest = _run_on_log(url, aggregates)
-    return Answer(newest, [f"{key}  version {version}" for key, version in newest.items()])
+    return CommandResult(newest, [f"{key}  version {version}" for key, version in newest.items()])
 
 
 @log.command()
@@ -166,7 +166,7 @@ def append(
     event_type: Annotated[int, typer.Option("--type", min=1, help="The event type number.")] = 1,
     expect: _Expected = None,
     client_id: _Writer = None,
-) -> Answer:
+) -> CommandResult:
     """Append one event to an aggregate.
 
     Example: landed log append sqlite:///log.db ORG/TYPE/ID '{"cents": 5}' --expect 3
@@ -182,7 +182,7 @@ def append(
         enforce_sequence=False,
     )
     (version,) = _run_on_log(url, lambda log: log.write(write)).versions
-    return Answer({"version": version}, [f"version {version}"])
+    return CommandResult({"version": version}, [f"version {version}"])
 
 
 @command(log)
@@ -193,7 +193,7 @@ def trim(
         int, typer.Option("--keep-from", metavar="VERSION", min=1, help="First version to keep.")
     ],
     client_id: _Writer = None,
-) -> Answer:
+) -> CommandResult:
     """Remove an aggregate's events before a version.
 
     Example: landed log trim sqlite:///log.db ORG/TYPE/ID --keep-from 100
@@ -203,7 +203,7 @@ def trim(
 
     wanted = Trim(key_of(key), keep_from, ClientId(client_id or uuid4()))
     _run_on_log(url, lambda log: log.trim(wanted))
-    return Answer({"first": keep_from}, [f"begins at version {keep_from} now"])
+    return CommandResult({"first": keep_from}, [f"begins at version {keep_from} now"])
 
 
 @command(log)
@@ -217,7 +217,7 @@ def delete(
         bool, typer.Option("--allow-recreate", help="Allow the aggregate key to be used again.")
     ] = False,
     client_id: _Writer = None,
-) -> Answer:
+) -> CommandResult:
     """Delete an aggregate and all its events.
 
     Example: landed log delete sqlite:///log.db ORG/TYPE/ID --expect 12
@@ -228,7 +228,7 @@ def delete(
     part = DeletePart(key_of(key), expect, allow_recreate, allow_continuation=allow_recreate)
     wanted = Delete(ClientId(client_id or uuid4()), (part,))
     _run_on_log(url, lambda log: log.delete(wanted))
-    return Answer({"deleted": key}, ["deleted"])
+    return CommandResult({"deleted": key}, ["deleted"])
 
 
 def _run_on_log(url: str, operation: Callable[[Log], Awaitable[T]]) -> T:

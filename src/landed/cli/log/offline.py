@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from landed.cli.operator import Answer, command, key_of
+from landed.cli.operator import CommandResult, command, key_of
 
 if TYPE_CHECKING:
     from landed.log.offline import AsyncQueue, Status, Synced
@@ -21,7 +21,7 @@ _Log = Annotated[
 
 
 @command(queue)
-def status(store: _Store) -> Answer:
+def status(store: _Store) -> CommandResult:
     """Show queued events and blocked aggregates.
 
     This works while the application has the queue open.
@@ -39,7 +39,7 @@ def status(store: _Store) -> Answer:
         f"client id {found.client_id}, next number {found.next_seq}",
         *map(_blocked_line, found.blocked),
     ]
-    return Answer(_status_fields(found), lines)
+    return CommandResult(_status_fields(found), lines)
 
 
 @command(queue)
@@ -49,7 +49,7 @@ def sync(
     timeout: Annotated[
         float, typer.Option(min=0, help="Seconds to keep retrying. 0 means no limit.")
     ] = 60.0,
-) -> Answer:
+) -> CommandResult:
     """Send the queued events to the log, in order.
 
     Interrupting the command never loses or duplicates an event. Exits with 1 if events remain
@@ -94,7 +94,7 @@ def sync(
         "last_error": synced.last_error,
         "recovered": synced.recovered._asdict(),
     }
-    return Answer(document, lines, is_good=not synced.left)
+    return CommandResult(document, lines, is_success=not synced.left)
 
 
 @command(queue)
@@ -102,7 +102,7 @@ def abandon(
     store: _Store,
     number: Annotated[int, typer.Option(help="Sequence number of the event.")],
     reason: Annotated[str, typer.Option(help="Reason, stored with the event.")],
-) -> Answer:
+) -> CommandResult:
     """Permanently abandon a queued event.
 
     The event is not sent again, and the events after it can be sent.
@@ -114,14 +114,14 @@ def abandon(
     _require_file(store)
     with DeviceQueue.open(store) as device:
         device.abandon(number, reason)
-    return Answer({"abandoned": number}, [f"number {number} is abandoned"])
+    return CommandResult({"abandoned": number}, [f"number {number} is abandoned"])
 
 
 @command(queue)
 def unblock(
     store: _Store,
     key: Annotated[str, typer.Option(help="The aggregate key: ORG/TYPE/ID, as three UUIDs.")],
-) -> Answer:
+) -> CommandResult:
     """Retry a blocked aggregate at the next sync.
 
     Example: landed log queue unblock notes.db --key ORG/TYPE/ID
@@ -133,7 +133,7 @@ def unblock(
     with DeviceQueue.open(store) as device:
         was_blocked = device.unblock(aggregate)
     line = "will be tried again" if was_blocked else "it was not blocked"
-    return Answer({"key": key, "was_blocked": was_blocked}, [line])
+    return CommandResult({"key": key, "was_blocked": was_blocked}, [line])
 
 
 def _with_queue(store: Path, url: str, work: Any, **options: Any) -> Any:

@@ -9,14 +9,14 @@ from uuid import UUID
 import typer
 
 from landed.cli.log.entries import log
-from landed.cli.operator import Answer, ByOption, actor_of, command, key_of
+from landed.cli.operator import ByOption, CommandResult, actor_of, command, key_of
 
 _Log = Annotated[Path, typer.Argument(help="Path of the log file.", metavar="PATH")]
 _Reason = Annotated[str, typer.Option(help="Reason, stored in the log's repair history.")]
 
 
 @command(log)
-def verify(path: _Log) -> Answer:
+def verify(path: _Log) -> CommandResult:
     """Check all entries and indexes of a log file.
 
     Exits with 1 if anything is damaged.
@@ -43,7 +43,9 @@ def verify(path: _Log) -> Answer:
         "sequences": report.sequences,
         "findings": report.findings,
     }
-    return Answer(document, [*report.findings, f"{counts}: {verdict}"], is_good=report.is_sound)
+    return CommandResult(
+        document, [*report.findings, f"{counts}: {verdict}"], is_success=report.is_sound
+    )
 
 
 @command(log)
@@ -52,7 +54,7 @@ def backup(
     target: Annotated[
         Path, typer.Argument(metavar="TO", help="Path of the backup. It must not exist yet.")
     ],
-) -> Answer:
+) -> CommandResult:
     """Make a consistent backup of a file that is in use.
 
     Writers are not blocked. This also works for a device queue or an application's SQLite database.
@@ -64,7 +66,7 @@ def backup(
     from landed._internal.sqlite_files import back_up
 
     size = back_up(path, target)
-    return Answer({"bytes": size}, [f"{target}: {size} bytes"])
+    return CommandResult({"bytes": size}, [f"{target}: {size} bytes"])
 
 
 @command(log)
@@ -77,7 +79,7 @@ def lower_sequence(
     ],
     reason: _Reason,
     by: ByOption = None,
-) -> Answer:
+) -> CommandResult:
     """Lower a client's highest sequence on an aggregate.
 
     A client that wrote a far too high sequence by mistake can no longer write to that aggregate.
@@ -106,7 +108,7 @@ def lower_sequence(
 
 
 @command(log)
-def restored(path: _Log, reason: _Reason, by: ByOption = None) -> Answer:
+def restored(path: _Log, reason: _Reason, by: ByOption = None) -> CommandResult:
     """Mark a log file as restored from a backup.
 
     This raises the restore epoch, so that projections are recomputed.
@@ -123,7 +125,7 @@ def restored(path: _Log, reason: _Reason, by: ByOption = None) -> Answer:
 
 
 @command(log)
-def repairs(path: _Log) -> Answer:
+def repairs(path: _Log) -> CommandResult:
     """List the repairs that operators made to a log file.
 
     Example: landed log repairs log.db
@@ -135,8 +137,8 @@ def repairs(path: _Log) -> Answer:
         f"{item.at_ms}  {item.action}  {item.subject}  {item.before} -> {item.after}  {item.by}: {item.reason}"
         for item in recorded
     ]
-    return Answer([item._asdict() for item in recorded], lines)
+    return CommandResult([item._asdict() for item in recorded], lines)
 
 
-def _changed(what: str, before: int, after: int) -> Answer:
-    return Answer({"before": before, "after": after}, [f"{what}: {before} -> {after}"])
+def _changed(what: str, before: int, after: int) -> CommandResult:
+    return CommandResult({"before": before, "after": after}, [f"{what}: {before} -> {after}"])

@@ -9,8 +9,8 @@ from typing import Final
 
 from landed._internal.task_errors import ActionRejectedError
 from landed.log.offline.store import BlockedEvent, list_blocked_events, open_unlocked
-from landed.ops.incident_text import Told, plain_values
-from landed.ops.incidents import OtherEntry
+from landed.ops.incident_text import SubjectInfo, plain_values
+from landed.ops.incidents import DerivedIncident
 
 _NO_ID: Final = re.compile(r"[^\w.-]+")
 
@@ -25,7 +25,7 @@ class DeviceQueues:
     def __init__(self, paths: Sequence[str | Path]) -> None:
         self._paths = [Path(path) for path in paths]
 
-    def entries(self) -> list[OtherEntry]:
+    def entries(self) -> list[DerivedIncident]:
         """Return one incident for each blocked event."""
         return [_entry(path, one) for path, one in self._blocked()]
 
@@ -54,12 +54,12 @@ def _id(path: Path, one: BlockedEvent) -> str:
     return f"device.{_NO_ID.sub('-', path.stem)}.{one.event.client_seq}"
 
 
-def _entry(path: Path, one: BlockedEvent) -> OtherEntry:
+def _entry(path: Path, one: BlockedEvent) -> DerivedIncident:
     behind = one.queued - 1
     waiting = {0: "No later events are waiting", 1: "One later event is waiting"}.get(
         behind, f"{behind:,} later events of the same aggregate are waiting"
     )
-    told = Told(
+    info = SubjectInfo(
         "device",
         f"{path.stem}/{one.event.client_seq}",
         {
@@ -69,4 +69,4 @@ def _entry(path: Path, one: BlockedEvent) -> OtherEntry:
         {"text": one.reason, "where": None},
         plain_values(one.event.value),
     )
-    return OtherEntry(_id(path, one), one.event.event_ms * 1000, 1, told)
+    return DerivedIncident(_id(path, one), one.event.event_ms * 1000, 1, info)

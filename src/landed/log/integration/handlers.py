@@ -23,9 +23,9 @@ from landed.db.connection import AppConnection, transact
 from landed.db.database import WorkerDatabase
 from landed.effects.context import WorkerContext
 from landed.inbox import receipts
-from landed.inbox.classification import AcceptedEvent, EventType, Invalid, Producer, SchemaCheck
+from landed.inbox.classification import AcceptedEvent, EventType, Invalid, SchemaCheck, SourceConfig
 from landed.inbox.events import DeliveredEvent, IdentityRule, Verified
-from landed.inbox.receipts import NewReceipt, keep, new_receipt
+from landed.inbox.receipts import NewReceipt, new_receipt, store_receipts
 from landed.inbox.source import check_of, check_strings
 from landed.log.aggregates.base import (
     Aggregate,
@@ -189,8 +189,8 @@ class AggregateHandlers:
     def _declare(self, registry: Registry) -> None:
         """Add the source, its handlers and the feed follower to a registry."""
         types = {one.event_type for one in self._handlers}
-        registry.add_producer(
-            Producer(
+        registry.add_source(
+            SourceConfig(
                 namespace=SOURCE,
                 types={name: EventType(name=name, validate=self._validate) for name in types},
                 order_by=lambda event: event.subject,
@@ -324,7 +324,7 @@ class _FeedFollower:
 
         def store(db: AppConnection) -> None:
             if receipts.lock(db, SOURCE) == (stored or ""):  # otherwise another worker was first
-                keep(db, list(self._build_receipts(db.conn, info, entries, backfills)))
+                store_receipts(db, list(self._build_receipts(db.conn, info, entries, backfills)))
                 receipts.save(db, SOURCE, _encode(cursor))
                 self._context.note("crash_point", {"point": "crash-1"})
 
@@ -359,7 +359,7 @@ class _FeedFollower:
         kinds = {self._names.aggregate(kind, "").type: kind for kind in prefixes}
         build = partial(
             new_receipt,
-            producer=self._registry.producers[SOURCE],
+            source_config=self._registry.sources[SOURCE],
             verified=Verified(namespace=SOURCE, key_id=f"log:{info.log_id}", method="log"),
             routes=self._registry.routes(SOURCE),
         )

@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 from landed._internal.retention_periods import (
     DAY_S,
     InstallationDelays,
-    ProducerDelays,
     RecipientDelays,
+    SourceDelays,
     effect_retention,
     receipt_retention,
 )
@@ -60,16 +60,16 @@ def test_what_a_fence_takes_never_goes_back(requests):
 @pytest.mark.parametrize(
     ("producer", "installation", "binding", "length"),
     [
-        (ProducerDelays(retry_s=10 * H, transit_s=0), HOUSE, "replayed by people", 12 * H),
-        (ProducerDelays(retry_s=1 * H, transit_s=1 * H), HOUSE, "backfilled", 5 * H),
+        (SourceDelays(retry_s=10 * H, transit_s=0), HOUSE, "replayed by people", 12 * H),
+        (SourceDelays(retry_s=1 * H, transit_s=1 * H), HOUSE, "backfilled", 5 * H),
         (
-            ProducerDelays(retry_s=1 * H, transit_s=1 * H, replay_s=9 * H),
+            SourceDelays(retry_s=1 * H, transit_s=1 * H, replay_s=9 * H),
             HOUSE,
             "replayed by people",
             13 * H,
         ),
         (
-            ProducerDelays(retry_s=1 * H),
+            SourceDelays(retry_s=1 * H),
             InstallationDelays(
                 operator_s=0,
                 look_back_s=0,
@@ -81,7 +81,7 @@ def test_what_a_fence_takes_never_goes_back(requests):
             90 * DAY_S,
         ),
         (
-            ProducerDelays(retry_s=1 * H),
+            SourceDelays(retry_s=1 * H),
             InstallationDelays(
                 operator_s=0,
                 look_back_s=0,
@@ -92,10 +92,10 @@ def test_what_a_fence_takes_never_goes_back(requests):
             "legal",
             99 * DAY_S,
         ),
-        (ProducerDelays(retry_s=None), HOUSE, "redelivery", None),
-        (ProducerDelays(retry_s=1, replay_s=None), HOUSE, "replayed by people", None),
+        (SourceDelays(retry_s=None), HOUSE, "redelivery", None),
+        (SourceDelays(retry_s=1, replay_s=None), HOUSE, "replayed by people", None),
         (
-            ProducerDelays(retry_s=1),
+            SourceDelays(retry_s=1),
             InstallationDelays(look_back_s=None, clock_tolerance_s=60, erase_every_s=60),
             "backfilled",
             None,
@@ -129,16 +129,16 @@ def test_the_longest_chain_binds_a_receipt_and_an_unknown_input_is_endless(
         (RecipientDelays(series_s=1 * H, key_retention_s=None), (), "recipient memory", None),
         (
             RecipientDelays(series_s=1 * H, key_retention_s=1 * H),
-            (ProducerDelays(retry_s=72 * H, transit_s=0),),
+            (SourceDelays(retry_s=72 * H, transit_s=0),),
             "replayed by people",
             74 * H,
         ),
     ],
 )
 def test_an_effect_lives_as_long_as_its_recipients_memory_or_any_causes_receipts(
-    recipient, producers, binding, length
+    recipient, sources, binding, length
 ):
-    period = effect_retention(recipient, producers, HOUSE)
+    period = effect_retention(recipient, sources, HOUSE)
     assert period.binding.name == binding
     assert period.length_s == (None if length is None else length + MARGIN)
 
@@ -150,7 +150,7 @@ SPANS = st.floats(0, 1e7)
 def test_a_retention_period_is_never_below_any_single_input(
     retry, transit, replay, operator, look_back
 ):
-    producer = ProducerDelays(retry_s=retry, transit_s=transit, replay_s=replay)
+    producer = SourceDelays(retry_s=retry, transit_s=transit, replay_s=replay)
     installation = InstallationDelays(operator_s=operator, look_back_s=look_back)
     period = receipt_retention(producer, installation)
     assert period.length_s is not None

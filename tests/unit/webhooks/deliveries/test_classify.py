@@ -13,9 +13,9 @@ from landed.inbox.classification import (
     EventType,
     IgnoredEvent,
     Invalid,
-    Producer,
     QuarantinedEvent,
     QuarantineReason,
+    SourceConfig,
     UnsupportedVersionError,
     classify,
     fingerprint_event,
@@ -31,7 +31,7 @@ def validate(event):
         raise Invalid("cents is missing")
 
 
-SHOP = Producer(
+SHOP = SourceConfig(
     namespace="shop",
     types={"paid": EventType(name="paid", validate=validate)},
     ignore=frozenset({"viewed"}),
