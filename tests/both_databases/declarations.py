@@ -96,7 +96,7 @@ class Shop:
 
     def confirm(self, key: str, result: bytes) -> None:
         """Record a successful attempt of an effect, which enqueues its ``done`` functions."""
-        delays = Delays(settled_handlers=tuple(self.collect.settled_handlers))
+        delays = Delays(done_handlers=tuple(self.collect.done_handlers))
         effect_id, outcome = self.effect_id(key), Success(result, "ch_1", "200")
         self.db.transact(
             lambda conn: attempted(self.app_context.on(conn), effect_id, outcome, ACME, delays)
@@ -131,7 +131,7 @@ class Shop:
             self.runtime.registry,
             owner=owner,
             note=note,
-            chance=random.Random(1),
+            rng=random.Random(1),
             settings=settings,
         )
 

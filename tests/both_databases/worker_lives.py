@@ -31,7 +31,7 @@ from landed.effects.contracts import (
     StatusMap,
     Tombstone,
 )
-from landed.effects.models import Ambiguous, AttemptAnswer, Success
+from landed.effects.models import Ambiguous, AttemptOutcome, Success
 from landed.inbox import receipts
 from landed.inbox.classification import AcceptedEvent, Disposition, fingerprint_event
 from landed.inbox.events import DeliveredEvent, IdentityRule, Verified
@@ -116,7 +116,7 @@ def begun(
 def attempted(
     db: AppConnection,
     effect_id: UUID,
-    answer: AttemptAnswer,
+    answer: AttemptOutcome,
     contract: Contract = REPLAYS,
     delays: settle.Delays = DELAYS,
 ) -> effect_view.EffectView:
@@ -205,7 +205,7 @@ def statements(engine):
 
 def open_reviews(conn: Connection) -> list[RowMapping]:
     """What people are asked about."""
-    return list(conn.execute(select(tables.reviews).where(IS_OPEN)).mappings())
+    return list(conn.execute(select(tables.incidents).where(IS_OPEN)).mappings())
 
 
 def invariants(ledger: Any) -> None:

@@ -17,7 +17,7 @@ from landed import Api, ApiClient, Found, Landed, NotFound, Result, Tombstoned
 from landed._internal.clock import MonotonicMs, WallMs
 from landed._internal.fingerprint import canonical_json
 from landed.db.connection import AppContext
-from landed.db.tables import attempts, reconciliations, reviews
+from landed.db.tables import attempts, incidents, reconciliations
 from landed.db.tables import effects as effect_rows
 from landed.effects import records as contracts
 from landed.effects import records as effect_view
@@ -27,9 +27,9 @@ from landed.effects.context import WorkerContext, WorkerSettings
 from landed.effects.contracts import Contract
 from landed.effects.effect import Effect
 from landed.effects.executor import Executor
-from landed.effects.models import AttemptAnswer
+from landed.effects.models import AttemptOutcome
 from landed.effects.rate_limit import RateLimiter
-from landed.effects.reconciler import Reconciler, Rescuer
+from landed.effects.reconciler import AttemptRecovery, Reconciler
 from landed.effects.transitions import OrderPolicy
 from landed.ops.housekeeping import Housekeeper
 from tests.both_databases import worker_lives
@@ -37,7 +37,7 @@ from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.fake_recipient import FakeRecipients
 
 QUICK = WorkerSettings(
-    retry_us=0, retry_max_us=0, question_us=0, question_max_us=0, breaker_after=1_000_000
+    retry_us=0, retry_max_us=0, lookup_us=0, lookup_max_us=0, breaker_after=1_000_000
 )
 """Comes again at once and pauses for nobody, so that no test waits."""
 
@@ -80,8 +80,8 @@ class Acme:
         return Reconciler(self.worker_context, worker_lives.RECIPIENT, self.rate_limiter)
 
     @property
-    def rescuer(self) -> Rescuer:
-        return Rescuer(self.worker_context)
+    def rescuer(self) -> AttemptRecovery:
+        return AttemptRecovery(self.worker_context)
 
     @property
     def housekeeper(self) -> Housekeeper:
@@ -134,7 +134,9 @@ class Acme:
 
     def reviews(self) -> list[tuple[str, str]]:
         with self.db.engine.connect() as conn:
-            query = select(reviews.c.kind, reviews.c.severity).where(reviews.c.state == "open")
+            query = select(incidents.c.kind, incidents.c.severity).where(
+                incidents.c.state == "open"
+            )
             return sorted((row.kind, row.severity) for row in conn.execute(query))
 
     def outdate(self, effect_id: UUID, by_us: int = GRACE_US + 60_000_000) -> None:
@@ -196,7 +198,7 @@ async def acme(
         registry=registry,
         worker="w1",
         note=_note,
-        chance=random.Random(7),
+        rng=random.Random(7),
         worker_settings=worker_settings,
     )
     async with aclosing(api.pools):
@@ -208,7 +210,7 @@ async def acme(
             worker_lives.RECIPIENT,
             contract,
             clock=app_context.clock,
-            chance=worker_context.chance,
+            rng=worker_context.rng,
             worker_settings=worker_settings,
             note=_note,
         )
@@ -222,7 +224,7 @@ class FakeAttempt:
     effect_key: str
     contract: Contract
 
-    def answer(self, code: str, result: bytes = b"") -> AttemptAnswer:
+    def answer(self, code: str, result: bytes = b"") -> AttemptOutcome:
         return self.contract.classify_status(code, result=result)
 
 

@@ -17,7 +17,8 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Landed, connect
 from landed.db.connection import transact
-from landed.db.tables import outbox, schedule
+from landed.db.tables import outbox
+from landed.db.tables import queue as queue_rows
 from landed.effects.api import Api
 from landed.log.errors import InvalidWriteError
 from landed.log.ids import AggregateKey
@@ -102,7 +103,7 @@ class Shop:
 
         def work(conn: Any) -> None:
             conn.execute(update(outbox).where(outbox.c.state == "queued").values(attempts=9))
-            conn.execute(update(schedule).where(schedule.c.ready_at > 0).values(ready_at=1))
+            conn.execute(update(queue_rows).where(queue_rows.c.ready_at > 0).values(ready_at=1))
 
         transact(self.landed.runtime.engine, work)
         self.landed.runtime.notify()

@@ -17,7 +17,7 @@ import httpx
 import pytest
 from sqlalchemy import create_engine, update
 
-from landed.db.tables import outbox, schedule
+from landed.db.tables import outbox, queue
 from landed.providers.services import Stripe
 from tests.integration.dying_program import client, dying, outside
 
@@ -144,7 +144,7 @@ def end_reservations(file: Path) -> None:
     later_us = time.time_ns() // 1000 + HOLD_S // 2 * 1_000_000
     with engine.begin() as conn:
         conn.execute(update(outbox).where(outbox.c.not_before > later_us).values(not_before=1))
-        conn.execute(update(schedule).where(schedule.c.ready_at > later_us).values(ready_at=1))
+        conn.execute(update(queue).where(queue.c.ready_at > later_us).values(ready_at=1))
     engine.dispose()
 
 

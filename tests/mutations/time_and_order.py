@@ -16,7 +16,7 @@ from landed.effects import completion as settle
 from landed.effects import reconciler
 from landed.effects import transitions as doubt
 from landed.effects.attempts import outcome_of
-from landed.effects.models import Certainty, EffectState, Sealed
+from landed.effects.models import Certainty, EffectState, TombstoneWritten
 from landed.effects.reconciler import Reconciler
 from landed.effects.records import moved
 from landed.inbox.retention import RetentionPolicy
@@ -60,14 +60,14 @@ def resent_after_the_key_was_forgotten(swap: Swap) -> None:
     caught_by="what_is_called_absent_never_acts",
 )
 def absence_by_the_answers_time(swap: Swap) -> None:
-    looked_up = Reconciler._looked_up
+    looked_up = Reconciler._run_lookup
 
     async def later(self: Any, case: Any) -> Any:
         answer = await looked_up(self, case)
-        object.__setattr__(case, "asked_us", self._worker_context.app_context.now_us())
+        object.__setattr__(case, "checked_us", self._worker_context.app_context.now_us())
         return answer
 
-    swap(Reconciler, "_looked_up", later)
+    swap(Reconciler, "_run_lookup", later)
 
 
 @_rule(
@@ -107,7 +107,7 @@ def doubt_given_up(swap: Swap) -> None:
         values = settle.terminal_values(db, None, Certainty.PROVEN)
         return moved(db.conn, effect, EffectState.CANCELLED, {"reason": "expired", **values})
 
-    swap(deadlines, "report_forgotten_key", written_off)
+    swap(deadlines, "report_expired_key", written_off)
 
 
 @_rule(
@@ -122,7 +122,7 @@ def closing_overwritten(swap: Swap) -> None:
         ended = late(db, one)
         rows = tables.attempts
         is_it = (rows.c.effect_id == one.effect.effect_id, rows.c.attempt_no == one.attempt_no)
-        db.conn.execute(update(rows).where(*is_it).values(outcome=outcome_of(one.answer)))
+        db.conn.execute(update(rows).where(*is_it).values(outcome=outcome_of(one.outcome)))
         return ended
 
     swap(ending, "_late", over)
@@ -147,9 +147,9 @@ def old_decision_sent(swap: Swap) -> None:
 )
 def seal_not_placed(swap: Swap) -> None:
     async def noted(self: Any, case: Any) -> Any:
-        return Sealed()
+        return TombstoneWritten()
 
-    swap(Reconciler, "_sealed", noted)
+    swap(Reconciler, "_run_tombstone", noted)
 
 
 # --- what is kept, and what people do

@@ -23,7 +23,7 @@ from landed.effects import sending as attempt
 from landed.effects import transitions as doubt
 from landed.effects.models import Ambiguous, Finality, NotExecuted
 from landed.effects.sending import Attempts
-from landed.effects.transitions import TABLE, Happening
+from landed.effects.transitions import TABLE, Trigger
 from landed.inbox import receipts, signatures
 from landed.inbox import receiver as group_commit
 from landed.inbox.classification import IgnoredEvent, QuarantinedEvent
@@ -296,9 +296,9 @@ def absence_is_proof(swap: Swap) -> None:
     caught_by="an_effect_acts_at_most_once",
 )
 def abandoned_is_retried(swap: Swap) -> None:
-    row = TABLE[Happening.ABANDONED].replace("unknown", "retry")
-    swap(transitions, "TABLE", {**TABLE, Happening.ABANDONED: row})
-    swap(doubt, "raises_doubt", lambda answer: isinstance(answer, Ambiguous))
+    row = TABLE[Trigger.ABANDONED].replace("unknown", "retry")
+    swap(transitions, "TABLE", {**TABLE, Trigger.ABANDONED: row})
+    swap(doubt, "is_unknown_outcome", lambda answer: isinstance(answer, Ambiguous))
 
 
 @_rule(
@@ -369,7 +369,7 @@ def handed_on_without_proof(swap: Swap) -> None:
 
     def believing(self: Any, conn: Any, sent: Any) -> None:
         taken = [
-            one._replace(handed=Delivered({})) if isinstance(one.handed, NotDelivered) else one
+            one._replace(result=Delivered({})) if isinstance(one.result, NotDelivered) else one
             for one in sent
         ]
         write(self, conn, taken)

@@ -1,7 +1,7 @@
 """Base exception classes.
 
 Every error has an ``outcome``, which states whether the request may have been applied, and a
-``move``, which states how the caller may retry. Package-specific errors are in that package's
+``retry_action``, which states how the caller may retry. Package-specific errors are in that package's
 ``errors`` module.
 """
 
@@ -42,7 +42,7 @@ class LandedError(Exception):
     """Base class for all errors raised by Landed."""
 
     outcome: ClassVar[Outcome] = Outcome.NOT_SENT
-    move: ClassVar[RetryAction] = RetryAction.GIVE_UP
+    retry_action: ClassVar[RetryAction] = RetryAction.GIVE_UP
     served_by: str | None = None
     """Address of the node that responded, if any."""
     attempts: int = 0
@@ -89,7 +89,7 @@ class NotSentError(LandedError):
     """The request was not sent. It is safe to retry."""
 
     outcome = Outcome.NOT_SENT
-    move = RetryAction.SEND_AGAIN
+    retry_action = RetryAction.SEND_AGAIN
 
 
 class OutcomeUnknownError(LandedError):
@@ -100,7 +100,7 @@ class OutcomeUnknownError(LandedError):
     """
 
     outcome = Outcome.UNKNOWN
-    move = RetryAction.HOLD
+    retry_action = RetryAction.HOLD
 
     def __init__(self, reason: str, *, detail: str = "", code: int | None = None) -> None:
         super().__init__(f"outcome unknown ({reason})" + (f": {detail}" if detail else ""))

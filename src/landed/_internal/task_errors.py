@@ -47,7 +47,7 @@ class NotInTransactionError(HandlingError):
 class RetryTransactionError(HandlingError):
     """The database refused the whole transaction; run it again from its beginning."""
 
-    move = RetryAction.SEND_AGAIN
+    retry_action = RetryAction.SEND_AGAIN
 
 
 class TooOldError(HandlingError):

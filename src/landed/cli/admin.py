@@ -95,7 +95,7 @@ def _encrypt(engine: Engine) -> CommandResult:
     from landed._internal.errors import ConfigurationError
     from landed._internal.keys import ENVIRONMENT, get_encryption_keys
     from landed.db.connection import overwrite_erased, ping
-    from landed.db.encryption import protect_stored
+    from landed.db.encryption import reencrypt_stored
 
     newest = get_encryption_keys().newest
     if newest is None:
@@ -110,7 +110,7 @@ def _encrypt(engine: Engine) -> CommandResult:
 
     ping(engine)
     for tables in _there(engine):
-        protect_stored(engine, tables.metadata, tell)
+        reencrypt_stored(engine, tables.metadata, tell)
     is_out = overwrite_erased(engine)
     left = keys_needed(engine)
     others = {name: count for name, count in left.items() if name != newest.hex()}
@@ -143,7 +143,7 @@ def digest_key(
         is_there = db.read(lambda conn: metadata.read(conn, DIGEST_KEY)) is not None
         line = "it is kept in this database: --export" if is_there else "it is not in this database"
         return CommandResult({"is_kept_here": is_there}, [line])
-    found = db.transact(metadata.take_out_digest_key)
+    found = db.transact(metadata.export_digest_key)
     line = "it is not in this database" if found is None else f"LANDED_DIGEST_KEY={found}"
     return CommandResult({"digest_key": found}, [line])
 

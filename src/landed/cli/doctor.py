@@ -177,7 +177,7 @@ def _stranded(conn: Connection, registry: Registry) -> list[str]:
         .where(outbox.c.state == "queued", outbox.c.kind.in_(["handle", "settled"]))
         .distinct()
     ).scalars()
-    settled = registry.settled_handlers()
+    settled = registry.done_handlers()
     names = {name.removeprefix("handler:") for name in waiting}
     return sorted(
         name for name in names if name not in settled and registry.handler_named(name) is None

@@ -326,7 +326,7 @@ def _unknown_effects(db: OpenedDatabase, after: str) -> CommandResult:
     from landed.ops.incidents import SHOWN
 
     cursor: UUID | None = id_of(after, "--after") if after else None
-    ids = db.read(lambda conn: completion.doubtful(conn, limit=SHOWN, after=cursor))
+    ids = db.read(lambda conn: completion.find_unresolved(conn, limit=SHOWN, after=cursor))
     effects = db.read(lambda conn: views(conn, ids))
     document = [
         {

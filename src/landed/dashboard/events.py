@@ -17,7 +17,7 @@ from sqlalchemy import Connection, Row, select, update
 from landed._internal.keys import StoredPayload, UnreadablePayload, if_readable
 from landed.db.connection import AppConnection, transact
 from landed.db.tables import attempts, effect_causes, outbox, payloads, receipts
-from landed.db.tables import schedule as due
+from landed.db.tables import queue as queue_rows
 from landed.effects.models import TERMINAL
 from landed.effects.records import EffectView, views
 from landed.inbox.events import RejectedDelivery
@@ -158,8 +158,8 @@ class Events:
                     context.on(conn), kind=OUTBOX, subject_id=row.outbox_id, queue=queue, delay_us=0
                 )
             conn.execute(update(outbox).where(is_open).values(state="queued", attempts=0))
-            effects = due.c.subject_id.in_(mine) & due.c.lease_owner.is_(None)
-            conn.execute(update(due).where(effects).values(ready_at=context.on(conn).now))
+            effects = queue_rows.c.subject_id.in_(mine) & queue_rows.c.lease_owner.is_(None)
+            conn.execute(update(queue_rows).where(effects).values(ready_at=context.on(conn).now))
 
         await self._transact(work)
         self._runtime.notify()

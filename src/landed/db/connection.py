@@ -49,7 +49,7 @@ from landed.db.drivers import CancellableConnection
 # --- An engine in a forked child: its connections stay the parent's.
 
 
-def refuse_in_child(engine: Engine) -> None:
+def forbid_use_after_fork(engine: Engine) -> None:
     """Have an engine that has connected refuse to work in a forked child.
 
     One that has not connected yet may be used there: servers load the program first, and then fork.
@@ -58,7 +58,7 @@ def refuse_in_child(engine: Engine) -> None:
     event.listen(engine, "connect", lambda *_: owned.own())
 
 
-def reconnect_in_child(engine: Engine) -> None:
+def reconnect_after_fork(engine: Engine) -> None:
     """Have an engine open new connections in a forked child. SQLite does not allow that."""
     owned = _Connected(engine, is_usable_in_child=True)
     event.listen(engine, "connect", lambda *_: owned.own())
@@ -289,7 +289,7 @@ def open_engine(url: str, *, pool_size: int = 5) -> Engine:
     if engine.dialect.name == "sqlite":
         configure_sqlite(engine)
     discard_read_only_connections(engine)
-    refuse_in_child(engine)
+    forbid_use_after_fork(engine)
     return engine
 
 
@@ -398,7 +398,7 @@ def check_durability(conn: Connection) -> None:
         )
 
 
-def raise_durability(conn: Connection) -> None:
+def require_durable_commit(conn: Connection) -> None:
     """Make this transaction's commit durable, whatever the server's default is."""
     if is_postgres(conn.dialect):
         conn.exec_driver_sql(_RAISE)
@@ -434,7 +434,7 @@ def transact(
         try:
             with engine.connect() as conn, conn.begin() as transaction:
                 if is_durable or wait_ms is not None:
-                    begin_own(conn, wait_ms)
+                    configure_transaction(conn, wait_ms)
                 result = work(conn)
                 is_committing = True
                 transaction.commit()
@@ -471,7 +471,7 @@ def failure_of(error: DBAPIError, *, is_committing: bool) -> StorageError:
     )
 
 
-def begin_own(conn: Connection, wait_ms: int | None = None) -> None:
+def configure_transaction(conn: Connection, wait_ms: int | None = None) -> None:
     """Make a transaction of ours durable, and bound what it holds and waits for, in one statement."""
     if is_postgres(conn.dialect):
         waits = (
@@ -509,9 +509,9 @@ def as_retry(error: DBAPIError) -> RetryTransactionError | None:
     return retry
 
 
-def jittered_us(base_us: int, tries: int, cap_us: int, chance: random.Random) -> int:
+def jittered_us(base_us: int, tries: int, cap_us: int, rng: random.Random) -> int:
     """A capped exponential delay with full jitter, microseconds."""
-    return chance.randint(0, min(cap_us, base_us * 2 ** min(tries, 32)))
+    return rng.randint(0, min(cap_us, base_us * 2 ** min(tries, 32)))
 
 
 def _is_commit_answer_lost(error: DBAPIError) -> bool:

@@ -38,7 +38,7 @@ class WorkerDatabase:
         self._threads = ThreadPoolExecutor(thread_name_prefix="landed database")
 
     @property
-    def turn(self) -> AbstractAsyncContextManager[object]:
+    def write_lock(self) -> AbstractAsyncContextManager[object]:
         """The right to write, for a transaction that is run elsewhere."""
         return nullcontext() if self._lock is None else self._lock
 
@@ -57,7 +57,7 @@ class WorkerDatabase:
             return work(self.context.on(conn))
 
         run = partial(self.transact_blocking, on_connection, is_durable=is_durable)
-        async with self.turn:
+        async with self.write_lock:
             return await asyncio.get_running_loop().run_in_executor(
                 self._threads, contextvars.copy_context().run, run
             )
@@ -76,7 +76,7 @@ class WorkerDatabase:
 # It stands still while nothing can be received, so that a week of downtime does not use up the week in
 # which late deliveries may still come.
 
-BEAT_US: Final = 60_000_000
+HEARTBEAT_GAP_MAX_US: Final = 60_000_000
 """Between two beats that are further apart than this, nothing could be received."""
 
 
@@ -86,10 +86,10 @@ def ingest_us() -> ColumnElement[int]:
     return func.coalesce(ticked, 0)
 
 
-def beat(db: AppConnection, *, apart_max_us: int = BEAT_US) -> None:
+def beat(db: AppConnection, *, gap_max_us: int = HEARTBEAT_GAP_MAX_US) -> None:
     """Let the ingest clock go on: called regularly by each process that can receive.
 
-    A longer silence than ``apart_max_us`` counts as downtime, and downtime ages nothing.
+    A longer silence than ``gap_max_us`` counts as downtime, and downtime ages nothing.
     """
     at = db.now
     statement = insert_into(db.conn, ingest_clock).values(id=1, elapsed_us=0, heartbeat_at=at)
@@ -99,7 +99,7 @@ def beat(db: AppConnection, *, apart_max_us: int = BEAT_US) -> None:
             index_elements=["id"],
             set_={
                 "elapsed_us": ingest_clock.c.elapsed_us
-                + case((and_(passed > 0, passed <= apart_max_us), passed), else_=0),
+                + case((and_(passed > 0, passed <= gap_max_us), passed), else_=0),
                 "heartbeat_at": case(
                     (passed > 0, statement.excluded.heartbeat_at), else_=ingest_clock.c.heartbeat_at
                 ),

@@ -62,7 +62,7 @@ def count_by_key(conn: Connection, metadata: MetaData) -> Counter[str]:
     return found
 
 
-def protect_stored(engine: Engine, metadata: MetaData, tell: Callable[[int], None]) -> None:
+def reencrypt_stored(engine: Engine, metadata: MetaData, tell: Callable[[int], None]) -> None:
     """Write everything anew that is not under the newest key; what cannot be read is left as it is.
 
     May be stopped at any time, and run again: what is done is passed over.

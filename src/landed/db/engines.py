@@ -32,9 +32,9 @@ from landed.db.connection import (
     KEEPALIVES,
     configure_sqlite,
     discard_read_only_connections,
+    forbid_use_after_fork,
     is_postgres,
-    reconnect_in_child,
-    refuse_in_child,
+    reconnect_after_fork,
 )
 from landed.db.drivers import (
     BridgedConnection,
@@ -156,10 +156,10 @@ def derive_engine(engine: Engine | AsyncEngine, *, is_dedicated: bool = False) -
     derived = (_from_async if source.dialect.is_async else _from_sync)(source, options)
     if is_postgres(source.dialect):
         discard_read_only_connections(derived)
-        reconnect_in_child(derived)
+        reconnect_after_fork(derived)
     else:
         configure_sqlite(derived)  # last, so that no listener makes a commit less durable
-        refuse_in_child(derived)
+        forbid_use_after_fork(derived)
     return derived
 
 
@@ -366,7 +366,7 @@ def _replace_if_of_another_thread(connection: Any, *_: object) -> None:
 # --- Whether a user's connection keeps each statement on its own, whichever driver is under it.
 
 
-def refuse_autocommit(conn: Connection) -> None:
+def reject_autocommit(conn: Connection) -> None:
     """Check that what is written through a connection will commit or vanish as one.
 
     Raises:

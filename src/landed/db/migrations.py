@@ -187,7 +187,7 @@ def digest_key(engine: Engine) -> bytes:
     return found.encode()
 
 
-def take_out_digest_key(conn: Connection) -> str | None:
+def export_digest_key(conn: Connection) -> str | None:
     """Keep the secret here no longer, and return it: from now on the program must bring it. None: it is gone."""
     found = read(conn, DIGEST_KEY)
     conn.execute(delete(meta).where(meta.c.name == DIGEST_KEY))
@@ -218,7 +218,7 @@ def write(conn: Connection, name: str, value: str) -> None:
     )
 
 
-def remember_once(conn: Connection, name: str, value: str) -> str:
+def write_if_absent(conn: Connection, name: str, value: str) -> str:
     """Remember a value unless one is remembered already; returns what stands."""
     conn.execute(insert_into(conn, meta).values(name=name, value=value).on_conflict_do_nothing())
     stands = read(conn, name)
@@ -229,14 +229,14 @@ def remember_once(conn: Connection, name: str, value: str) -> str:
 def _check(db: AppConnection) -> None:
     check_durability(db.conn)
     check_version(db.conn)
-    name = remember_once(db.conn, APP_NAME, db.context.name)
+    name = write_if_absent(db.conn, APP_NAME, db.context.name)
     if name != db.context.name:
         raise ConfigurationError(
             f"This database belongs to the application {name!r}, not {db.context.name!r}. "
             "Restore the name, or give this application its own database."
         )
     check = _digest_key_check(db)
-    if not hmac.compare_digest(remember_once(db.conn, DIGEST_KEY_CHECK, check), check):
+    if not hmac.compare_digest(write_if_absent(db.conn, DIGEST_KEY_CHECK, check), check):
         raise ConfigurationError(
             "the digest key is not the one this database was begun with: no repeat would be "
             "recognised. Bring back the key (LANDED_DIGEST_KEY, or its file)"

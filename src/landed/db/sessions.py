@@ -27,7 +27,7 @@ ENDS_TRANSACTION: Final = re.compile(
 )
 
 
-class KeptOpen:
+class CommitGuard:
     """Within the block, refuse what ends a connection's transaction.
 
     It sees how each statement begins: not what a stored function does, nor the driver's own connection.
@@ -98,10 +98,10 @@ _SOON: Final = "landed.soon"
 
 def within(db: Any, work: Callable[[Session], T]) -> Any:
     """Do something in a session of the program; returns its result, or what to await for it."""
-    return Soon(db, work) if isinstance(db, AsyncSession) else work(db)
+    return DeferredEnqueue(db, work) if isinstance(db, AsyncSession) else work(db)
 
 
-class Soon(Awaitable[T]):
+class DeferredEnqueue(Awaitable[T]):
     """Await it for the result. It is done with the next commit in any case, unless that is rolled back."""
 
     _result: T

@@ -74,7 +74,7 @@ _ROWS: Final = "its_rows"
 _BLOBS: Final = "its_blobs"
 
 
-def spelled_out(*words: str) -> list[ColumnElement[str]]:
+def sql_literals(*words: str) -> list[ColumnElement[str]]:
     """Constants for ``IN`` within the statement's text. No planner takes a partial index for parameters.
 
     SQLite needs them in the order in which the index has them, too.

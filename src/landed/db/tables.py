@@ -25,14 +25,14 @@ from landed.db.types import (
     PREFIX,
     blob,
     flag,
-    keep_columns,
-    keep_rows,
-    keep_whole_rows,
+    forbid_changes,
+    forbid_column_updates,
+    forbid_deletes,
     metadata,
     number,
     only,
     payload,
-    quoting,
+    payload_text,
     store,
     string,
     time,
@@ -40,16 +40,17 @@ from landed.db.types import (
 )
 
 __all__ = [
-    "actions",
     "alerts",
     "attempts",
+    "audit_log",
     "contracts",
     "cursors",
     "effect_causes",
     "effects",
     "erasure_reports",
-    "forms",
+    "fingerprint_schemes",
     "gap_reports",
+    "incidents",
     "ingest_clock",
     "meta",
     "metadata",
@@ -58,13 +59,12 @@ __all__ = [
     "outbox",
     "payloads",
     "quarantine",
+    "queue",
     "receipt_conflicts",
     "receipts",
     "reconciliations",
     "rejections",
-    "reviews",
-    "runs",
-    "schedule",
+    "replays",
     "stopped_queues",
     "subscriptions",
 ]
@@ -137,7 +137,7 @@ payloads: Final = Table(
     metadata,
     uuid("receipt_id", primary_key=True),
     payload("body"),
-    quoting("headers", nullable=True),
+    payload_text("headers", nullable=True),
     time("erased_at", nullable=True),
 )
 
@@ -155,7 +155,7 @@ receipt_conflicts: Final = Table(
     UniqueConstraint("receipt_id", "fingerprint", name=PREFIX + "conflicts_once"),
 )
 
-forms: Final = Table(
+fingerprint_schemes: Final = Table(
     PREFIX + "fingerprint_schemes",
     metadata,
     Column("name", Text, primary_key=True),
@@ -180,7 +180,7 @@ quarantine: Final = Table(
     metadata,
     uuid("receipt_id", primary_key=True),
     string("reason"),
-    quoting("detail"),
+    payload_text("detail"),
     string("owner"),
     time("opened_at"),
     payload("payload"),
@@ -201,15 +201,15 @@ Index(
     quarantine.c.opened_at,
     **only("decision = 'open'"),
 )
-keep_rows(quarantine)
-keep_columns(
+forbid_deletes(quarantine)
+forbid_column_updates(
     quarantine,
     ["receipt_id", "reason", "owner", "opened_at"],
     erasable=["payload"],
     blankable=["detail"],
 )
 
-runs: Final = Table(
+replays: Final = Table(
     PREFIX + "replays",
     metadata,
     uuid("replay_id", primary_key=True),
@@ -318,7 +318,7 @@ outbox: Final = Table(
     time("not_before", nullable=True),
     string("state", default="queued"),
     number("attempts", default=0),
-    quoting("last_error", nullable=True),
+    payload_text("last_error", nullable=True),
     string("error_location", nullable=True),
     time("done_at", nullable=True),
     string("proof", nullable=True),
@@ -463,7 +463,7 @@ Index(
     effects.c.settled_at,
     **only("settled_at IS NOT NULL AND erased_level = 1"),
 )
-keep_columns(
+forbid_column_updates(
     effects,
     [
         "effect_id",
@@ -503,7 +503,7 @@ attempts: Final = Table(
     string("outcome", nullable=True),
     string("response_code", nullable=True),
     blob("response_digest", nullable=True),
-    quoting("error", nullable=True),
+    payload_text("error", nullable=True),
     string("late_outcome", nullable=True),
     time("late_at", nullable=True),
     PrimaryKeyConstraint("effect_id", "attempt_no"),
@@ -519,7 +519,7 @@ reconciliations: Final = Table(
     string("result"),
     string("finality", default="none"),
     blob("evidence_digest", nullable=True),
-    quoting("evidence", nullable=True),
+    payload_text("evidence", nullable=True),
     string("decision"),
     number("repeats", default=1),
 )
@@ -554,7 +554,7 @@ order_versions: Final = Table(
     PrimaryKeyConstraint("order_domain", "order_key", "version"),
 )
 
-schedule: Final = Table(
+queue: Final = Table(
     PREFIX + "queue",
     metadata,
     uuid("work_id", primary_key=True),
@@ -571,11 +571,11 @@ schedule: Final = Table(
     time("lease_until", nullable=True),
     UniqueConstraint("kind", "subject_id", name=PREFIX + "queue_subject"),
 )
-Index(PREFIX + "queue_due", schedule.c.queue, schedule.c.ready_at)
-Index(PREFIX + "queue_group", schedule.c.queue, schedule.c.group_key, schedule.c.group_seq)
+Index(PREFIX + "queue_due", queue.c.queue, queue.c.ready_at)
+Index(PREFIX + "queue_group", queue.c.queue, queue.c.group_key, queue.c.group_seq)
 # Each row is claimed, changed and deleted within moments: dead rows are cleared at once.
 store(
-    schedule,
+    queue,
     "fillfactor = 70, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000,"
     " autovacuum_analyze_scale_factor = 0, autovacuum_analyze_threshold = 5000,"
     " autovacuum_vacuum_cost_delay = 0",
@@ -592,7 +592,7 @@ subscriptions: Final = Table(
 )
 """The handlers and ``done`` functions of every release that has started on this database."""
 
-reviews: Final = Table(
+incidents: Final = Table(
     PREFIX + "incidents",
     metadata,
     uuid("incident_id", primary_key=True),
@@ -602,29 +602,31 @@ reviews: Final = Table(
     string("cause"),
     string("severity"),
     string("owner"),
-    quoting("description"),
+    payload_text("description"),
     time("opened_at"),
     string("state", default="open"),
     uuid("decision_id", nullable=True),
     string("closed_by", nullable=True),
     time("closed_at", nullable=True),
-    quoting("resolution_note", nullable=True),
+    payload_text("resolution_note", nullable=True),
     CheckConstraint("state IN ('open','retrying','closed')", name=PREFIX + "incidents_state"),
 )
 """What needs a person, one row a subject; those of one ``cause`` are shown as one. ``retrying``: a person had
 the work done again, and it is not over yet."""
 _NOT_CLOSED: Final = only("state <> 'closed'")
-Index(PREFIX + "incidents_open", reviews.c.subject_id, reviews.c.kind, unique=True, **_NOT_CLOSED)
+Index(
+    PREFIX + "incidents_open", incidents.c.subject_id, incidents.c.kind, unique=True, **_NOT_CLOSED
+)
 Index(
     PREFIX + "incidents_causes",
-    reviews.c.cause,
-    reviews.c.opened_at,
-    reviews.c.state,
-    reviews.c.decision_id,
+    incidents.c.cause,
+    incidents.c.opened_at,
+    incidents.c.state,
+    incidents.c.decision_id,
     **_NOT_CLOSED,
 )
-Index(PREFIX + "incidents_oldest", reviews.c.opened_at, **_NOT_CLOSED)
-Index(PREFIX + "incidents_subject", reviews.c.subject_id)
+Index(PREFIX + "incidents_oldest", incidents.c.opened_at, **_NOT_CLOSED)
+Index(PREFIX + "incidents_subject", incidents.c.subject_id)
 
 alerts: Final = Table(
     PREFIX + "alerts",
@@ -636,7 +638,7 @@ alerts: Final = Table(
     number("count"),
 )
 
-actions: Final = Table(
+audit_log: Final = Table(
     PREFIX + "audit_log",
     metadata,
     uuid("action_id", primary_key=True),
@@ -648,9 +650,9 @@ actions: Final = Table(
     string("after"),
     time("at"),
 )
-keep_whole_rows(actions)
-Index(PREFIX + "audit_log_subject", actions.c.subject, actions.c.at)
-Index(PREFIX + "audit_log_newest", actions.c.at)
+forbid_changes(audit_log)
+Index(PREFIX + "audit_log_subject", audit_log.c.subject, audit_log.c.at)
+Index(PREFIX + "audit_log_newest", audit_log.c.at)
 
 erasure_reports: Final = Table(
     PREFIX + "erasure_reports",

@@ -161,7 +161,7 @@ BEGIN RAISE EXCEPTION '%%', TG_ARGV[0] USING ERRCODE = 'integrity_constraint_vio
 $$"""
 
 
-def prepare_refusals(metadata: MetaData) -> None:
+def register_trigger_function(metadata: MetaData) -> None:
     """See that the function which PostgreSQL's triggers call is made before the tables are."""
     _with(metadata, "before_create", "postgresql", _REFUSE)
 
@@ -171,12 +171,12 @@ def store(table: Table, settings: str) -> None:
     _with(table, "after_create", "postgresql", f"ALTER TABLE %(fullname)s SET ({settings})")
 
 
-def keep_rows(table: Table) -> None:
+def forbid_deletes(table: Table) -> None:
     """Never delete a row."""
     _refuse(table, "no_delete", "DELETE", "", "rows are never deleted")
 
 
-def keep_columns(
+def forbid_column_updates(
     table: Table, columns: Sequence[str], *, erasable: Sequence[str], blankable: Sequence[str] = ()
 ) -> None:
     """Never change these columns of a row.
@@ -217,9 +217,9 @@ def _unless_protected(table: Table, name: str) -> str:
             return ""
 
 
-def keep_whole_rows(table: Table) -> None:
+def forbid_changes(table: Table) -> None:
     """Never change or delete a row."""
-    keep_rows(table)
+    forbid_deletes(table)
     _refuse(table, "immutable", "UPDATE", "", "what was recorded stands")
 
 
@@ -245,7 +245,7 @@ def _with(made: MetaData | Table, when: str, dialect: str, statement: str) -> No
 # --- Kinds of columns, the same on both databases, and what holds all tables together.
 
 metadata: Final = MetaData(SCHEMA)
-prepare_refusals(metadata)
+register_trigger_function(metadata)
 
 
 def only(where: str) -> dict[str, Any]:
@@ -288,7 +288,7 @@ def payload(name: str) -> Column[object]:
     return Column(name, PAYLOAD, nullable=True)
 
 
-def quoting(name: str, *, nullable: bool = False) -> Column[object]:
+def payload_text(name: str, *, nullable: bool = False) -> Column[object]:
     """A text that may quote a payload: see ``PayloadText``."""
     return Column(name, PAYLOAD_TEXT, nullable=nullable)
 

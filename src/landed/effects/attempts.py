@@ -35,7 +35,7 @@ from landed.effects.models import (
     TERMINAL,
     Abandoned,
     Accepted,
-    AttemptAnswer,
+    AttemptOutcome,
     Certainty,
     EffectReason,
     EffectState,
@@ -47,21 +47,21 @@ from landed.effects.models import (
     RejectedByRecipient,
     Success,
 )
-from landed.effects.records import EffectView, is_unsettled, moved, view, views
+from landed.effects.records import EffectView, is_not_terminal, moved, view, views
 from landed.effects.transitions import (
     EffectSituation,
-    Happening,
     LateMove,
     OrderPolicy,
-    VerdictKind,
+    TransitionKind,
+    Trigger,
     decide,
-    doubt_after,
-    happening_of,
+    first_unknown_after,
     late,
     late_target,
     reason_of,
     resend_limit_us,
     situation_of,
+    trigger_of,
     weakest,
 )
 
@@ -72,7 +72,7 @@ RETRY_AFTER_S_MAX: Final = 86_400.0
 """A recipient is left alone for no longer, whatever it asks for."""
 
 
-def kept(answer: A) -> A:
+def sanitize(outcome: A) -> A:
     """The answer as both databases can hold it.
 
     What a recipient says may be anything, and that it said it must not be lost for that: characters
@@ -82,13 +82,13 @@ def kept(answer: A) -> A:
         TypeError, ValueError: a value in it is of no use at all.
     """
     values = {
-        name: _kept(name, value)
-        for name, value in zip(answer._fields, answer, strict=True)  # type: ignore[attr-defined]
+        name: _sanitize_field(name, value)
+        for name, value in zip(outcome._fields, outcome, strict=True)  # type: ignore[attr-defined]
     }
-    return type(answer)(**values)
+    return type(outcome)(**values)
 
 
-def _kept(name: str, value: Any) -> Any:
+def _sanitize_field(name: str, value: Any) -> Any:
     if name == "result":
         if not isinstance(value, bytes | bytearray | memoryview | None):
             raise TypeError(f"its result is {type(value).__name__}, not bytes")
@@ -101,9 +101,9 @@ def _kept(name: str, value: Any) -> Any:
     return value if name in ("finality", "halt") else storable(str(value))
 
 
-def outcome_of(answer: AttemptAnswer) -> str:
+def outcome_of(outcome: AttemptOutcome) -> str:
     """The word under which an attempt records an answer."""
-    match answer:
+    match outcome:
         case Success():
             return "success"
         case Accepted():
@@ -126,13 +126,13 @@ def outcome_of(answer: AttemptAnswer) -> str:
             return "ambiguous"
 
 
-def evidence_of(db: AppConnection, answer: AttemptAnswer) -> dict[str, object]:
+def evidence_of(db: AppConnection, outcome: AttemptOutcome) -> dict[str, object]:
     """The columns of evidence; None where the answer has none."""
-    result = getattr(answer, "result", None)
+    result = getattr(outcome, "result", None)
     return {
-        "response_code": getattr(answer, "code", "") or None,
+        "response_code": getattr(outcome, "code", "") or None,
         "response_digest": None if result is None else db.context.content_digest(result),
-        "error": getattr(answer, "detail", "")[:500] or None,
+        "error": getattr(outcome, "detail", "")[:500] or None,
     }
 
 
@@ -141,7 +141,7 @@ def evidence_of(db: AppConnection, answer: AttemptAnswer) -> dict[str, object]:
 # Several begin in one transaction, by the same statements as one.
 
 _BEGUN: Final = decide(
-    Happening.BEGIN, EffectSituation(state=EffectState.PENDING, is_in_doubt=False)
+    Trigger.BEGIN, EffectSituation(state=EffectState.PENDING, has_unknown_attempt=False)
 ).to
 """The state of an effect whose attempt begins, by the table."""
 
@@ -182,7 +182,7 @@ def begin(
 
 
 def begin_all(
-    db: AppConnection, asked: Sequence[tuple[EffectView, Contract]], *, worker: str
+    db: AppConnection, requested: Sequence[tuple[EffectView, Contract]], *, worker: str
 ) -> list[BegunAttempt | AttemptNotBegun]:
     """Open the next attempt of several effects, each under its own guard.
 
@@ -192,9 +192,9 @@ def begin_all(
     # its time runs out, and that is compared by the database below.
     tried = {
         effect.effect_id: (effect, contract)
-        for effect, contract in asked
-        if decide(Happening.BEGIN, situation_of(effect.doubt, contract, now_us=0)).kind
-        is VerdictKind.MOVE
+        for effect, contract in requested
+        if decide(Trigger.BEGIN, situation_of(effect.history, contract, now_us=0)).kind
+        is TransitionKind.MOVE
     }
     rows = [
         {
@@ -240,7 +240,7 @@ def begin_all(
         )
         if (row := opened.get(effect.effect_id)) is not None
         else AttemptNotBegun(missed.get(effect.effect_id) if effect.effect_id in tried else effect)
-        for effect, _ in asked
+        for effect, _ in requested
     ]
 
 
@@ -259,7 +259,7 @@ def _opening(each: StatementParts) -> Update:
             older.c.order_domain == effects.c.order_domain,
             older.c.order_key == effects.c.order_key,
             older.c.version < effects.c.version,
-            is_unsettled(older.c.state),
+            is_not_terminal(older.c.state),
         ),
     )
     return (
@@ -305,7 +305,7 @@ def _begin_before(effect: EffectView, contract: Contract) -> int | None:
     """The last moment of a resend in doubt; None where there is no doubt, or no end."""
     if effect.first_unknown_attempt is None or effect.is_absence_final:
         return None
-    return resend_limit_us(effect.doubt, contract)
+    return resend_limit_us(effect.history, contract)
 
 
 # --- Answers to attempts that are no longer open: recorded always, applied by the late rules.
@@ -318,7 +318,7 @@ def end_late(
     db: AppConnection,
     effect_id: UUID,
     contract: Contract,
-    answer: AttemptAnswer,
+    outcome: AttemptOutcome,
     *,
     attempt_no: int,
     delays: completion.Delays,
@@ -328,7 +328,9 @@ def end_late(
     Raises:
         RetryTransactionError: it was moved again and again meanwhile; begin the transaction anew.
     """
-    evidence = {name: value for name, value in evidence_of(db, answer).items() if value is not None}
+    evidence = {
+        name: value for name, value in evidence_of(db, outcome).items() if value is not None
+    }
     db.conn.execute(
         update(attempts)
         .where(
@@ -336,12 +338,12 @@ def end_late(
             attempts.c.attempt_no == attempt_no,
             attempts.c.late_outcome.is_(None),
         )
-        .values(late_outcome=outcome_of(answer), late_at=db.now, **evidence)
+        .values(late_outcome=outcome_of(outcome), late_at=db.now, **evidence)
     )
     for _ in range(_READS_MAX):
         effect = view(db.conn, effect_id)
         assert effect is not None, "effects are never deleted"
-        state = _apply(db, effect, contract, answer, attempt_no, delays)
+        state = _apply(db, effect, contract, outcome, attempt_no, delays)
         if state is not None:
             return state
     raise RetryTransactionError(f"effect {effect_id} moved {_READS_MAX} times meanwhile")
@@ -351,12 +353,12 @@ def _apply(
     db: AppConnection,
     effect: EffectView,
     contract: Contract,
-    answer: AttemptAnswer,
+    outcome: AttemptOutcome,
     attempt_no: int,
     delays: completion.Delays,
 ) -> EffectState | None:
     """Apply a late answer to an effect as it was seen; None if it has moved since."""
-    result = answer.result if isinstance(answer, Success) else None
+    result = outcome.result if isinstance(outcome, Success) else None
     is_same = (
         result is None
         or effect.result_digest is None
@@ -364,7 +366,7 @@ def _apply(
         or db.context.content_digest(result) == effect.result_digest
     )
     step = late(
-        happening_of(answer),
+        trigger_of(outcome),
         effect.state,
         is_newest=attempt_no == effect.attempt_no,
         is_same_result=is_same,
@@ -382,7 +384,7 @@ def _apply(
             to = late_target(step, effect.state)
             if not moved(db.conn, effect, to, values):
                 return None
-            completion.after_move(db, effect, contract, to, answer=answer, delays=delays)
+            completion.after_move(db, effect, contract, to, outcome=outcome, delays=delays)
             return to
         case LateMove.NOTE_SUCCESS:
             if not moved(db.conn, effect, effect.state, {"has_late_success": True}):
@@ -400,13 +402,13 @@ GRACE_US: Final = 5_000_000
 """After the send deadline, before the rescuer calls an attempt abandoned."""
 
 
-class AnsweredAttempt(Struct, frozen=True, gc=False):
+class FinishedAttempt(Struct, frozen=True, gc=False):
     """An attempt and what came back, by the contract's meaning."""
 
     effect: EffectView
     """As ``begin`` returned it, or as read since."""
     contract: Contract
-    answer: AttemptAnswer
+    outcome: AttemptOutcome
     delays: completion.Delays
     """When to come again."""
     attempt_no: int
@@ -429,7 +431,7 @@ def end(
     db: AppConnection,
     effect: EffectView,
     contract: Contract,
-    answer: AttemptAnswer,
+    outcome: AttemptOutcome,
     *,
     delays: completion.Delays,
     attempt_no: int | None = None,
@@ -444,22 +446,22 @@ def end(
         attempt_no: which attempt is answered; the effect's newest by default.
     """
     number = effect.attempt_no if attempt_no is None else attempt_no
-    return end_all(db, [AnsweredAttempt(effect, contract, answer, delays, number)])[0]
+    return end_all(db, [FinishedAttempt(effect, contract, outcome, delays, number)])[0]
 
 
-def end_all(db: AppConnection, answered: Sequence[AnsweredAttempt]) -> list[AttemptEnd]:
+def end_all(db: AppConnection, finished: Sequence[FinishedAttempt]) -> list[AttemptEnd]:
     """Close several attempts, each by its own answer and under its own guard.
 
     Transaction: attempt, effect, result, doubt, schedule, settlement, review, or nothing.
     Returns what each answer made of its effect, in the order given.
     """
-    closed = _close(db, answered)
+    closed = _close(db, finished)
     in_time = [
-        one.is_newest and (one.effect.effect_id, one.attempt_no) in closed for one in answered
+        one.is_newest and (one.effect.effect_id, one.attempt_no) in closed for one in finished
     ]
-    moved = _move(db, [one for one, is_open in zip(answered, in_time, strict=True) if is_open])
+    moved = _move(db, [one for one, is_open in zip(finished, in_time, strict=True) if is_open])
     ended = []
-    for one, is_open in zip(answered, in_time, strict=True):
+    for one, is_open in zip(finished, in_time, strict=True):
         to = moved.get(one.effect.effect_id) if is_open else None
         if is_open and to is None:
             to = _move_again(db, one)
@@ -467,7 +469,7 @@ def end_all(db: AppConnection, answered: Sequence[AnsweredAttempt]) -> list[Atte
     return ended
 
 
-def _move_again(db: AppConnection, one: AnsweredAttempt) -> EffectState | None:
+def _move_again(db: AppConnection, one: FinishedAttempt) -> EffectState | None:
     """A late success of an earlier attempt was recorded since ``begin``: read the effect again, once."""
     fresh = view(db.conn, one.effect.effect_id)
     if fresh is None or fresh.has_late_success == one.effect.has_late_success:
@@ -475,12 +477,12 @@ def _move_again(db: AppConnection, one: AnsweredAttempt) -> EffectState | None:
     return _move(db, [replace(one, effect=fresh)]).get(fresh.effect_id)
 
 
-def _late(db: AppConnection, one: AnsweredAttempt) -> AttemptEnd:
+def _late(db: AppConnection, one: FinishedAttempt) -> AttemptEnd:
     stands = end_late(
         db,
         one.effect.effect_id,
         one.contract,
-        one.answer,
+        one.outcome,
         attempt_no=one.attempt_no,
         delays=one.delays,
     )
@@ -497,7 +499,7 @@ def abandon(
     """
     if effect.state is not EffectState.SENDING:
         return False
-    one = AnsweredAttempt(effect, contract, Abandoned(), delays, effect.attempt_no)
+    one = FinishedAttempt(effect, contract, Abandoned(), delays, effect.attempt_no)
     if not _close(db, [one]):
         return False
     return effect.effect_id in _move(db, [one])
@@ -517,16 +519,16 @@ def overdue(db: AppConnection, *, limit: int) -> list[UUID]:
     return list(rows.scalars())
 
 
-def _close(db: AppConnection, answered: Sequence[AnsweredAttempt]) -> set[tuple[UUID, int]]:
+def _close(db: AppConnection, finished: Sequence[FinishedAttempt]) -> set[tuple[UUID, int]]:
     """Write answers to open attempts; returns which were open."""
     rows = [
         {
             "effect_id": one.effect.effect_id,
             "attempt_no": one.attempt_no,
-            "outcome": outcome_of(one.answer),
-            **evidence_of(db, one.answer),
+            "outcome": outcome_of(one.outcome),
+            **evidence_of(db, one.outcome),
         }
-        for one in answered
+        for one in finished
     ]
     return {(effect_id, number) for effect_id, number in _CLOSE.returned(db, rows)}
 
@@ -575,36 +577,36 @@ class _Target(Struct, frozen=True, gc=False):
     result: bytes | None
 
 
-def _target(one: AnsweredAttempt) -> _Target:
+def _target(one: FinishedAttempt) -> _Target:
     """What the table makes of an answer to the open attempt."""
-    effect, contract, answer = one.effect, one.contract, one.answer
-    first_unknown_attempt = doubt_after(effect.doubt, contract, answer, one.attempt_no)
-    verdict = decide(
-        happening_of(answer), situation_of(effect.doubt, contract, attempt_no=one.attempt_no)
+    effect, contract, outcome = one.effect, one.contract, one.outcome
+    first_unknown_attempt = first_unknown_after(effect.history, contract, outcome, one.attempt_no)
+    transition = decide(
+        trigger_of(outcome), situation_of(effect.history, contract, attempt_no=one.attempt_no)
     )
-    assert verdict.kind is VerdictKind.MOVE, "every answer moves an open attempt"
-    to = verdict.to
+    assert transition.kind is TransitionKind.MOVE, "every answer moves an open attempt"
+    to = transition.to
     if effect.has_late_success and to not in TERMINAL:
         # An earlier attempt's success came in while this one was open.
         to, first_unknown_attempt = late_target(LateMove.CONFIRM, to), None
-    is_settled = to in TERMINAL
+    is_terminal = to in TERMINAL
     return _Target(
         to=to,
-        first_unknown_attempt=None if is_settled else first_unknown_attempt,
-        reason=_reason(answer, to, first_unknown_attempt),
+        first_unknown_attempt=None if is_terminal else first_unknown_attempt,
+        reason=_reason(outcome, to, first_unknown_attempt),
         is_proven_unsent=first_unknown_attempt is None
-        and isinstance(answer, NotSent | NotExecuted),
-        recipient_ref=answer.recipient_ref if isinstance(answer, Success | Accepted) else None,
-        certainty=_certainty(effect, answer) if is_settled else None,
-        result=answer.result
-        if is_settled and isinstance(answer, Success | RejectedByRecipient)
+        and isinstance(outcome, NotSent | NotExecuted),
+        recipient_ref=outcome.recipient_ref if isinstance(outcome, Success | Accepted) else None,
+        certainty=_certainty(effect, outcome) if is_terminal else None,
+        result=outcome.result
+        if is_terminal and isinstance(outcome, Success | RejectedByRecipient)
         else None,
     )
 
 
-def _move(db: AppConnection, answered: Sequence[AnsweredAttempt]) -> dict[UUID, EffectState]:
+def _move(db: AppConnection, finished: Sequence[FinishedAttempt]) -> dict[UUID, EffectState]:
     """Write what the table says of answers to open attempts; left out: what has moved meanwhile."""
-    targets = {one.effect.effect_id: _target(one) for one in answered}
+    targets = {one.effect.effect_id: _target(one) for one in finished}
     rows = [
         {
             "effect_id": one.effect.effect_id,
@@ -621,7 +623,7 @@ def _move(db: AppConnection, answered: Sequence[AnsweredAttempt]) -> dict[UUID, 
             if target.result is None
             else db.context.content_digest(target.result),
         }
-        for one, target in ((one, targets[one.effect.effect_id]) for one in answered)
+        for one, target in ((one, targets[one.effect.effect_id]) for one in finished)
     ]
     written = {effect_id for (effect_id,) in _MOVE.returned(db, rows)}
     moved = {effect_id: targets[effect_id].to for effect_id in targets if effect_id in written}
@@ -629,9 +631,9 @@ def _move(db: AppConnection, answered: Sequence[AnsweredAttempt]) -> dict[UUID, 
         db,
         [
             completion.Moved(
-                one.effect, one.contract, moved[one.effect.effect_id], one.delays, one.answer
+                one.effect, one.contract, moved[one.effect.effect_id], one.delays, one.outcome
             )
-            for one in answered
+            for one in finished
             if one.effect.effect_id in moved
         ],
     )
@@ -639,7 +641,7 @@ def _move(db: AppConnection, answered: Sequence[AnsweredAttempt]) -> dict[UUID, 
 
 
 def _moving(each: StatementParts) -> Update:
-    is_settled = each["certainty"].is_not(None)
+    is_terminal = each["certainty"].is_not(None)
     return (
         update(effects)
         .where(
@@ -657,8 +659,8 @@ def _moving(each: StatementParts) -> Update:
             certainty=func.coalesce(each["certainty"], effects.c.certainty),
             result=func.coalesce(each["result"], effects.c.result),
             result_digest=func.coalesce(each["result_digest"], effects.c.result_digest),
-            settled_at=case((is_settled, each.at), else_=effects.c.settled_at),
-            settled_ingest_us=case((is_settled, ingest_us()), else_=effects.c.settled_ingest_us),
+            settled_at=case((is_terminal, each.at), else_=effects.c.settled_at),
+            settled_ingest_us=case((is_terminal, ingest_us()), else_=effects.c.settled_ingest_us),
         )
         .returning(effects.c.effect_id)
     )
@@ -680,19 +682,19 @@ _MOVE: Final = Each(
 )
 
 
-def _certainty(effect: EffectView, answer: AttemptAnswer) -> Certainty:
+def _certainty(effect: EffectView, outcome: AttemptOutcome) -> Certainty:
     """A success is proof in itself; a no rests on what allowed this attempt as well."""
-    if isinstance(answer, Success) or effect.certainty is None:
+    if isinstance(outcome, Success) or effect.certainty is None:
         return Certainty.PROVEN
     return weakest(Certainty.PROVEN, Certainty(effect.certainty))
 
 
 def _reason(
-    answer: AttemptAnswer, to: EffectState, first_unknown_attempt: int | None
+    outcome: AttemptOutcome, to: EffectState, first_unknown_attempt: int | None
 ) -> str | None:
     if to is not EffectState.UNKNOWN:
         return None
-    reason = reason_of(answer)
+    reason = reason_of(outcome)
     if reason is not None:
         return reason.value
     return EffectReason.NO_RESPONSE.value if first_unknown_attempt is not None else None

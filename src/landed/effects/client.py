@@ -21,7 +21,7 @@ from landed.effects.api import Api, told
 from landed.effects.contracts import Ambiguity, Contract
 from landed.effects.models import (
     Ambiguous,
-    AttemptAnswer,
+    AttemptOutcome,
     NotExecuted,
     NotSent,
     RejectedByRecipient,
@@ -55,7 +55,7 @@ class BlockedWriteError(LandedError):
 class Exchange:
     """One request through ``api``. It is unknown until its response has been read completely."""
 
-    answer: AttemptAnswer = Ambiguous("no response")  # noqa: RUF009  # immutable
+    answer: AttemptOutcome = Ambiguous("no response")  # noqa: RUF009  # immutable
     is_replay: bool = False
     is_open: bool = True
     error: BaseException | None = None
@@ -335,7 +335,7 @@ def conclude_attempt(
     single_write: bool,
     returned: Any,
     error: BaseException | None,
-) -> AttemptAnswer:
+) -> AttemptOutcome:
     """Close the recorder and return the attempt's outcome, with the result to store.
 
     Args:
@@ -396,7 +396,7 @@ def _to_builtins(value: Any) -> Any:
     raise TypeError(f"cannot encode {type(value).__name__}")
 
 
-def _read_claim(error: BaseException | None) -> AttemptAnswer | None:
+def _read_claim(error: BaseException | None) -> AttemptOutcome | None:
     if isinstance(error, NotSentError):
         return NotSent(told(error))
     if not isinstance(error, Rejected):

@@ -14,9 +14,10 @@ from sqlalchemy import ColumnElement, Connection, and_, exists, func, select, up
 from landed._internal.task_errors import EffectInProgressError, NotReplaceableError
 from landed.db.connection import AppConnection
 from landed.db.database import ingest_us
-from landed.db.statements import spelled_out
-from landed.db.tables import attempts, effect_causes, effects, order_heads, outbox, schedule
+from landed.db.statements import sql_literals
+from landed.db.tables import attempts, effect_causes, effects, order_heads, outbox
 from landed.db.tables import effects as effect_rows
+from landed.db.tables import queue as queue_rows
 from landed.effects import records
 from landed.effects.contracts import Contract
 from landed.effects.models import (
@@ -24,7 +25,7 @@ from landed.effects.models import (
     TERMINAL,
     Abandoned,
     Ambiguous,
-    AttemptAnswer,
+    AttemptOutcome,
     Certainty,
     EffectReason,
     EffectState,
@@ -35,7 +36,7 @@ from landed.effects.records import (
     EFFECT,
     EffectView,
     effect_queue,
-    is_unsettled,
+    is_not_terminal,
     moved,
     reconcile_queue,
     view,
@@ -44,11 +45,11 @@ from landed.effects.records import (
 )
 from landed.effects.transitions import (
     EffectSituation,
-    Happening,
     OrderPolicy,
-    VerdictKind,
+    TransitionKind,
+    Trigger,
+    can_resolve_automatically,
     decide,
-    may_settle_itself,
     resend_limit_us,
     situation_of,
 )
@@ -60,7 +61,7 @@ from landed.worker.tasks import Subscribers, effect_topic
 
 CALL: Final = "call"
 """The cause of an effect whose answer a caller waits for."""
-DOUBT: Final = "unknown_outcome"
+UNKNOWN_OUTCOME: Final = "unknown_outcome"
 """The review of an effect of which nothing but a person can say what became."""
 
 
@@ -68,8 +69,8 @@ class Delays(Struct, frozen=True, kw_only=True):
     """When to come again, microseconds; and which handlers are told of settlements."""
 
     retry_us: int = 1_000_000
-    question_us: int = 1_000_000
-    settled_handlers: tuple[str, ...] = ()
+    lookup_us: int = 1_000_000
+    done_handlers: tuple[str, ...] = ()
     """Names of the handlers of this effect type's settlements; none: no settlement row."""
 
 
@@ -97,7 +98,7 @@ class Moved(Struct, frozen=True, gc=False):
     contract: Contract
     to: EffectState
     delays: Delays
-    answer: AttemptAnswer | None = None
+    outcome: AttemptOutcome | None = None
 
 
 def after_move(
@@ -107,25 +108,23 @@ def after_move(
     to: EffectState,
     *,
     delays: Delays,
-    answer: AttemptAnswer | None = None,
+    outcome: AttemptOutcome | None = None,
 ) -> None:
     """Write what a move brings with it. ``effect`` is the effect as it was before."""
-    after_moves(db, [Moved(effect, contract, to, delays, answer)])
+    after_moves(db, [Moved(effect, contract, to, delays, outcome)])
 
 
 def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
     """Write what several moves bring with them; those that settle share their statements."""
-    settled = _with_subscribers(db.conn, [move for move in moves if move.to in TERMINAL])
-    task_queue.drop_all(
-        db.conn, kind=EFFECT, subject_ids=[move.effect.effect_id for move in settled]
-    )
-    over = [move.effect for move in settled if move.to is not EffectState.REJECTED]
-    asked = [effect.effect_id for effect in over if _may_need_person(effect)]
-    incidents.close_subjects(db, asked)
-    tasks.add(db, [message for move in settled for message in _announced(move)])
-    for move in settled:
+    ended = _with_subscribers(db.conn, [move for move in moves if move.to in TERMINAL])
+    task_queue.drop_all(db.conn, kind=EFFECT, subject_ids=[move.effect.effect_id for move in ended])
+    closed = [move.effect for move in ended if move.to is not EffectState.REJECTED]
+    with_incident = [effect.effect_id for effect in closed if _may_have_incident(effect)]
+    incidents.close_subjects(db, with_incident)
+    tasks.add(db, [message for move in ended for message in _done_messages(move)])
+    for move in ended:
         if move.to is EffectState.REJECTED:
-            _tell_refused(db, move)
+            _report_rejection(db, move)
         if (
             move.to is EffectState.CONFIRMED
             and move.effect.order_policy == OrderPolicy.LATEST_WINS.value
@@ -133,7 +132,7 @@ def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
             _supersede_older(db, move.effect, move.contract, move.delays)
     for move in moves:
         if move.to not in TERMINAL:
-            _go_on(db, move)
+            _schedule_next(db, move)
 
 
 def _with_subscribers(conn: Connection, moves: Sequence[Moved]) -> list[Moved]:
@@ -142,20 +141,20 @@ def _with_subscribers(conn: Connection, moves: Sequence[Moved]) -> list[Moved]:
     found = []
     for move in moves:
         topic = effect_topic(move.effect.effect_type)
-        handlers = subscribers.including(move.delays.settled_handlers, topic)
-        found.append(replace(move, delays=replace(move.delays, settled_handlers=handlers)))
+        handlers = subscribers.including(move.delays.done_handlers, topic)
+        found.append(replace(move, delays=replace(move.delays, done_handlers=handlers)))
     return found
 
 
-def _tell_refused(db: AppConnection, move: Moved) -> None:
+def _report_rejection(db: AppConnection, move: Moved) -> None:
     """A refusal that no function of the program hears of, and no caller waits for, needs a person."""
     effect, kind = move.effect, EffectState.REJECTED.value
     called = select(effect_causes.c.effect_id).where(
         effect_causes.c.effect_id == effect.effect_id, effect_causes.c.cause_kind == CALL
     )
-    is_heard = bool(move.delays.settled_handlers) or db.conn.execute(called).first() is not None
-    if not is_heard:
-        review(
+    is_observed = bool(move.delays.done_handlers) or db.conn.execute(called).first() is not None
+    if not is_observed:
+        open_incident(
             db,
             effect,
             kind,
@@ -163,68 +162,70 @@ def _tell_refused(db: AppConnection, move: Moved) -> None:
             severity="warning",
             cause=incidents.cause_digest(kind, effect.recipient, effect.effect_type),
         )
-    if _may_need_person(effect):
+    if _may_have_incident(effect):
         id = effect.effect_id
-        incidents.close_subjects(db, [id], but="" if is_heard else kind)
+        incidents.close_subjects(db, [id], but="" if is_observed else kind)
 
 
-def _may_need_person(effect: EffectView) -> bool:
+def _may_have_incident(effect: EffectView) -> bool:
     """Whether a review may be open: not of an effect that is settled by its first answer."""
     is_first_answer = effect.attempt_no == 1 and effect.state is EffectState.SENDING
     return not is_first_answer or effect.lookup_count > 0 or effect.supersedes is not None
 
 
-def _go_on(db: AppConnection, move: Moved) -> None:
+def _schedule_next(db: AppConnection, move: Moved) -> None:
     """Say when, and in which queue, an effect comes again that is not settled."""
     effect, contract, to = move.effect, move.contract, move.to
-    delays, answer = move.delays, move.answer
-    if to is EffectState.RETRY and _cancel_if_asked(db, replace(effect, state=to), delays):
+    delays, outcome = move.delays, move.outcome
+    if to is EffectState.RETRY and _cancel_if_requested(db, replace(effect, state=to), delays):
         return
     if to is EffectState.RETRY:
-        wait = answer.retry_after_s if isinstance(answer, NotExecuted) else None
+        wait = outcome.retry_after_s if isinstance(outcome, NotExecuted) else None
         delay = delays.retry_us if wait is None else max(delays.retry_us, int(wait * 1_000_000))
-        if _non_acts(db.conn, effect.effect_id) >= contract.failed_attempts_max:
+        if _count_failed_attempts(db.conn, effect.effect_id) >= contract.failed_attempts_max:
             _park(db, replace(effect, state=to))
             return
-        _come_again(db, effect, effect_queue(effect.recipient), delay, answer)
+        _requeue(db, effect, effect_queue(effect.recipient), delay, outcome)
         return
-    wait = getattr(answer, "retry_after_s", None)
-    delay = delays.question_us if wait is None else max(delays.question_us, int(wait * 1_000_000))
-    _come_again(db, effect, reconcile_queue(effect.recipient), delay, answer)
-    halt = getattr(answer, "halt", None)
+    wait = getattr(outcome, "retry_after_s", None)
+    delay = delays.lookup_us if wait is None else max(delays.lookup_us, int(wait * 1_000_000))
+    _requeue(db, effect, reconcile_queue(effect.recipient), delay, outcome)
+    halt = getattr(outcome, "halt", None)
     # A lookup that finds the first write says nothing about the one that was blocked.
-    needs_operator = halt is EffectReason.BLOCKED_WRITE or not may_settle_itself(
+    needs_operator = halt is EffectReason.BLOCKED_WRITE or not can_resolve_automatically(
         contract, effect.effect_type, is_halted=halt is not None
     )
     if to is EffectState.UNKNOWN and needs_operator:
-        cause = _shared_cause(effect, answer)
-        ask_person(db, effect, why="only an operator can resolve it", cause=cause)
-    if isinstance(answer, KeyConflict):
+        cause = _shared_cause(effect, outcome)
+        request_manual_review(db, effect, why="only an operator can resolve it", cause=cause)
+    if isinstance(outcome, KeyConflict):
         note = "the recipient knows this key with another payload; nothing is sent again"
-        review(db, effect, EffectReason.KEY_CONFLICT.value, note)
+        open_incident(db, effect, EffectReason.KEY_CONFLICT.value, note)
 
 
-def _shared_cause(effect: EffectView, answer: AttemptAnswer | None) -> str:
+def _shared_cause(effect: EffectView, outcome: AttemptOutcome | None) -> str:
     """Group effects that raised the same error on the same line, so that one decision releases them.
 
     A lost response is never grouped, because each one may or may not have been executed.
     """
     grouped = (EffectReason.FUNCTION_ERROR, EffectReason.NO_SINGLE_WRITE)
-    if not isinstance(answer, Ambiguous) or answer.halt not in grouped:
+    if not isinstance(outcome, Ambiguous) or outcome.halt not in grouped:
         return ""
-    error_type, line = answer.detail.partition(":")[0], answer.detail.rpartition(", at ")[2]
+    error_type, line = outcome.detail.partition(":")[0], outcome.detail.rpartition(", at ")[2]
     return incidents.cause_digest(
-        str(answer.halt), effect.recipient, effect.effect_type, error_type, answer.code, line
+        str(outcome.halt), effect.recipient, effect.effect_type, error_type, outcome.code, line
     )
 
 
-def ask_person(db: AppConnection, effect: EffectView, *, why: str, cause: str = "") -> bool:
+def request_manual_review(
+    db: AppConnection, effect: EffectView, *, why: str, cause: str = ""
+) -> bool:
     """Open the review of a doubt that nothing settles by itself. Returns whether it was opened."""
     note = f"{effect.recipient}: {why}"
-    return review(db, effect, DOUBT, note, severity="warning", cause=cause)
+    return open_incident(db, effect, UNKNOWN_OUTCOME, note, severity="warning", cause=cause)
 
 
-def review(
+def open_incident(
     db: AppConnection,
     effect: EffectView,
     kind: str,
@@ -247,10 +248,12 @@ def review(
     )
 
 
-def _cancel_if_asked(db: AppConnection, effect: EffectView, delays: Delays) -> bool:
+def _cancel_if_requested(db: AppConnection, effect: EffectView, delays: Delays) -> bool:
     """A cancel asked for while it was being sent takes place now that it did not act."""
-    verdict = decide(Happening.CANCEL, EffectSituation(state=effect.state, is_in_doubt=False))
-    assert verdict.kind is VerdictKind.MOVE, "what may be sent again may be cancelled"
+    transition = decide(
+        Trigger.CANCEL, EffectSituation(state=effect.state, has_unknown_attempt=False)
+    )
+    assert transition.kind is TransitionKind.MOVE, "what may be sent again may be cancelled"
     cancelled = db.conn.execute(
         update(effects)
         .where(
@@ -260,7 +263,7 @@ def _cancel_if_asked(db: AppConnection, effect: EffectView, delays: Delays) -> b
             effects.c.is_cancel_requested,
         )
         .values(
-            state=verdict.to.value,
+            state=transition.to.value,
             reason=EffectReason.OPERATOR.value,
             **terminal_values(db, None, Certainty.PROVEN),
         )
@@ -269,7 +272,7 @@ def _cancel_if_asked(db: AppConnection, effect: EffectView, delays: Delays) -> b
         return False
     task_queue.drop(db.conn, kind=EFFECT, subject_id=effect.effect_id)
     incidents.close_subject(db, subject_id=effect.effect_id)
-    announce(db, effect, verdict.to, delays.settled_handlers)
+    announce(db, effect, transition.to, delays.done_handlers)
     return True
 
 
@@ -283,22 +286,24 @@ def cancel(
     effect = view_by_key(db, recipient, effect_type, key)
     if effect is None:
         return False
-    verdict = decide(
-        Happening.CANCEL,
-        EffectSituation(state=effect.state, is_in_doubt=effect.first_unknown_attempt is not None),
+    transition = decide(
+        Trigger.CANCEL,
+        EffectSituation(
+            state=effect.state, has_unknown_attempt=effect.first_unknown_attempt is not None
+        ),
     )
-    if verdict.kind is VerdictKind.STAY:
+    if transition.kind is TransitionKind.STAY:
         moved(db.conn, effect, effect.state, {"is_cancel_requested": True})
     if has_tombstone and effect.state is EffectState.UNKNOWN:
         moved(db.conn, effect, effect.state, {"is_cancel_requested": True})
-        _come_again(db, effect, reconcile_queue(recipient), 0)
-    if verdict.kind is not VerdictKind.MOVE:
+        _requeue(db, effect, reconcile_queue(recipient), 0)
+    if transition.kind is not TransitionKind.MOVE:
         return effect.state is EffectState.CANCELLED and not effect.is_given_up
     values = {
         "reason": EffectReason.APPLICATION.value,
         **terminal_values(db, None, Certainty.PROVEN),
     }
-    if not moved(db.conn, effect, verdict.to, values):
+    if not moved(db.conn, effect, transition.to, values):
         return False
     task_queue.drop(db.conn, kind=EFFECT, subject_id=effect.effect_id)
     incidents.close_subject(db, subject_id=effect.effect_id, note="cancelled")
@@ -314,8 +319,8 @@ def announce(
     tasks.add(db, _messages(effect, to, handlers))
 
 
-def _announced(move: Moved) -> list[tasks.OutboxMessage]:
-    return _messages(move.effect, move.to, move.delays.settled_handlers)
+def _done_messages(move: Moved) -> list[tasks.OutboxMessage]:
+    return _messages(move.effect, move.to, move.delays.done_handlers)
 
 
 def _messages(
@@ -342,15 +347,15 @@ def contradict(db: AppConnection, effect: EffectView, what: str) -> None:
         update(effects).where(effects.c.effect_id == effect.effect_id).values(is_contradicted=True)
     )
     note = f"{effect.state.value} on record, yet {what}"
-    review(db, effect, EffectReason.CONTRADICTION.value, note)
+    open_incident(db, effect, EffectReason.CONTRADICTION.value, note)
 
 
-def _come_again(
+def _requeue(
     db: AppConnection,
     effect: EffectView,
     queue: str,
     delay_us: int,
-    answer: AttemptAnswer | None = None,
+    outcome: AttemptOutcome | None = None,
 ) -> None:
     task_queue.move(
         db,
@@ -359,11 +364,11 @@ def _come_again(
         queue=queue,
         delay_us=delay_us,
         # Only an attempt that came back shows that its sender does not end its process.
-        is_crash=None if answer is None else isinstance(answer, Abandoned),
+        is_crash=None if outcome is None else isinstance(outcome, Abandoned),
     )
 
 
-def _non_acts(conn: Connection, effect_id: UUID) -> int:
+def _count_failed_attempts(conn: Connection, effect_id: UUID) -> int:
     """Count the attempts since an operator's last retry. In the state ``retry``, none of them has acted."""
     return conn.execute(
         select(func.count())
@@ -381,15 +386,15 @@ def _park(db: AppConnection, effect: EffectView) -> None:
 
     ``effect`` is in the state ``retry`` by now.
     """
-    verdict = decide(
-        Happening.NON_ACTS_SPENT, EffectSituation(state=effect.state, is_in_doubt=False)
+    transition = decide(
+        Trigger.RETRIES_EXHAUSTED, EffectSituation(state=effect.state, has_unknown_attempt=False)
     )
-    if verdict.kind is not VerdictKind.MOVE or not moved(
-        db.conn, effect, verdict.to, {"reason": EffectReason.RETRIES_EXHAUSTED.value}
+    if transition.kind is not TransitionKind.MOVE or not moved(
+        db.conn, effect, transition.to, {"reason": EffectReason.RETRIES_EXHAUSTED.value}
     ):
         return
     task_queue.drop(db.conn, kind=EFFECT, subject_id=effect.effect_id)
-    review(
+    open_incident(
         db,
         effect,
         EffectReason.RETRIES_EXHAUSTED.value,
@@ -409,23 +414,23 @@ def _supersede_older(
             effects.c.order_key == newer.order_key,
             effects.c.version < newer.version,
             effects.c.recipient == newer.recipient,  # another's order says nothing here
-            is_unsettled(effects.c.state),
+            is_not_terminal(effects.c.state),
         )
     )
     for older in views(db.conn, list(rows.scalars())):
-        verdict = decide(Happening.SUPERSEDED, situation_of(older.doubt, contract))
-        if verdict.kind is VerdictKind.MOVE:
+        transition = decide(Trigger.SUPERSEDED, situation_of(older.history, contract))
+        if transition.kind is TransitionKind.MOVE:
             values = {
                 "reason": EffectReason.SUPERSEDED.value,
                 "superseded_by": newer.effect_id,
                 **terminal_values(db, None, Certainty.PROVEN),
             }
-            if moved(db.conn, older, verdict.to, values):
+            if moved(db.conn, older, transition.to, values):
                 task_queue.drop(db.conn, kind=EFFECT, subject_id=older.effect_id)
                 incidents.close_subject(db, subject_id=older.effect_id)
-                announce(db, older, verdict.to, delays.settled_handlers)
+                announce(db, older, transition.to, delays.done_handlers)
         elif older.state in (EffectState.UNKNOWN, EffectState.ACCEPTED):
-            _come_again(db, older, reconcile_queue(older.recipient), 0)
+            _requeue(db, older, reconcile_queue(older.recipient), 0)
 
 
 # --- Changes that the application makes to an enqueued effect, in its own transaction.
@@ -501,10 +506,10 @@ def _locked(db: AppConnection, recipient: str, name: str, key: str) -> EffectVie
 # Time never settles a doubt and never makes anything sendable.
 
 # Each in the words of a partial index: else every look would walk through all effects there ever were.
-_MAY_EXPIRE: Final = effects.c.state.in_(spelled_out("pending", "retry", "parked"))
-IS_IN_DOUBT: Final = effects.c.state.in_(spelled_out("unknown", "accepted"))
-_IS_CONFIRMED: Final = effects.c.state.in_(spelled_out("confirmed"))
-_IS_UNSETTLED: Final = is_unsettled(effects.c.state)
+_MAY_EXPIRE: Final = effects.c.state.in_(sql_literals("pending", "retry", "parked"))
+IS_UNRESOLVED: Final = effects.c.state.in_(sql_literals("unknown", "accepted"))
+_IS_CONFIRMED: Final = effects.c.state.in_(sql_literals("confirmed"))
+_IS_UNSETTLED: Final = is_not_terminal(effects.c.state)
 
 
 def expired(db: AppConnection, *, limit: int) -> list[UUID]:
@@ -536,22 +541,22 @@ def expire(
     """
     if effect.not_after is None or effect.not_after > now_us:
         return False
-    verdict = decide(Happening.EXPIRED, situation_of(effect.doubt, contract))
-    if verdict.kind is not VerdictKind.MOVE:
+    transition = decide(Trigger.EXPIRED, situation_of(effect.history, contract))
+    if transition.kind is not TransitionKind.MOVE:
         return False
     values = {
         "reason": EffectReason.EXPIRED.value,
         **terminal_values(db, None, Certainty.PROVEN),
     }
-    if not moved(db.conn, effect, verdict.to, values):
+    if not moved(db.conn, effect, transition.to, values):
         return False
-    after_move(db, effect, contract, verdict.to, delays=delays)
+    after_move(db, effect, contract, transition.to, delays=delays)
     return True
 
 
-def doubtful(conn: Connection, *, limit: int, after: UUID | None = None) -> list[UUID]:
+def find_unresolved(conn: Connection, *, limit: int, after: UUID | None = None) -> list[UUID]:
     """Effects that wait for an answer, in the order of their ids; ``after`` goes on from a page."""
-    conditions: list[ColumnElement[bool]] = [IS_IN_DOUBT]
+    conditions: list[ColumnElement[bool]] = [IS_UNRESOLVED]
     if after is not None:
         conditions.append(effects.c.effect_id > after)
     rows = conn.execute(
@@ -560,36 +565,36 @@ def doubtful(conn: Connection, *, limit: int, after: UUID | None = None) -> list
     return list(rows.scalars())
 
 
-def is_key_forgotten(effect: EffectView, contract: Contract, *, now_us: int) -> bool:
+def is_key_expired(effect: EffectView, contract: Contract, *, now_us: int) -> bool:
     """A same key is safe there, but not any more for this effect: its memory may be over."""
-    limit = resend_limit_us(effect.doubt, contract)
+    limit = resend_limit_us(effect.history, contract)
     return (
         effect.state is EffectState.UNKNOWN
         and effect.first_unknown_attempt is not None
         and contract.is_same_key_safe
-        and not effect.doubt.is_halted
+        and not effect.history.is_halted
         and limit is not None
         and now_us >= limit
     )
 
 
-def report_forgotten_key(db: AppConnection, effect: EffectView, contract: Contract) -> bool:
+def report_expired_key(db: AppConnection, effect: EffectView, contract: Contract) -> bool:
     """Say that no resend can settle this doubt any more, and ask a person.
 
     Transaction: reason, review and alert, or nothing. Returns whether it was news.
     """
     if effect.reason in (EffectReason.KEY_EXPIRED.value, EffectReason.KEY_CONFLICT.value):
         return False
-    verdict = decide(Happening.RESEND_OVER, situation_of(effect.doubt, contract))
-    if verdict.kind is not VerdictKind.STAY:
+    transition = decide(Trigger.RESEND_OVER, situation_of(effect.history, contract))
+    if transition.kind is not TransitionKind.STAY:
         return False
-    if not moved(db.conn, effect, verdict.to, {"reason": EffectReason.KEY_EXPIRED.value}):
+    if not moved(db.conn, effect, transition.to, {"reason": EffectReason.KEY_EXPIRED.value}):
         return False
     note = (
         f"{effect.recipient}: it may have acted, and the recipient may have forgotten the key; a look-up, "
         "a seal or a person may still settle it"
     )
-    review(db, effect, EffectReason.KEY_EXPIRED.value, note)
+    open_incident(db, effect, EffectReason.KEY_EXPIRED.value, note)
     return True
 
 
@@ -630,7 +635,7 @@ def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bo
         )
         .with_for_update()
     )
-    may_have_acted = and_(
+    may_have_executed = and_(
         _IS_UNSETTLED,
         effects.c.key_known_since.is_not(None),
         effects.c.state.in_(
@@ -640,7 +645,7 @@ def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bo
     # Each has an index of its own. In this order: one that is confirmed meanwhile is seen by the second look.
     return any(
         _any_newer(conn, effect, and_(effects.c.recipient == effect.recipient, condition))
-        for condition in (may_have_acted, _IS_CONFIRMED)
+        for condition in (may_have_executed, _IS_CONFIRMED)
     )
 
 
@@ -667,26 +672,26 @@ def wake_older(db: AppConnection, effect: EffectView) -> int:
         effects.c.state == EffectState.UNKNOWN.value,
     )
     woken = db.conn.execute(
-        update(schedule)
+        update(queue_rows)
         .where(
-            schedule.c.kind == EFFECT,
-            schedule.c.subject_id.in_(older),
-            schedule.c.ready_at.is_(None),
+            queue_rows.c.kind == EFFECT,
+            queue_rows.c.subject_id.in_(older),
+            queue_rows.c.ready_at.is_(None),
         )
         .values(ready_at=db.now)
     )
     return woken.rowcount
 
 
-class DoubtAge(NamedTuple):
+class UnresolvedAge(NamedTuple):
     """The oldest doubt of one recipient, and how many there are."""
 
     recipient: str
     age_us: int
-    doubts: int
+    effects: int
 
 
-def doubt_ages(db: AppConnection) -> Sequence[DoubtAge]:
+def get_unresolved_ages(db: AppConnection) -> Sequence[UnresolvedAge]:
     """The oldest doubt per recipient, counted from the first attempt that may have acted."""
     since = func.min(func.coalesce(effects.c.key_known_since, effects.c.created_at))
     rows = db.conn.execute(
@@ -695,17 +700,17 @@ def doubt_ages(db: AppConnection) -> Sequence[DoubtAge]:
             (db.now - since).label("age"),
             func.count().label("n"),
         )
-        .where(IS_IN_DOUBT)
+        .where(IS_UNRESOLVED)
         .group_by(effects.c.recipient)
     )
-    return [DoubtAge(row.recipient, max(0, int(row.age)), row.n) for row in rows]
+    return [UnresolvedAge(row.recipient, max(0, int(row.age)), row.n) for row in rows]
 
 
 def alert_age_us(db: AppConnection) -> int:
     """How old the oldest alert is that was not sent yet; 0: none."""
     age = db.conn.execute(
         select(db.now - func.min(outbox.c.created_at)).where(
-            outbox.c.kind == "alert", outbox.c.state.in_(spelled_out("queued", "parked"))
+            outbox.c.kind == "alert", outbox.c.state.in_(sql_literals("queued", "parked"))
         )
     ).scalar()
     return 0 if age is None else max(0, int(age))

@@ -30,9 +30,9 @@ class WorkerSettings:
     retry_us: int = 1_000_000
     """Longest delay before the second attempt; the next ones are twice as long each."""
     retry_max_us: int = 600_000_000
-    question_us: int = 1_000_000
+    lookup_us: int = 1_000_000
     """Delay before the first question about a doubt; the next ones are twice as long each."""
-    question_max_us: int = 900_000_000
+    lookup_max_us: int = 900_000_000
     lease_s: float = 30.0
     """Of a claim, on top of what one attempt may take."""
     breaker_after: int = 5
@@ -53,7 +53,7 @@ class WorkerContext:
     worker: str
     """Written to attempts and leases; shown, never compared with anything."""
     note: EventCallback = ignore_event
-    chance: random.Random = field(default_factory=random.Random)
+    rng: random.Random = field(default_factory=random.Random)
     worker_settings: WorkerSettings = field(default_factory=WorkerSettings)
     make_database: Callable[[Engine, AppContext], WorkerDatabase] = WorkerDatabase
     database: WorkerDatabase = field(init=False, repr=False)
@@ -98,28 +98,26 @@ class WorkerContext:
                 worker_settings.retry_us,
                 max(0, effect.attempt_no - 1),
                 worker_settings.retry_max_us,
-                self.chance,
+                self.rng,
             ),
-            question_us=self.question_us(effect),
-            settled_handlers=()
-            if effect_type is None
-            else tuple(sorted(effect_type.settled_handlers)),
+            lookup_us=self.lookup_us(effect),
+            done_handlers=() if effect_type is None else tuple(sorted(effect_type.done_handlers)),
         )
 
-    def question_us(self, effect: EffectView) -> int:
+    def lookup_us(self, effect: EffectView) -> int:
         """The delay before the next question: at least half of the full step, so that it grows."""
         backoff_us = self._backoff_us(effect, effect.lookup_count)
         if backoff_us:  # with backoff=0, a lookup would poll without a pause
             return backoff_us
         worker_settings = self.worker_settings
         step: int = min(
-            worker_settings.question_max_us,
-            worker_settings.question_us << min(effect.lookup_count, 32),
+            worker_settings.lookup_max_us,
+            worker_settings.lookup_us << min(effect.lookup_count, 32),
         )
-        return step // 2 + self.chance.randint(0, step - step // 2)
+        return step // 2 + self.rng.randint(0, step - step // 2)
 
     def _backoff_us(self, effect: EffectView, previous: int) -> int | None:
         effect_type = self.effect_type(effect)
         if effect_type is None:
             return None
-        return effect_type.limits.retry_delay_us(max(0, previous), self.chance)
+        return effect_type.limits.retry_delay_us(max(0, previous), self.rng)

@@ -23,7 +23,7 @@ from landed._internal.fingerprint import Json, canonical_json, digest_parts, par
 from landed.effects.models import (
     Accepted,
     Ambiguous,
-    AttemptAnswer,
+    AttemptOutcome,
     Fenced,
     Finality,
     InFlight,
@@ -250,7 +250,7 @@ class Contract:
         result: bytes = b"",
         recipient_ref: str | None = None,
         retry_after_s: float | None = None,
-    ) -> AttemptAnswer:
+    ) -> AttemptOutcome:
         """Say what an answer means: the contract decides, never the sender.
 
         Args:

@@ -46,14 +46,14 @@ from landed.effects.contracts import (
 from landed.effects.findings import Found, InProgress, NotFound, Tombstoned
 from landed.effects.models import (
     TERMINAL,
-    AttemptAnswer,
+    AttemptOutcome,
     EffectReason,
     EffectState,
     Finality,
     Inconclusive,
-    LookupAnswer,
+    LookupOutcome,
     NotSent,
-    SealAnswer,
+    TombstoneOutcome,
 )
 from landed.effects.rate_limit import Slot
 from landed.effects.records import EffectView, effect_queue, view_by_key
@@ -151,7 +151,7 @@ class Effect(Task[Result], Generic[P]):
         self._tombstone: FunctionSpec | None = None
         self._check_function()
         self.handlers: list[FunctionSpec] = []
-        self.settled_handlers: dict[str, Callable[..., object]] = {}
+        self.done_handlers: dict[str, Callable[..., object]] = {}
         """The ``done`` functions as the worker calls them, by stored name. Set at startup."""
 
     def _check_function(self) -> None:
@@ -495,15 +495,15 @@ class Effect(Task[Result], Generic[P]):
         warnings = check_contract(self.adjust(contract), recipient=self.recipient)
         self._check_options(contract, registry.recipients.setdefault(self.recipient, shared))
         registry.add_effect_type(self, warnings)
-        self.settled_handlers = {}
+        self.done_handlers = {}
         registry.key_subjects[self.name] = self.about
         for function in self.handlers:
             name, call = f"{self.name}.{function.name}", partial(self._call_done, function)
-            if name in self.settled_handlers:
+            if name in self.done_handlers:
                 raise ConfigurationError(
                     f"@{self.name}.done has two functions named {function.name}. Rename one"
                 )
-            self.settled_handlers[name] = in_transaction(function, self._runtime.sessions, call)
+            self.done_handlers[name] = in_transaction(function, self._runtime.sessions, call)
             registry.subscriptions.append(Subscription(effect_topic(self.name), name, name))
 
     def _call_done(self, function: FunctionSpec, session: object, ended: EffectView) -> Any:
@@ -613,7 +613,7 @@ class Effect(Task[Result], Generic[P]):
         headers: Mapping[str, str],
         timeout_s: float,
         slot: Slot,
-    ) -> AttemptAnswer:
+    ) -> AttemptOutcome:
         """Call the function once and return the outcome. ``headers`` are set on its write."""
         effect = begun.effect
         assert isinstance(effect.payload, bytes), "an attempt begins only with readable arguments"
@@ -658,7 +658,7 @@ class Effect(Task[Result], Generic[P]):
             error=error,
         )
 
-    async def run_lookup(self, effect: EffectView, contract: Contract) -> LookupAnswer:
+    async def run_lookup(self, effect: EffectView, contract: Contract) -> LookupOutcome:
         """Call the ``lookup`` function and return its finding."""
         match await self._run_companion("lookup", self._lookup, effect, contract):
             case Found(value):
@@ -670,13 +670,13 @@ class Effect(Task[Result], Generic[P]):
             case other:
                 return self._unusable("lookup", other, "Found(value), NotFound() or InProgress()")
 
-    async def run_tombstone(self, effect: EffectView, contract: Contract) -> SealAnswer:
+    async def run_tombstone(self, effect: EffectView, contract: Contract) -> TombstoneOutcome:
         """Call the ``tombstone`` function and return its finding."""
         match await self._run_companion("tombstone", self._tombstone, effect, contract):
             case Found(value):
                 return models.AlreadyCompleted(_encode_found(value))
             case Tombstoned():
-                return models.Sealed()
+                return models.TombstoneWritten()
             case other:
                 return self._unusable("tombstone", other, "Tombstoned() or Found(value)")
 

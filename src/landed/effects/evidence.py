@@ -43,20 +43,20 @@ from landed.effects.models import (
     Finality,
     Inconclusive,
     InProgress,
-    LookupAnswer,
+    LookupOutcome,
     Method,
     Present,
-    SealAnswer,
-    Sealed,
+    TombstoneOutcome,
+    TombstoneWritten,
 )
 from landed.effects.records import EffectView, moved, view
-from landed.effects.transitions import Happening, LateMove, VerdictKind, decide, late, situation_of
+from landed.effects.transitions import LateMove, TransitionKind, Trigger, decide, late, situation_of
 
 # --- Questions about effects in doubt, and what an answer proves. Useless answers change nothing.
 
 REPEATS_KEPT: Final = 10
 """Equal useless answers kept as rows of their own; later ones are counted on the last."""
-QUESTIONS_BEFORE_REVIEW: Final = 10
+LOOKUPS_BEFORE_INCIDENT: Final = 10
 """Questions without a verdict before a person is asked to look."""
 
 
@@ -70,127 +70,127 @@ class Evidence:
     actor: str | None = None
 
 
-class QuestionResult(NamedTuple):
+class CheckResult(NamedTuple):
     """What the answer made of the effect."""
 
     state: EffectState
-    is_settled: bool
+    is_terminal: bool
 
 
 def record_lookup(
     db: AppConnection,
     effect: EffectView,
     contract: Contract,
-    answer: LookupAnswer,
+    outcome: LookupOutcome,
     *,
     evidence: Evidence,
     delays: completion.Delays,
     certainty: Certainty = Certainty.PROVEN,
-) -> QuestionResult:
+) -> CheckResult:
     """Write a question's answer and what it proves.
 
     Transaction: reconciliation row, effect state, result, schedule, settlement; or nothing.
 
-    An absence is taken for final only if ``answer.finality`` says why; whether the contract and the
+    An absence is taken for final only if ``outcome.finality`` says why; whether the contract and the
     time allow that is decided before, by ``effects.finality.final_absence``.
     """
-    happening = _happening(answer)
-    verdict = decide(happening, situation_of(effect.doubt, contract))
+    trigger = _trigger_of(outcome)
+    transition = decide(trigger, situation_of(effect.history, contract))
     decision = "no_change"
     to = effect.state
-    if verdict.kind is VerdictKind.MOVE:
-        to = verdict.to
+    if transition.kind is TransitionKind.MOVE:
+        to = transition.to
         decision = to.value
-    elif verdict.kind is VerdictKind.LATE:
-        _late(db, effect, contract, happening, answer)
+    elif transition.kind is TransitionKind.LATE:
+        _late(db, effect, contract, trigger, outcome)
         decision = "recorded_late"
-    _note(db, effect, evidence, answer, decision)
-    if verdict.kind is not VerdictKind.MOVE:
-        _ask_again(db, effect, contract, delays)
-        return QuestionResult(effect.state, is_settled=effect.state in TERMINAL)
+    _store_check(db, effect, evidence, outcome, decision)
+    if transition.kind is not TransitionKind.MOVE:
+        _schedule_next_check(db, effect, contract, delays)
+        return CheckResult(effect.state, is_terminal=effect.state in TERMINAL)
     values: dict[str, object] = {"reason": None, "first_unknown_attempt": None, "lookup_count": 0}
-    if isinstance(answer, Present | AlreadyCompleted):
-        if answer.recipient_ref is not None:
-            values["recipient_ref"] = answer.recipient_ref
-        values |= completion.terminal_values(db, answer.result, certainty)
+    if isinstance(outcome, Present | AlreadyCompleted):
+        if outcome.recipient_ref is not None:
+            values["recipient_ref"] = outcome.recipient_ref
+        values |= completion.terminal_values(db, outcome.result, certainty)
     elif to in TERMINAL:
         values |= completion.terminal_values(db, None, certainty)
     else:
-        assert isinstance(answer, Absent), "only a final absence makes an effect sendable again"
+        assert isinstance(outcome, Absent), "only a final absence makes an effect sendable again"
         values |= {"is_absence_final": True, "key_known_since": None, "certainty": certainty.value}
     if not moved(db.conn, effect, to, values):
         now = view(db.conn, effect.effect_id)
         assert now is not None, "effects are never deleted"
-        return QuestionResult(now.state, is_settled=now.state in TERMINAL)
+        return CheckResult(now.state, is_terminal=now.state in TERMINAL)
     completion.after_move(db, effect, contract, to, delays=delays)
-    return QuestionResult(to, is_settled=to in TERMINAL)
+    return CheckResult(to, is_terminal=to in TERMINAL)
 
 
-def record_seal(
+def record_tombstone(
     db: AppConnection,
     effect: EffectView,
     contract: Contract,
-    answer: SealAnswer,
+    outcome: TombstoneOutcome,
     *,
     is_cancelling: bool,
     delays: completion.Delays,
-) -> QuestionResult:
+) -> CheckResult:
     """Write what a seal answered: never acted and never will, or acted already."""
     evidence = Evidence(method=Method.TOMBSTONE)
-    if isinstance(answer, AlreadyCompleted):
-        present = Present(answer.result, answer.recipient_ref)
+    if isinstance(outcome, AlreadyCompleted):
+        present = Present(outcome.result, outcome.recipient_ref)
         return record_lookup(db, effect, contract, present, evidence=evidence, delays=delays)
-    if isinstance(answer, Inconclusive):
-        return record_lookup(db, effect, contract, answer, evidence=evidence, delays=delays)
-    verdict = decide(
-        Happening.TOMBSTONED, situation_of(effect.doubt, contract, is_cancelling=is_cancelling)
+    if isinstance(outcome, Inconclusive):
+        return record_lookup(db, effect, contract, outcome, evidence=evidence, delays=delays)
+    transition = decide(
+        Trigger.TOMBSTONED, situation_of(effect.history, contract, is_cancelling=is_cancelling)
     )
-    _note(db, effect, evidence, answer, verdict.to.value, finality=Finality.TOMBSTONE)
-    if verdict.kind is not VerdictKind.MOVE:
-        return QuestionResult(effect.state, is_settled=effect.state in TERMINAL)
+    _store_check(db, effect, evidence, outcome, transition.to.value, finality=Finality.TOMBSTONE)
+    if transition.kind is not TransitionKind.MOVE:
+        return CheckResult(effect.state, is_terminal=effect.state in TERMINAL)
     values = {
         "reason": EffectReason.TOMBSTONED.value,
         "first_unknown_attempt": None,
         **completion.terminal_values(db, None, Certainty.PROVEN),
     }
-    if moved(db.conn, effect, verdict.to, values):
-        completion.after_move(db, effect, contract, verdict.to, delays=delays)
-    return QuestionResult(verdict.to, is_settled=True)
+    if moved(db.conn, effect, transition.to, values):
+        completion.after_move(db, effect, contract, transition.to, delays=delays)
+    return CheckResult(transition.to, is_terminal=True)
 
 
-def _happening(answer: LookupAnswer) -> Happening:
-    match answer:
+def _trigger_of(outcome: LookupOutcome) -> Trigger:
+    match outcome:
         case Present():
-            return Happening.PRESENT
+            return Trigger.PRESENT
         case InProgress():
-            return Happening.IN_PROGRESS
+            return Trigger.IN_PROGRESS
         case Absent(finality=Finality.NONE):
-            return Happening.ABSENT
+            return Trigger.ABSENT
         case Absent(finality=Finality.FENCE):
-            return Happening.ABSENT_FENCED
+            return Trigger.ABSENT_FENCED
         case Absent():
-            return Happening.ABSENT_FINAL
+            return Trigger.ABSENT_FINAL
         case Inconclusive():
-            return Happening.ABSENT
+            return Trigger.ABSENT
 
 
 def _late(
     db: AppConnection,
     effect: EffectView,
     contract: Contract,
-    happening: Happening,
-    answer: LookupAnswer,
+    trigger: Trigger,
+    outcome: LookupOutcome,
 ) -> None:
     """An answer about an effect that is terminal already."""
     is_same = True
-    if isinstance(answer, Present) and effect.result_digest is not None:
-        same = db.context.content_digest(answer.result) == effect.result_digest
+    if isinstance(outcome, Present) and effect.result_digest is not None:
+        same = db.context.content_digest(outcome.result) == effect.result_digest
         is_same = same or not contract.is_response_final_for_all
-    if late(happening, effect.state, is_newest=True, is_same_result=is_same) is LateMove.CONTRADICT:
+    if late(trigger, effect.state, is_newest=True, is_same_result=is_same) is LateMove.CONTRADICT:
         completion.contradict(db, effect, "a look-up finds that it acted")
 
 
-def _ask_again(
+def _schedule_next_check(
     db: AppConnection, effect: EffectView, contract: Contract, delays: completion.Delays
 ) -> None:
     """Come back later, ever more slowly: a doubt is never given up."""
@@ -198,30 +198,30 @@ def _ask_again(
         return
     moved(db.conn, effect, effect.state, {"lookup_count": effect.lookup_count + 1})
     completion.after_move(db, effect, contract, effect.state, delays=delays)
-    if effect.lookup_count + 1 == QUESTIONS_BEFORE_REVIEW:
-        completion.ask_person(
-            db, effect, why=f"still {effect.state.value} after {QUESTIONS_BEFORE_REVIEW} questions"
+    if effect.lookup_count + 1 == LOOKUPS_BEFORE_INCIDENT:
+        completion.request_manual_review(
+            db, effect, why=f"still {effect.state.value} after {LOOKUPS_BEFORE_INCIDENT} questions"
         )
 
 
-def _note(
+def _store_check(
     db: AppConnection,
     effect: EffectView,
     evidence: Evidence,
-    answer: LookupAnswer | SealAnswer,
+    outcome: LookupOutcome | TombstoneOutcome,
     decision: str,
     *,
     finality: Finality | None = None,
 ) -> None:
     """Keep the answer as a row; equal useless ones after the tenth are counted."""
-    word = _word(answer)
-    why = finality or (answer.finality if isinstance(answer, Absent) else Finality.NONE)
+    label = _label(outcome)
+    why = finality or (outcome.finality if isinstance(outcome, Absent) else Finality.NONE)
     if decision == "no_change" and effect.lookup_count >= REPEATS_KEPT:
         last: UUID | None = db.conn.execute(
             select(reconciliations.c.reconciliation_id)
             .where(
                 reconciliations.c.effect_id == effect.effect_id,
-                reconciliations.c.result == word,
+                reconciliations.c.result == label,
                 reconciliations.c.decision == decision,
             )
             .order_by(reconciliations.c.checked_at.desc())
@@ -240,7 +240,7 @@ def _note(
             effect_id=effect.effect_id,
             checked_at=db.now,
             method=evidence.method.value,
-            result=word,
+            result=label,
             finality=why.value,
             evidence_digest=None
             if evidence.digest is None
@@ -251,15 +251,15 @@ def _note(
     )
 
 
-def _word(answer: LookupAnswer | SealAnswer) -> str:
-    match answer:
+def _label(outcome: LookupOutcome | TombstoneOutcome) -> str:
+    match outcome:
         case Present():
             return "present"
         case InProgress():
             return "in_progress"
         case Absent():
             return "absent"
-        case Sealed():
+        case TombstoneWritten():
             return "tombstoned"
         case AlreadyCompleted():
             return "already_completed"
@@ -333,7 +333,7 @@ class NewEvidence:
         self._since_us = now_us
         self._seen: frozenset[UUID] = frozenset()
 
-    def doubts(self, conn: Connection) -> list[UUID]:
+    def find_effects(self, conn: Connection) -> list[UUID]:
         """The doubts that events since the last look seem to name."""
         held = _held(self._recipient, self.types, self._since_us - LATE_US)
         rows = conn.execute(held.order_by(receipts.c.received_at)).all()
@@ -342,16 +342,16 @@ class NewEvidence:
         self._since_us = max([self._since_us, *(row.received_at for row in rows)])
         if not new:
             return []
-        words = {word for row in new for word in _WORD.findall(if_readable(row.body) or b"")}
-        open_ = conn.execute(_DOUBTS, {"recipient": self._recipient})
+        words = {label for row in new for label in _WORD.findall(if_readable(row.body) or b"")}
+        open_ = conn.execute(_UNRESOLVED, {"recipient": self._recipient})
         return [row.effect_id for row in open_ if _may_be_named(row, words)]
 
 
-def _may_be_named(doubt: Any, words: set[bytes]) -> bool:
+def _may_be_named(row: Any, words: set[bytes]) -> bool:
     """A first sieve, without reading the JSON."""
-    if str(doubt.idempotency_key).encode() in words:
+    if str(row.idempotency_key).encode() in words:
         return True
-    values = list(json.loads(doubt.correlation or "{}").values())
+    values = list(json.loads(row.correlation or "{}").values())
     return bool(values) and all(
         value.encode() in words for value in values if _PLAIN.fullmatch(value)
     )
@@ -378,7 +378,7 @@ def _contains(conn: Connection, value: str) -> ColumnElement[bool]:
     return func.instr(payloads.c.body, sought) > 0
 
 
-_DOUBTS: Final = select(
+_UNRESOLVED: Final = select(
     effects.c.effect_id,
     effects.c.idempotency_key,
     effects.c.correlation,

@@ -170,7 +170,7 @@ class Executor(RecipientAgent[AttemptToSend]):
             begun = 0
             raise
         finally:
-            self._rate_limiter.give_back(taken - begun)
+            self._rate_limiter.release(taken - begun)
             self._rate_limiter.release_types(free)
         self.is_alone = any(one.claim.expired_leases for one in made)
         return made
@@ -267,7 +267,7 @@ class Executor(RecipientAgent[AttemptToSend]):
     def _retry_soon(self, db: AppConnection, claim: queue.Claim) -> bool:
         # Soon at first: during a rolling deploy, a worker of the other release can execute it.
         longest_us = min(WAIT_US << min(claim.claims - 1, 32), UNDECLARED_US)
-        delay_us = self._worker_context.chance.randint(longest_us // 2, longest_us)
+        delay_us = self._worker_context.rng.randint(longest_us // 2, longest_us)
         return queue.requeue(db, claim, delay_us=delay_us)
 
     def _reschedule(self, db: AppConnection, attempt: AttemptToSend, seen: EffectView) -> None:
@@ -303,7 +303,7 @@ class Executor(RecipientAgent[AttemptToSend]):
         elif attempt.mismatch is not None or attempt.is_host_blocked:
             if attempt.mismatch is not None:
                 cause = incidents.cause_digest(MISMATCH, effect.recipient, effect.effect_type)
-                completion.review(
+                completion.open_incident(
                     db, effect, MISMATCH, attempt.mismatch, severity="warning", cause=cause
                 )
             self._retry_soon(db, claim)
@@ -334,7 +334,7 @@ def report_undeclared(db: AppConnection, effect: EffectView) -> None:
     """Open an incident for an effect that this release does not have. Effects of one type share it."""
     note = f"This release has no effect {effect.effect_type} for {effect.recipient}. Deploy one that has it"
     cause = incidents.cause_digest(MISMATCH, effect.recipient, effect.effect_type)
-    completion.review(db, effect, MISMATCH, note, severity="warning", cause=cause)
+    completion.open_incident(db, effect, MISMATCH, note, severity="warning", cause=cause)
 
 
 def mismatch_of(effect: EffectView, effect_type: Effect[Any] | None) -> str | None:

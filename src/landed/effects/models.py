@@ -188,7 +188,7 @@ class Abandoned(NamedTuple):
     """Nobody closed the attempt before its deadline (written by the rescuer, never by a sender)."""
 
 
-AttemptAnswer = (
+AttemptOutcome = (
     Success
     | Accepted
     | RejectedByRecipient
@@ -227,12 +227,12 @@ class Inconclusive(NamedTuple):
     detail: str = ""
 
 
-LookupAnswer = Present | InProgress | Absent | Inconclusive
+LookupOutcome = Present | InProgress | Absent | Inconclusive
 
 # --- to a seal ----------------------------------------------------------------------------------
 
 
-class Sealed(NamedTuple):
+class TombstoneWritten(NamedTuple):
     """It never acted under this identity, and never will."""
 
 
@@ -241,4 +241,4 @@ class AlreadyCompleted(NamedTuple):
     recipient_ref: str | None = None
 
 
-SealAnswer = Sealed | AlreadyCompleted | Inconclusive
+TombstoneOutcome = TombstoneWritten | AlreadyCompleted | Inconclusive

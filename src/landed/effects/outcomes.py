@@ -12,7 +12,7 @@ from landed.effects.contracts import Ambiguity, Contract
 from landed.effects.models import (
     Accepted,
     Ambiguous,
-    AttemptAnswer,
+    AttemptOutcome,
     EffectReason,
     InFlight,
     KeyConflict,
@@ -30,7 +30,7 @@ UNKNOWN: Final = (Ambiguous, InFlight, KeyConflict)
 class Send(NamedTuple):
     """The result of sending the effect's write once."""
 
-    answer: AttemptAnswer
+    answer: AttemptOutcome
     is_replay: bool = False
     """The provider marked its response as the stored response of an earlier request."""
 
@@ -66,7 +66,7 @@ class Attempt:
     is_key_read: bool = False
     is_read_outage: bool = False
     error: str = ""
-    claim: AttemptAnswer | None = None
+    claim: AttemptOutcome | None = None
     is_claim_indirect: bool = False
     unrecorded: Send | None = None
 
@@ -76,7 +76,7 @@ class Attempt:
         return self.contract.is_same_key_safe and (bool(self.sends) or self.is_key_read)
 
 
-def classify_attempt(attempt: Attempt) -> AttemptAnswer:
+def classify_attempt(attempt: Attempt) -> AttemptOutcome:
     """Return the outcome of an attempt.
 
     An unknown outcome that must not be retried is an ``Ambiguous`` with a ``halt`` reason.
@@ -130,7 +130,7 @@ def _classify_unrecorded(attempt: Attempt) -> Send:
     return Send(Ambiguous(attempt.error or f"the function returned a {code} response", code))
 
 
-def _account_for_earlier_sends(attempt: Attempt, send: Send) -> AttemptAnswer:
+def _account_for_earlier_sends(attempt: Attempt, send: Send) -> AttemptOutcome:
     """Apply row 7: a repeat that fails says nothing about the unknown send before it."""
     answer = send.answer
     is_repeat = any(isinstance(one.answer, UNKNOWN) for one in attempt.sends[:-1])
@@ -151,14 +151,14 @@ def _account_for_earlier_sends(attempt: Attempt, send: Send) -> AttemptAnswer:
     return Ambiguous(detail, answer.code, halt=EffectReason.REJECTED_REPEAT)
 
 
-def _refine_rejection(answer: RejectedByRecipient, claim: AttemptAnswer | None) -> AttemptAnswer:
+def _refine_rejection(answer: RejectedByRecipient, claim: AttemptOutcome | None) -> AttemptOutcome:
     """Let the function describe a rejection, or mark it as temporary. Nothing was executed."""
     if isinstance(claim, RejectedByRecipient):
         return answer._replace(result=claim.result)
     return claim if isinstance(claim, NotExecuted) else answer
 
 
-def _limit_retries(attempt: Attempt, answer: AttemptAnswer) -> AttemptAnswer:
+def _limit_retries(attempt: Attempt, answer: AttemptOutcome) -> AttemptOutcome:
     """Apply row 6: halt an unknown outcome unless a retry is safe or was asked for."""
     stays_unknown = attempt.follows_unknown and isinstance(answer, NOT_EXECUTED)
     if not (stays_unknown or isinstance(answer, UNKNOWN)) or getattr(answer, "halt", None):

@@ -21,7 +21,7 @@ from landed._internal.clock import Clock
 from landed._internal.instrumentation import EventCallback
 from landed.effects.context import WorkerSettings
 from landed.effects.contracts import Contract
-from landed.effects.models import Ambiguous, AttemptAnswer, NotSent
+from landed.effects.models import Ambiguous, AttemptOutcome, NotSent
 
 K = TypeVar("K")
 V = TypeVar("V")
@@ -58,7 +58,7 @@ class RateLimiter:
         contract: Contract,
         *,
         clock: Clock,
-        chance: random.Random,
+        rng: random.Random,
         worker_settings: WorkerSettings,
         note: EventCallback,
         type_limits: Mapping[str, int] | None = None,
@@ -74,7 +74,7 @@ class RateLimiter:
         self._tokens = self._burst
         self._filled_ms = float(clock.monotonic_ms())
         self._clock = clock
-        self._chance = chance
+        self._chance = rng
         self._worker_settings = worker_settings
         self._note = note
         self._free_by_type = dict(type_limits or {})
@@ -122,13 +122,13 @@ class RateLimiter:
         self._occupy(self._own, taken)
         return taken
 
-    def give_back(self, calls: int = 1, *, host: _Host | None = None) -> None:
+    def release(self, calls: int = 1, *, host: _Host | None = None) -> None:
         """Release calls that were not made, or whose response is no longer awaited."""
         if calls:
             self._vacate(host or self._own, calls)
             self._tokens = min(self._burst, self._tokens + calls)
 
-    def answered(self, answer: AttemptAnswer, *, host: _Host | None = None) -> None:
+    def answered(self, answer: AttemptOutcome, *, host: _Host | None = None) -> None:
         """Release a call. Only timeouts, server errors and failed connections count for the breaker."""
         host, settings = host or self._own, self._worker_settings
         fields = {"recipient": self.recipient, **({"host": host.name} if host.name else {})}
@@ -267,11 +267,11 @@ class Slot:
             return False
         return asyncio.run_coroutine_threadsafe(self.enter(host), self._loop).result()
 
-    def release(self, answer: AttemptAnswer | None) -> None:
+    def release(self, answer: AttemptOutcome | None) -> None:
         """End the call with its outcome, or with ``None`` if that says nothing about the host."""
         self.is_released = True
         if answer is None or self.is_denied:
-            self._limiter.give_back(host=self.host)
+            self._limiter.release(host=self.host)
             return
         self._limiter.answered(answer, host=self.host)
         if not isinstance(answer, Ambiguous | NotSent):

@@ -15,7 +15,7 @@ from uuid import UUID
 
 from landed.db.connection import AppConnection
 from landed.effects import attempts, completion, evidence
-from landed.effects.attempts import AttemptNotBegun, kept
+from landed.effects.attempts import AttemptNotBegun, sanitize
 from landed.effects.context import WorkerContext
 from landed.effects.contracts import Contract
 from landed.effects.executor import UNDECLARED_US, ClaimedEffect, RecipientAgent, mismatch_of
@@ -28,10 +28,10 @@ from landed.effects.models import (
     Finality,
     Inconclusive,
     InProgress,
-    LookupAnswer,
+    LookupOutcome,
     Method,
     Present,
-    SealAnswer,
+    TombstoneOutcome,
 )
 from landed.effects.rate_limit import RateLimiter
 from landed.effects.records import EFFECT, EffectView, effect_queue, reconcile_queue, view
@@ -54,13 +54,13 @@ _RECHECK_US: Final = 900_000_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class OpenDoubt:
+class UnresolvedEffect:
     """A doubt as it stood before anything was asked. Times are the database's."""
 
     effect: EffectView
     contract: Contract
     effect_type: Effect[Any]
-    asked_us: int
+    checked_us: int
     """When the question is asked: absence is judged by this, never by when it was answered."""
     newer_confirmed_us: int | None
     is_newer_waiting: bool
@@ -103,48 +103,52 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         return taken
 
     def _wake_proven(self, db: AppConnection) -> None:
-        ids = self._new_evidence.doubts(db.conn)
+        ids = self._new_evidence.find_effects(db.conn)
         queue.make_due(db, EFFECT, ids)
 
     async def work(self, claimed: ClaimedEffect) -> None:
         """Ask once about one effect."""
-        doubt = await self._worker_context.transact(lambda db: self._open_doubt(db, claimed))
-        if doubt is None:
+        unresolved = await self._worker_context.transact(lambda db: self._load(db, claimed))
+        if unresolved is None:
             return
-        if doubt.proof is not None:
+        if unresolved.proof is not None:
             await self._record(
-                doubt,
-                Present(doubt.proof.body),
+                unresolved,
+                Present(unresolved.proof.body),
                 evidence.Evidence(
-                    method=Method.EVENT, text=doubt.proof.text, digest=doubt.proof.digest
+                    method=Method.EVENT, text=unresolved.proof.text, digest=unresolved.proof.digest
                 ),
             )
             return
-        contract = doubt.contract
+        contract = unresolved.contract
         if claimed.claim.expired_leases >= queue.EXPIRED_LEASES_MAX:
-            await self._worker_context.transact(lambda db: self._set_aside(db, claimed, doubt))
+            await self._worker_context.transact(lambda db: self._suspend(db, claimed, unresolved))
             return
-        if doubt.is_overtaken:
-            await self._seal(doubt, is_cancelling=False)
+        if unresolved.is_overtaken:
+            await self._write_tombstone(unresolved, is_cancelling=False)
             return
-        if doubt.effect.is_cancel_requested and contract.tombstone is not None:
-            await self._seal(doubt, is_cancelling=True)
+        if unresolved.effect.is_cancel_requested and contract.tombstone is not None:
+            await self._write_tombstone(unresolved, is_cancelling=True)
             return
-        has_asked = contract.lookup is not None and doubt.effect_type.has_lookup
-        if has_asked and await self._is_settled_by_lookup(doubt):
+        has_looked_up = contract.lookup is not None and unresolved.effect_type.has_lookup
+        if has_looked_up and await self._is_resolved_by_lookup(unresolved):
             return
-        if self._may_resend(doubt) and await self._has_resent(claimed, doubt):
+        if self._may_resend(unresolved) and await self._has_resent(claimed, unresolved):
             return
-        if doubt.is_newer_waiting and contract.tombstone is not None and contract.fence is None:
-            await self._seal(doubt, is_cancelling=False)
+        if (
+            unresolved.is_newer_waiting
+            and contract.tombstone is not None
+            and contract.fence is None
+        ):
+            await self._write_tombstone(unresolved, is_cancelling=False)
             return
         await self._worker_context.transact(
-            lambda db: self._left(db, claimed, doubt, has_asked=has_asked)
+            lambda db: self._leave_unresolved(db, claimed, unresolved, has_looked_up=has_looked_up)
         )
 
     # --- What is known before the question -----------------------------------------------------
 
-    def _open_doubt(self, db: AppConnection, claimed: ClaimedEffect) -> OpenDoubt | None:
+    def _load(self, db: AppConnection, claimed: ClaimedEffect) -> UnresolvedEffect | None:
         worker_context, claim = self._worker_context, claimed.claim
         effect = view(db.conn, claim.subject_id)
         if effect is None or effect.state in TERMINAL:
@@ -177,11 +181,11 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
         if contract is None or effect_type is None:
             queue.requeue(db, claim, delay_us=UNDECLARED_US)
             return None
-        return OpenDoubt(
+        return UnresolvedEffect(
             effect=effect,
             contract=contract,
             effect_type=effect_type,
-            asked_us=db.now_us(),
+            checked_us=db.now_us(),
             newer_confirmed_us=completion.newer_confirmed_us(db.conn, effect),
             is_newer_waiting=completion.is_newer_waiting(db.conn, effect),
             is_overtaken=is_overtaken,
@@ -191,91 +195,91 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
 
     # --- Look-up -------------------------------------------------------------------------------
 
-    async def _is_settled_by_lookup(self, doubt: OpenDoubt) -> bool:
+    async def _is_resolved_by_lookup(self, unresolved: UnresolvedEffect) -> bool:
         """Ask the recipient. True if nothing else need be tried now."""
-        answer = await self._looked_up(doubt)
-        if isinstance(answer, Absent):
+        outcome = await self._run_lookup(unresolved)
+        if isinstance(outcome, Absent):
             # The look-up cannot say whether that is final; the contract and the time do.
-            answer = Absent(
+            outcome = Absent(
                 final_absence(
-                    doubt.contract,
-                    asked_us=doubt.asked_us,
-                    last_send_deadline_us=doubt.effect.send_deadline,
-                    newer_confirmed_us=doubt.newer_confirmed_us,
+                    unresolved.contract,
+                    checked_us=unresolved.checked_us,
+                    last_send_deadline_us=unresolved.effect.send_deadline,
+                    newer_confirmed_us=unresolved.newer_confirmed_us,
                 )
             )
-        text = answer.detail if isinstance(answer, Inconclusive) else ""
-        digest = hashlib.sha256(answer.result).digest() if isinstance(answer, Present) else None
+        text = outcome.detail if isinstance(outcome, Inconclusive) else ""
+        digest = hashlib.sha256(outcome.result).digest() if isinstance(outcome, Present) else None
         await self._record(
-            doubt, answer, evidence.Evidence(method=Method.LOOKUP, text=text, digest=digest)
+            unresolved, outcome, evidence.Evidence(method=Method.LOOKUP, text=text, digest=digest)
         )
-        is_final = isinstance(answer, Absent) and answer.finality is not Finality.NONE
-        return is_final or isinstance(answer, Present | InProgress)
+        is_final = isinstance(outcome, Absent) and outcome.finality is not Finality.NONE
+        return is_final or isinstance(outcome, Present | InProgress)
 
-    async def _looked_up(self, doubt: OpenDoubt) -> LookupAnswer:
-        return await self._call(doubt.effect_type.run_lookup, doubt)
+    async def _run_lookup(self, unresolved: UnresolvedEffect) -> LookupOutcome:
+        return await self._call(unresolved.effect_type.run_lookup, unresolved)
 
     async def _call(
-        self, run: Callable[[EffectView, Contract], Awaitable[A]], doubt: OpenDoubt
+        self, run: Callable[[EffectView, Contract], Awaitable[A]], unresolved: UnresolvedEffect
     ) -> A | Inconclusive:
         """Run a lookup or tombstone function within the rate limit and the timeout."""
         await self._rate_limiter.pace()
         try:
-            async with asyncio.timeout(doubt.contract.timeout_s):
-                return kept(await run(doubt.effect, doubt.contract))
+            async with asyncio.timeout(unresolved.contract.timeout_s):
+                return sanitize(await run(unresolved.effect, unresolved.contract))
         except TimeoutError:
             return Inconclusive("no response in time")
         except Exception as e:  # noqa: BLE001  # a failure proves nothing, and the call is repeated
-            return kept(Inconclusive(f"{type(e).__name__}: {e}"[:500]))
+            return sanitize(Inconclusive(f"{type(e).__name__}: {e}"[:500]))
 
     async def _record(
-        self, doubt: OpenDoubt, answer: LookupAnswer, found: evidence.Evidence
-    ) -> evidence.QuestionResult:
+        self, unresolved: UnresolvedEffect, outcome: LookupOutcome, found: evidence.Evidence
+    ) -> evidence.CheckResult:
         """Write the answer and what follows from it, in one transaction."""
         worker_context = self._worker_context
         certainty = Certainty.PROVEN
-        if isinstance(answer, Absent):
-            so_far = doubt.effect.certainty
+        if isinstance(outcome, Absent):
+            so_far = unresolved.effect.certainty
             certainty = certainty_of(
-                answer.finality, so_far=None if so_far is None else Certainty(so_far)
+                outcome.finality, so_far=None if so_far is None else Certainty(so_far)
             )
 
-        def _work(db: AppConnection) -> evidence.QuestionResult:
-            asked = evidence.record_lookup(
+        def _work(db: AppConnection) -> evidence.CheckResult:
+            checked = evidence.record_lookup(
                 db,
-                doubt.effect,
-                doubt.contract,
-                answer,
+                unresolved.effect,
+                unresolved.contract,
+                outcome,
                 evidence=found,
-                delays=worker_context.delays(doubt.effect),
+                delays=worker_context.delays(unresolved.effect),
                 certainty=certainty,
             )
             worker_context.crash_point("crash-23")
-            return asked
+            return checked
 
-        asked = await shielded(worker_context.transact(_work))
-        self._note_asked(doubt, found.method, type(answer).__name__, asked)
-        return asked
+        checked = await shielded(worker_context.transact(_work))
+        self._emit_checked(unresolved, found.method, type(outcome).__name__, checked)
+        return checked
 
     # --- The same key again --------------------------------------------------------------------
 
-    def _may_resend(self, doubt: OpenDoubt) -> bool:
-        effect = doubt.effect
+    def _may_resend(self, unresolved: UnresolvedEffect) -> bool:
+        effect = unresolved.effect
         return (
             effect.state is EffectState.UNKNOWN
             and effect.held_by is None
-            and not doubt.is_paused
+            and not unresolved.is_paused
             and not effect.is_cancel_requested
             # The recipient knows the key with another payload: sending again proves nothing.
             and effect.reason != EffectReason.KEY_CONFLICT.value
-            and may_resend(effect.doubt, doubt.contract, now_us=doubt.asked_us)
+            and may_resend(effect.history, unresolved.contract, now_us=unresolved.checked_us)
         )
 
-    async def _has_resent(self, claimed: ClaimedEffect, doubt: OpenDoubt) -> bool:
+    async def _has_resent(self, claimed: ClaimedEffect, unresolved: UnresolvedEffect) -> bool:
         """Send again under the same key. True if an attempt was made, or is only put off."""
-        limiter, effect = self._rate_limiter, doubt.effect
+        limiter, effect = self._rate_limiter, unresolved.effect
         if (
-            mismatch_of(effect, doubt.effect_type) is None
+            mismatch_of(effect, unresolved.effect_type) is None
             and not limiter.is_host_blocked(effect.effect_id)
             and limiter.reserve_type(effect.effect_type)
         ):
@@ -283,7 +287,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
                 if await limiter.take_for_resend():
                     # The question may have been counted meanwhile; state and attempt guard the begin.
                     made = await self._attempts.make(
-                        effect, doubt.contract, doubt.effect_type, is_resend=True
+                        effect, unresolved.contract, unresolved.effect_type, is_resend=True
                     )
                     return not isinstance(made, AttemptNotBegun)
             finally:
@@ -294,7 +298,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
                 kind=claimed.claim.kind,
                 subject_id=claimed.claim.subject_id,
                 queue=self.name,
-                delay_us=self._worker_context.question_us(effect),
+                delay_us=self._worker_context.lookup_us(effect),
                 is_crash=None,
             )
         )
@@ -302,85 +306,96 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
 
     # --- Seal ----------------------------------------------------------------------------------
 
-    async def _seal(self, doubt: OpenDoubt, *, is_cancelling: bool) -> None:
+    async def _write_tombstone(self, unresolved: UnresolvedEffect, *, is_cancelling: bool) -> None:
         worker_context = self._worker_context
-        answer = await self._sealed(doubt)
+        outcome = await self._run_tombstone(unresolved)
         worker_context.crash_point("crash-24")
 
-        def _work(db: AppConnection) -> evidence.QuestionResult:
-            return evidence.record_seal(
+        def _work(db: AppConnection) -> evidence.CheckResult:
+            return evidence.record_tombstone(
                 db,
-                doubt.effect,
-                doubt.contract,
-                answer,
+                unresolved.effect,
+                unresolved.contract,
+                outcome,
                 is_cancelling=is_cancelling,
-                delays=worker_context.delays(doubt.effect),
+                delays=worker_context.delays(unresolved.effect),
             )
 
-        asked = await shielded(worker_context.transact(_work))
-        self._note_asked(doubt, Method.TOMBSTONE, type(answer).__name__, asked)
+        checked = await shielded(worker_context.transact(_work))
+        self._emit_checked(unresolved, Method.TOMBSTONE, type(outcome).__name__, checked)
 
-    async def _sealed(self, doubt: OpenDoubt) -> SealAnswer:
-        return await self._call(doubt.effect_type.run_tombstone, doubt)
+    async def _run_tombstone(self, unresolved: UnresolvedEffect) -> TombstoneOutcome:
+        return await self._call(unresolved.effect_type.run_tombstone, unresolved)
 
     # --- A person ------------------------------------------------------------------------------
 
-    def _set_aside(self, db: AppConnection, claimed: ClaimedEffect, doubt: OpenDoubt) -> None:
+    def _suspend(
+        self, db: AppConnection, claimed: ClaimedEffect, unresolved: UnresolvedEffect
+    ) -> None:
         """Its sender or its look-up ends the process each time: it stays unknown, for a person."""
-        completion.ask_person(
+        completion.request_manual_review(
             db,
-            doubt.effect,
+            unresolved.effect,
             why=f"{queue.WORKER_DIED}, {claimed.claim.expired_leases} times in a row",
         )
         queue.requeue(db, claimed.claim, delay_us=None)
 
-    def _left(
-        self, db: AppConnection, claimed: ClaimedEffect, doubt: OpenDoubt, *, has_asked: bool
+    def _leave_unresolved(
+        self,
+        db: AppConnection,
+        claimed: ClaimedEffect,
+        unresolved: UnresolvedEffect,
+        *,
+        has_looked_up: bool,
     ) -> None:
         """Nothing settled it now: say why, ask a person, and come again later."""
         worker_context = self._worker_context
-        effect = view(db.conn, doubt.effect.effect_id)
+        effect = view(db.conn, unresolved.effect.effect_id)
         if effect is None or effect.state in TERMINAL:
             queue.finish(db.conn, [claimed.claim])
             return
         now_us = db.now_us()
         is_known_otherwise = effect.reason == EffectReason.KEY_CONFLICT.value
-        is_resendable = may_resend(effect.doubt, doubt.contract, now_us=now_us) and not (
+        is_resendable = may_resend(effect.history, unresolved.contract, now_us=now_us) and not (
             is_known_otherwise or effect.is_cancel_requested
         )
         if effect.state is not EffectState.UNKNOWN or effect.held_by is not None or is_resendable:
             # It has moved on, it or its recipient is held up by a person, or it was accepted and there
             # is no look-up.
-            if not has_asked:
-                delay_us = min(worker_context.worker_settings.question_max_us, _HELD_US)
+            if not has_looked_up:
+                delay_us = min(worker_context.worker_settings.lookup_max_us, _HELD_US)
                 queue.requeue(db, claimed.claim, delay_us=delay_us)
             return
-        if completion.is_key_forgotten(effect, doubt.contract, now_us=now_us):
-            completion.report_forgotten_key(db, effect, doubt.contract)
-        if has_asked:
+        if completion.is_key_expired(effect, unresolved.contract, now_us=now_us):
+            completion.report_expired_key(db, effect, unresolved.contract)
+        if has_looked_up:
             # The look-up comes again; its record has put the work where it belongs.
             return
         if not is_known_otherwise:
-            completion.ask_person(db, effect, why="nothing but a person can settle it")
+            completion.request_manual_review(db, effect, why="nothing but a person can settle it")
         later_us: int | None = _RECHECK_US
-        if doubt.contract.evidence_of(effect.effect_type):
-            later_us = worker_context.worker_settings.question_max_us
-        elif doubt.contract.tombstone is not None:
+        if unresolved.contract.evidence_of(effect.effect_type):
+            later_us = worker_context.worker_settings.lookup_max_us
+        elif unresolved.contract.tombstone is not None:
             later_us = None  # a newer effect wakes it, for its tombstone
         queue.requeue(db, claimed.claim, delay_us=later_us)
 
-    def _note_asked(
-        self, doubt: OpenDoubt, method: Method, answer: str, asked: evidence.QuestionResult
+    def _emit_checked(
+        self,
+        unresolved: UnresolvedEffect,
+        method: Method,
+        outcome: str,
+        checked: evidence.CheckResult,
     ) -> None:
         self._worker_context.note(
             "effect.checked",
             {
-                "effect_id": str(doubt.effect.effect_id),
-                "recipient": doubt.effect.recipient,
+                "effect_id": str(unresolved.effect.effect_id),
+                "recipient": unresolved.effect.recipient,
                 "method": method.value,
-                "answer": answer,
-                "state": asked.state.value,
-                "is_settled": asked.is_settled,
+                "outcome": outcome,
+                "state": checked.state.value,
+                "is_terminal": checked.is_terminal,
             },
         )
 
@@ -392,7 +407,7 @@ class Reconciler(RecipientAgent[ClaimedEffect]):
 BATCH: Final = 100
 
 
-class Rescuer:
+class AttemptRecovery:
     """The agent of the queue ``rescue``."""
 
     name = "rescue"
@@ -407,12 +422,12 @@ class Rescuer:
         overdue = await worker_context.transact(
             lambda db: attempts.overdue(db, limit=BATCH), is_durable=False
         )
-        rescued = 0
+        recovered = 0
         for effect_id in overdue:
-            rescued += await self._rescued(effect_id)
-        return rescued
+            recovered += await self._recover(effect_id)
+        return recovered
 
-    async def _rescued(self, effect_id: UUID) -> bool:
+    async def _recover(self, effect_id: UUID) -> bool:
         worker_context = self._worker_context
 
         def _work(db: AppConnection) -> bool:
@@ -427,8 +442,8 @@ class Rescuer:
                 return False
             return attempts.abandon(db, effect, contract, delays=worker_context.delays(effect))
 
-        is_rescued = await worker_context.transact(_work)
+        is_recovered = await worker_context.transact(_work)
         worker_context.crash_point("crash-25")
-        if is_rescued:
+        if is_recovered:
             worker_context.note("attempt.recovered", {"effect_id": str(effect_id)})
-        return is_rescued
+        return is_recovered

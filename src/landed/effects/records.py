@@ -43,13 +43,13 @@ from landed.db.statements import (
     Insert,
     Prepared,
     StatementParts,
-    spelled_out,
+    sql_literals,
 )
 from landed.db.tables import contracts, effect_causes, effects, order_heads, order_versions
 from landed.db.types import PAYLOAD
 from landed.effects.contracts import Contract, contract_of, idempotency_key, key_after
 from landed.effects.models import HALTING, TERMINAL, EffectReason, EffectState
-from landed.effects.transitions import Doubt, OrderPolicy, SameVersion, judge_version
+from landed.effects.transitions import AttemptHistory, OrderPolicy, SameVersion, classify_version
 from landed.worker import queue, transactions
 from landed.worker.registry import Registry
 from landed.worker.transactions import Cause
@@ -110,9 +110,9 @@ class EffectView(Struct, frozen=True, gc=False):
         return self.reason == EffectReason.GIVEN_UP.value
 
     @property
-    def doubt(self) -> Doubt:
+    def history(self) -> AttemptHistory:
         """What the rules need of it."""
-        return Doubt(
+        return AttemptHistory(
             state=self.state,
             attempt_no=self.attempt_no,
             first_unknown_attempt=self.first_unknown_attempt,
@@ -149,9 +149,9 @@ def view_by_key(
     )
 
 
-def is_unsettled(state: ColumnElement[str]) -> ColumnElement[bool]:
+def is_not_terminal(state: ColumnElement[str]) -> ColumnElement[bool]:
     """An effect that is not settled: in the words and the order of the index, or no planner uses it."""
-    return state.not_in(spelled_out(*(one.value for one in EffectState if one in TERMINAL)))
+    return state.not_in(sql_literals(*(one.value for one in EffectState if one in TERMINAL)))
 
 
 def moved(conn: Connection, effect: EffectView, to: EffectState, values: dict[str, object]) -> bool:
@@ -247,7 +247,7 @@ def take_version(conn: Connection, order: OrderedEffect) -> OrderPosition:
         ).first()
         is not None
     )
-    taken = judge_version(version, head_version=head, is_version_taken=is_taken)
+    taken = classify_version(version, head_version=head, is_version_taken=is_taken)
     if isinstance(taken, SameVersion):
         raise OrderConflictError(
             f"version {version} of {order.domain}/{order.key} belongs to another effect"

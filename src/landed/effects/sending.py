@@ -25,12 +25,12 @@ from landed.db.connection import AppConnection
 from landed.db.tables import attempts as attempt_rows
 from landed.effects import attempts, evidence
 from landed.effects.attempts import (
-    AnsweredAttempt,
     AttemptEnd,
     AttemptNotBegun,
     BegunAttempt,
-    kept,
+    FinishedAttempt,
     outcome_of,
+    sanitize,
 )
 from landed.effects.context import WorkerContext
 from landed.effects.contracts import Contract, FenceText, expires_text, fence_text
@@ -39,7 +39,7 @@ from landed.effects.models import (
     Abandoned,
     Accepted,
     Ambiguous,
-    AttemptAnswer,
+    AttemptOutcome,
     EffectState,
     Inconclusive,
     Method,
@@ -60,15 +60,15 @@ GROUP_MAX: Final = 100
 """Answers in one transaction: enough for its cost to be shared, few enough for it to be short."""
 HOLD_S: Final = 60.0
 """How long an answer in hand waits for a database that is away: without it, the outcome is unknown."""
-LEAVE_S: Final = 3.0
+SHUTDOWN_S: Final = 3.0
 """How long all of them wait together, once the worker has to leave."""
 
 
 @dataclass(slots=True, eq=False)
-class Waiting:
+class PendingOutcome:
     """An answer in hand that is not written yet."""
 
-    answered: AnsweredAttempt
+    finished: FinishedAttempt
     is_resend: bool
     since_s: float = field(default_factory=lambda: asyncio.get_running_loop().time())
     """By the event loop's clock."""
@@ -78,7 +78,7 @@ class Waiting:
     """For the task that waits, which may be cancelled; what counts is ``outcome``."""
     outcome: AttemptEnd | BaseException | None = None
 
-    def settle(self, outcome: AttemptEnd | BaseException) -> None:
+    def resolve(self, outcome: AttemptEnd | BaseException) -> None:
         """It is written, or cannot be."""
         self.outcome = outcome
         if self.done.done():
@@ -89,8 +89,8 @@ class Waiting:
             self.done.set_result(outcome)
 
 
-WriteGroup = Callable[[Sequence[Waiting]], Coroutine[Any, Any, list[AttemptEnd]]]
-WriteAlone = Callable[[Waiting, bool], Coroutine[Any, Any, AttemptEnd]]
+WriteGroup = Callable[[Sequence[PendingOutcome]], Coroutine[Any, Any, list[AttemptEnd]]]
+WriteAlone = Callable[[PendingOutcome, bool], Coroutine[Any, Any, AttemptEnd]]
 """The flag says that it may be on record already: a group that held it has failed."""
 
 
@@ -103,21 +103,23 @@ class AttemptCompleter:
     def __init__(self, write: WriteGroup, write_alone: WriteAlone) -> None:
         self._write = write
         self._write_alone = write_alone
-        self._waiting: list[Waiting] = []
+        self._waiting: list[PendingOutcome] = []
         self._writing: asyncio.Task[None] | None = None
-        self._left_s: float | None = None
+        self._shutdown_s: float | None = None
 
-    def leave(self) -> None:
+    def begin_shutdown(self) -> None:
         """The worker's time is over: what is in hand gets a few seconds more."""
-        if self._left_s is None:
-            self._left_s = asyncio.get_running_loop().time()
+        if self._shutdown_s is None:
+            self._shutdown_s = asyncio.get_running_loop().time()
 
-    def is_worth_a_try(self, one: Waiting) -> bool:
+    def should_retry(self, one: PendingOutcome) -> bool:
         """Whether to go on trying to write an answer while the database is away."""
-        until_s = one.since_s + HOLD_S if self._left_s is None else self._left_s + LEAVE_S
+        until_s = (
+            one.since_s + HOLD_S if self._shutdown_s is None else self._shutdown_s + SHUTDOWN_S
+        )
         return asyncio.get_running_loop().time() < until_s
 
-    async def end(self, answered: AnsweredAttempt, *, is_resend: bool) -> AttemptEnd:
+    async def end(self, finished: FinishedAttempt, *, is_resend: bool) -> AttemptEnd:
         """Write one answer, with whatever else waits; returns after its commit.
 
         The answer is written even if the task that waits for it is cancelled: the worker's
@@ -126,7 +128,7 @@ class AttemptCompleter:
         Raises:
             StorageError: it could not be written; the attempt is rescued, as if never answered.
         """
-        waiting = Waiting(answered, is_resend)
+        waiting = PendingOutcome(finished, is_resend)
         self._waiting.append(waiting)
         if self._writing is None:
             self._writing = asyncio.create_task(self._write_all(), name="landed ends")
@@ -134,14 +136,14 @@ class AttemptCompleter:
             return await waiting.done
         except asyncio.CancelledError:
             if waiting.outcome is None:
-                self.leave()
+                self.begin_shutdown()
                 waiting.done = asyncio.get_running_loop().create_future()
                 await asyncio.wait({waiting.done})
                 waiting.done.exception()  # retrieved: the cancelled task has no use for it
             raise
 
     async def _write_all(self) -> None:
-        group: list[Waiting] = []
+        group: list[PendingOutcome] = []
         try:
             while self._waiting:
                 group = self._waiting[:GROUP_MAX]
@@ -151,33 +153,33 @@ class AttemptCompleter:
             # The event loop ends, and every task with it: those that wait for this one must not wait on.
             for one in (*group, *self._waiting):
                 if one.outcome is None:
-                    one.settle(e)
+                    one.resolve(e)
             self._waiting.clear()
             raise
         finally:
             self._writing = None
 
-    async def _write_group(self, group: Sequence[Waiting]) -> None:
+    async def _write_group(self, group: Sequence[PendingOutcome]) -> None:
         ended: Sequence[AttemptEnd] = ()
         if len(group) > 1:
             with suppress(Exception):  # each of them meets it again, alone
                 ended = await self._write(group)
         if ended:
             for one, end in zip(group, ended, strict=True):
-                one.settle(end)
+                one.resolve(end)
             return
         for one in group:
-            await self._write_one(one, is_again=len(group) > 1)
+            await self._write_one(one, is_retry=len(group) > 1)
 
-    async def _write_one(self, one: Waiting, *, is_again: bool) -> None:
+    async def _write_one(self, one: PendingOutcome, *, is_retry: bool) -> None:
         try:
-            end = await self._write_alone(one, is_again)
+            end = await self._write_alone(one, is_retry)
         except asyncio.CancelledError:
             raise
         except BaseException as e:  # noqa: BLE001  # it belongs to the task that waits for this one
-            one.settle(e)
+            one.resolve(e)
         else:
-            one.settle(end)
+            one.resolve(end)
 
 
 # --- One attempt: opened durably, sent with no transaction open, and closed with what came back.
@@ -214,15 +216,15 @@ class Attempts:
         """
         started_ms = self._worker_context.database.monotonic_ms()
         if isinstance(effect.payload, UnreadablePayload):
-            self._rate_limiter.give_back()
+            self._rate_limiter.release()
             return AttemptNotBegun(effect)
         try:
             begun = await self._begin(effect, contract)
         except BaseException:
-            self._rate_limiter.give_back()
+            self._rate_limiter.release()
             raise
         if isinstance(begun, AttemptNotBegun):
-            self._rate_limiter.give_back()
+            self._rate_limiter.release()
             return begun
         return await self.finish(
             begun, contract, effect_type, started_ms=started_ms, is_resend=is_resend
@@ -253,9 +255,14 @@ class Attempts:
             key=f"{effect.effect_type}/{effect.effect_key}",
             recipient=effect.recipient,
             attempt=begun.attempt_no,
-        ) as tell:
+        ) as update_span:
             return await self._finish(
-                begun, contract, effect_type, tell, started_ms=started_ms, is_resend=is_resend
+                begun,
+                contract,
+                effect_type,
+                update_span,
+                started_ms=started_ms,
+                is_resend=is_resend,
             )
 
     async def _finish(
@@ -263,7 +270,7 @@ class Attempts:
         begun: BegunAttempt,
         contract: Contract,
         effect_type: Effect[Any],
-        tell: SpanUpdater,
+        update_span: SpanUpdater,
         *,
         started_ms: float,
         is_resend: bool,
@@ -271,21 +278,23 @@ class Attempts:
         worker_context, effect = self._worker_context, begun.effect
         slot = Slot(self._rate_limiter, effect.effect_id, contract.timeout_s)
         try:
-            answer = await self._sent(begun, contract, effect_type, slot, started_ms=started_ms)
+            outcome = await self._sent(begun, contract, effect_type, slot, started_ms=started_ms)
         except BaseException:
             # We are being stopped: the attempt stays open, and is rescued.
             slot.release(None)
             raise
-        slot.release(answer)
-        if slot.is_denied and isinstance(answer, NotSent | NotExecuted):
-            answer = NotExecuted(code=DEFERRED)
-        outcome = outcome_of(answer)
-        is_good = isinstance(answer, Success | Accepted)
-        tell(outcome=outcome, error=None if is_good else getattr(answer, "detail", "") or outcome)
-        answered = attempts.AnsweredAttempt(
-            effect, contract, answer, worker_context.delays(effect), begun.attempt_no
+        slot.release(outcome)
+        if slot.is_denied and isinstance(outcome, NotSent | NotExecuted):
+            outcome = NotExecuted(code=DEFERRED)
+        label = outcome_of(outcome)
+        is_good = isinstance(outcome, Success | Accepted)
+        update_span(
+            outcome=label, error=None if is_good else getattr(outcome, "detail", "") or label
         )
-        ended = await self._ends.end(answered, is_resend=is_resend)
+        finished = attempts.FinishedAttempt(
+            effect, contract, outcome, worker_context.delays(effect), begun.attempt_no
+        )
+        ended = await self._ends.end(finished, is_resend=is_resend)
         worker_context.note(
             "attempt.ended",
             {
@@ -293,7 +302,7 @@ class Attempts:
                 "recipient": effect.recipient,
                 "type": effect.effect_type,
                 "attempt": begun.attempt_no,
-                "outcome": outcome,
+                "outcome": label,
                 "state": ended.state.value,
                 "was_late": ended.was_late,
                 "seconds": (worker_context.database.monotonic_ms() - started_ms) / 1000,
@@ -329,7 +338,7 @@ class Attempts:
         slot: Slot,
         *,
         started_ms: float,
-    ) -> AttemptAnswer:
+    ) -> AttemptOutcome:
         """Call the effect's function once and return the outcome, which is unknown after any error."""
         passed_s = (self._worker_context.database.monotonic_ms() - started_ms) / 1000
         margin_s = min(_MARGIN_MAX_S, contract.timeout_s * _MARGIN)
@@ -341,7 +350,7 @@ class Attempts:
         self._worker_context.crash_point("crash-16")
         try:
             async with asyncio.timeout(left_s):
-                answer = await effect_type.attempt(
+                outcome = await effect_type.attempt(
                     begun, contract, headers=headers, timeout_s=left_s, slot=slot
                 )
         except TimeoutError:
@@ -351,30 +360,30 @@ class Attempts:
                 raise
             return Ambiguous("the function was cancelled")
         except (Exception, SystemExit) as e:  # noqa: BLE001  # an error proves nothing
-            return kept(Ambiguous(f"{type(e).__name__}: {e}"[:500]))
+            return sanitize(Ambiguous(f"{type(e).__name__}: {e}"[:500]))
         self._worker_context.crash_point("crash-18")
-        return kept(answer)
+        return sanitize(outcome)
 
     # --- End ----------------------------------------------------------------------------------
 
-    async def _write(self, group: Sequence[Waiting]) -> list[AttemptEnd]:
+    async def _write(self, group: Sequence[PendingOutcome]) -> list[AttemptEnd]:
         """Write the answers of several attempts in one transaction."""
         ended = await self._worker_context.transact(lambda db: self._written(db, group))
         self._worker_context.crash_point("crash-20")
         return ended
 
-    async def _write_alone(self, waiting: Waiting, is_again: bool) -> AttemptEnd:
+    async def _write_alone(self, waiting: PendingOutcome, is_retry: bool) -> AttemptEnd:
         """Write one answer; an answer in hand is worth several tries, and many while the database is away.
 
         Raises:
             StorageError: it could not be written; the attempt is rescued, as if never answered.
         """
-        worker_context, answered = self._worker_context, waiting.answered
-        effect_id = answered.effect.effect_id
+        worker_context, finished = self._worker_context, waiting.finished
+        effect_id = finished.effect.effect_id
 
         def _work(db: AppConnection) -> AttemptEnd:
-            if is_again:
-                found = _closed(db.conn, effect_id, answered.attempt_no)
+            if is_retry:
+                found = _closed(db.conn, effect_id, finished.attempt_no)
                 if found is not None:
                     return AttemptEnd(found, was_late=False)
             return self._written(db, [waiting])[0]
@@ -387,9 +396,9 @@ class Attempts:
                     "attempt.end_failed",
                     {"effect_id": str(effect_id), "is_outcome_known": e.is_outcome_known},
                 )
-                is_again = True
-                is_hopeful = tries < _END_TRIES or _is_away(e)
-                if not is_hopeful or not self._ends.is_worth_a_try(waiting):
+                is_retry = True
+                is_retryable = tries < _END_TRIES or _is_outage(e)
+                if not is_retryable or not self._ends.should_retry(waiting):
                     raise
                 await asyncio.sleep(min(_END_PAUSE_MAX_S, _END_PAUSE_S * tries))
             else:
@@ -397,28 +406,28 @@ class Attempts:
                 return ended
         raise AssertionError("unreachable")
 
-    def _written(self, db: AppConnection, group: Sequence[Waiting]) -> list[AttemptEnd]:
-        ended = attempts.end_all(db, [one.answered for one in group])
+    def _written(self, db: AppConnection, group: Sequence[PendingOutcome]) -> list[AttemptEnd]:
+        ended = attempts.end_all(db, [one.finished for one in group])
         for one, end in zip(group, ended, strict=True):
             if one.is_resend and end.state is EffectState.UNKNOWN and not end.was_late:
-                self._count_question(db, one.answered)
+                self._count_check(db, one.finished)
         self._worker_context.crash_point("crash-19")
         return ended
 
-    def _count_question(self, db: AppConnection, answered: attempts.AnsweredAttempt) -> None:
+    def _count_check(self, db: AppConnection, finished: attempts.FinishedAttempt) -> None:
         """A resend that settled nothing is a question without a verdict."""
-        fresh = view(db.conn, answered.effect.effect_id)
+        fresh = view(db.conn, finished.effect.effect_id)
         assert fresh is not None, "effects are never deleted"
-        answer, delays = answered.answer, answered.delays
-        if (wait_s := getattr(answer, "retry_after_s", None)) is not None:
-            asked_us = int(wait_s * 1_000_000)
-            delays = replace(delays, question_us=max(delays.question_us, asked_us))
+        outcome, delays = finished.outcome, finished.delays
+        if (wait_s := getattr(outcome, "retry_after_s", None)) is not None:
+            checked_us = int(wait_s * 1_000_000)
+            delays = replace(delays, lookup_us=max(delays.lookup_us, checked_us))
         evidence.record_lookup(
             db,
             fresh,
-            answered.contract,
+            finished.contract,
             Inconclusive(),
-            evidence=evidence.Evidence(method=Method.RESEND, text=f"resend: {outcome_of(answer)}"),
+            evidence=evidence.Evidence(method=Method.RESEND, text=f"resend: {outcome_of(outcome)}"),
             delays=delays,
         )
 
@@ -451,7 +460,7 @@ def _closed(conn: Connection, effect_id: UUID, attempt_no: int) -> EffectState |
     return None if found is None else found.state
 
 
-def _is_away(error: StorageError) -> bool:
+def _is_outage(error: StorageError) -> bool:
     """Whether the database as a whole fails, rather than this one transaction."""
     return isinstance(error.__cause__, OperationalError | InterfaceError | InternalError)
 

@@ -18,7 +18,7 @@ from landed.effects.models import (
     Abandoned,
     Accepted,
     Ambiguous,
-    AttemptAnswer,
+    AttemptOutcome,
     Certainty,
     EffectReason,
     EffectState,
@@ -56,7 +56,7 @@ class SameVersion(NamedTuple):
     """Another effect has this version already: nothing may be written."""
 
 
-def judge_version(
+def classify_version(
     version: int, *, head_version: int | None, is_version_taken: bool
 ) -> FreeVersion | SameVersion:
     """Say what a version means within its order key."""
@@ -85,7 +85,7 @@ def compare_fence(
 # --- The states an effect passes through, as a table. No transition exists outside it.
 
 
-class Happening(Enum):
+class Trigger(Enum):
     """What may happen to an effect: the rows of the table."""
 
     REQUESTED_AGAIN = "requested_again"
@@ -109,8 +109,8 @@ class Happening(Enum):
     TOMBSTONED = "tombstoned"
     ALREADY_COMPLETED = "already_completed"
     RESEND_OVER = "resend_over"
-    NON_ACTS_SPENT = "non_acts_spent"
-    QUESTIONS_SPENT = "questions_spent"
+    RETRIES_EXHAUSTED = "non_acts_spent"
+    LOOKUPS_EXHAUSTED = "questions_spent"
     REQUEUE = "requeue"
     CANCEL = "cancel"
     DECIDED_SUCCEEDED = "decided_succeeded"
@@ -121,7 +121,7 @@ class Happening(Enum):
     ERASE = "erase"
 
 
-class VerdictKind(Enum):
+class TransitionKind(Enum):
     MOVE = "move"
     STAY = "stay"
     """Allowed; the state stays."""
@@ -134,10 +134,10 @@ class VerdictKind(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Verdict:
+class Transition:
     """What the table says. ``to`` is the next state, the present one unless ``kind`` is MOVE."""
 
-    kind: VerdictKind
+    kind: TransitionKind
     to: EffectState
 
 
@@ -145,11 +145,11 @@ class EffectSituation(Struct, frozen=True, kw_only=True):
     """What the table needs to know of an effect besides what happened."""
 
     state: EffectState
-    is_in_doubt: bool
+    has_unknown_attempt: bool
     """An attempt *before* the one that is answered now is unsettled."""
     may_resend: bool = False
     """The contract allows a same-key resend and its time is not over, or absence is final."""
-    answer_speaks_for_all: bool = False
+    is_response_final_for_all: bool = False
     """The contract's same-key promise makes a definite answer speak for earlier attempts."""
     is_key_consulted_first: bool = False
     """The recipient looks for the key before it compares the fence."""
@@ -162,45 +162,45 @@ class EffectSituation(Struct, frozen=True, kw_only=True):
 _COLUMNS: Final = ("pending", "retry", "sending", "accepted", "unknown", "parked", "terminal")
 TABLE: Final = MappingProxyType(
     {
-        Happening.REQUESTED_AGAIN: "= = = = = = =",
-        Happening.REQUESTED_OTHERWISE: "x x x x x x x",
-        Happening.BEGIN: "sending sending x x sending?may_resend:x x x",
-        Happening.NOT_SENT: ". late retry?sure:unknown late late late late",
-        Happening.SUCCESS: ". late confirmed confirmed confirmed confirmed late",
-        Happening.ACCEPTED: ". late accepted = accepted accepted late",
-        Happening.REJECTED: ". late rejected?speaks:unknown rejected rejected?speaks:= late late",
-        Happening.FENCED: ". late fenced?key_first:unknown fenced?key_first:= fenced?key_first:= late late",
-        Happening.NOT_EXECUTED: ". late retry?sure:unknown late late late late",
-        Happening.AMBIGUOUS: ". late unknown late = late late",
-        Happening.IN_FLIGHT: ". late unknown late = late late",
-        Happening.KEY_CONFLICT: ". late unknown late = late late",
-        Happening.ABANDONED: "x x unknown x x x x",
-        Happening.PRESENT: "x x x confirmed confirmed confirmed late",
-        Happening.IN_PROGRESS: "x x x = = x x",
-        Happening.ABSENT: "x x x = = x x",
-        Happening.ABSENT_FINAL: "x x x = retry x x",
-        Happening.ABSENT_FENCED: "x x x x fenced fenced x",
-        Happening.TOMBSTONED: (
+        Trigger.REQUESTED_AGAIN: "= = = = = = =",
+        Trigger.REQUESTED_OTHERWISE: "x x x x x x x",
+        Trigger.BEGIN: "sending sending x x sending?may_resend:x x x",
+        Trigger.NOT_SENT: ". late retry?sure:unknown late late late late",
+        Trigger.SUCCESS: ". late confirmed confirmed confirmed confirmed late",
+        Trigger.ACCEPTED: ". late accepted = accepted accepted late",
+        Trigger.REJECTED: ". late rejected?speaks:unknown rejected rejected?speaks:= late late",
+        Trigger.FENCED: ". late fenced?key_first:unknown fenced?key_first:= fenced?key_first:= late late",
+        Trigger.NOT_EXECUTED: ". late retry?sure:unknown late late late late",
+        Trigger.AMBIGUOUS: ". late unknown late = late late",
+        Trigger.IN_FLIGHT: ". late unknown late = late late",
+        Trigger.KEY_CONFLICT: ". late unknown late = late late",
+        Trigger.ABANDONED: "x x unknown x x x x",
+        Trigger.PRESENT: "x x x confirmed confirmed confirmed late",
+        Trigger.IN_PROGRESS: "x x x = = x x",
+        Trigger.ABSENT: "x x x = = x x",
+        Trigger.ABSENT_FINAL: "x x x = retry x x",
+        Trigger.ABSENT_FENCED: "x x x x fenced fenced x",
+        Trigger.TOMBSTONED: (
             "cancelled?cancelling:fenced cancelled?cancelling:fenced x x"
             " cancelled?cancelling:fenced cancelled?cancelling:fenced ="
         ),
-        Happening.ALREADY_COMPLETED: "x x x confirmed confirmed confirmed late",
-        Happening.RESEND_OVER: "x x x x = x x",
-        Happening.NON_ACTS_SPENT: "x parked x x x x x",
-        Happening.QUESTIONS_SPENT: "x x x = = x x",
-        Happening.REQUEUE: "x x x x x retry x",
-        Happening.CANCEL: "cancelled cancelled = x x cancelled x",
-        Happening.DECIDED_SUCCEEDED: "x x x confirmed confirmed confirmed x",
-        Happening.DECIDED_ABSENT: "x x x parked parked x x",
-        Happening.GIVEN_UP: "x x x cancelled cancelled x x",
-        Happening.EXPIRED: "cancelled cancelled = = = cancelled =",
-        Happening.SUPERSEDED: "cancelled cancelled = = = cancelled =",
-        Happening.ERASE: "x x x x x x =",
+        Trigger.ALREADY_COMPLETED: "x x x confirmed confirmed confirmed late",
+        Trigger.RESEND_OVER: "x x x x = x x",
+        Trigger.RETRIES_EXHAUSTED: "x parked x x x x x",
+        Trigger.LOOKUPS_EXHAUSTED: "x x x = = x x",
+        Trigger.REQUEUE: "x x x x x retry x",
+        Trigger.CANCEL: "cancelled cancelled = x x cancelled x",
+        Trigger.DECIDED_SUCCEEDED: "x x x confirmed confirmed confirmed x",
+        Trigger.DECIDED_ABSENT: "x x x parked parked x x",
+        Trigger.GIVEN_UP: "x x x cancelled cancelled x x",
+        Trigger.EXPIRED: "cancelled cancelled = = = cancelled =",
+        Trigger.SUPERSEDED: "cancelled cancelled = = = cancelled =",
+        Trigger.ERASE: "x x x x x x =",
     }
 )
 
 
-def decide(happening: Happening, situation: EffectSituation) -> Verdict:
+def decide(trigger: Trigger, situation: EffectSituation) -> Transition:
     """Look up what a happening makes of an effect. Pure; the caller writes it, guarded.
 
     Returns:
@@ -208,32 +208,32 @@ def decide(happening: Happening, situation: EffectSituation) -> Verdict:
         happening is the evidence that settles the doubt.
     """
     column = "terminal" if situation.state in TERMINAL else situation.state.value
-    cell = TABLE[happening].split()[_COLUMNS.index(column)]
+    cell = TABLE[trigger].split()[_COLUMNS.index(column)]
     if "?" in cell:
         then, _, rest = cell.partition("?")
         condition, _, otherwise = rest.partition(":")
         cell = then if _holds(condition, situation) else otherwise
     match cell:
         case "=":
-            return Verdict(VerdictKind.STAY, situation.state)
+            return Transition(TransitionKind.STAY, situation.state)
         case "x":
-            return Verdict(VerdictKind.REFUSE, situation.state)
+            return Transition(TransitionKind.REFUSE, situation.state)
         case "late":
-            return Verdict(VerdictKind.LATE, situation.state)
+            return Transition(TransitionKind.LATE, situation.state)
         case ".":
-            return Verdict(VerdictKind.VOID, situation.state)
+            return Transition(TransitionKind.VOID, situation.state)
         case _:
-            return Verdict(VerdictKind.MOVE, EffectState(cell))
+            return Transition(TransitionKind.MOVE, EffectState(cell))
 
 
 def _holds(condition: str, situation: EffectSituation) -> bool:
     match condition:
         case "sure":
-            return not situation.is_in_doubt
+            return not situation.has_unknown_attempt
         case "speaks":
-            return not situation.is_in_doubt or situation.answer_speaks_for_all
+            return not situation.has_unknown_attempt or situation.is_response_final_for_all
         case "key_first":
-            return not situation.is_in_doubt or situation.is_key_consulted_first
+            return not situation.has_unknown_attempt or situation.is_key_consulted_first
         case "may_resend":
             return situation.may_resend
         case "cancelling":
@@ -256,7 +256,7 @@ class LateMove(Enum):
 
 
 def late(
-    happening: Happening, state: EffectState, *, is_newest: bool, is_same_result: bool
+    trigger: Trigger, state: EffectState, *, is_newest: bool, is_same_result: bool
 ) -> LateMove:
     """Say what an answer to a closed attempt does.
 
@@ -267,7 +267,7 @@ def late(
         is_same_result: of a confirmed effect: the late result equals the one on record, or the
             contract does not promise that repeats are equal.
     """
-    if happening not in (Happening.SUCCESS, Happening.PRESENT, Happening.ALREADY_COMPLETED):
+    if trigger not in (Trigger.SUCCESS, Trigger.PRESENT, Trigger.ALREADY_COMPLETED):
         return LateMove.RECORD
     match state:
         case EffectState.SENDING:
@@ -294,7 +294,7 @@ def late_target(step: LateMove, state: EffectState) -> EffectState:
 # --- What the table of moves asks besides the state: doubt, and what a contract allows.
 
 
-class Doubt(Struct, frozen=True, kw_only=True):
+class AttemptHistory(Struct, frozen=True, kw_only=True):
     """The attempts of one effect, as far as its doubt goes. Times are microseconds since 1970."""
 
     state: EffectState
@@ -311,7 +311,7 @@ class Doubt(Struct, frozen=True, kw_only=True):
 
 
 def situation_of(
-    doubt: Doubt,
+    history: AttemptHistory,
     contract: Contract,
     *,
     attempt_no: int | None = None,
@@ -327,52 +327,54 @@ def situation_of(
         now_us: for a resend, the database's time; without it no resend is allowed.
         is_cancelling: a seal was asked for to cancel.
     """
-    earlier = doubt.first_unknown_attempt is not None and (
-        attempt_no is None or doubt.first_unknown_attempt < attempt_no
+    earlier = history.first_unknown_attempt is not None and (
+        attempt_no is None or history.first_unknown_attempt < attempt_no
     )
     return EffectSituation(
-        state=doubt.state,
-        is_in_doubt=earlier,
-        may_resend=now_us is not None and may_resend(doubt, contract, now_us=now_us),
-        answer_speaks_for_all=contract.is_response_final_for_all,
+        state=history.state,
+        has_unknown_attempt=earlier,
+        may_resend=now_us is not None and may_resend(history, contract, now_us=now_us),
+        is_response_final_for_all=contract.is_response_final_for_all,
         is_key_consulted_first=contract.fence is not None and contract.fence.is_key_consulted_first,
         is_cancelling=is_cancelling,
     )
 
 
-def may_resend(doubt: Doubt, contract: Contract, *, now_us: int) -> bool:
+def may_resend(history: AttemptHistory, contract: Contract, *, now_us: int) -> bool:
     """Say whether an effect in doubt may be sent again under its own key.
 
     Never under another one: there is no such path.
     """
-    if doubt.is_absence_final:
+    if history.is_absence_final:
         return True
-    if doubt.is_halted:
+    if history.is_halted:
         return False
     if contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:
         return True
-    until = resend_limit_us(doubt, contract)
+    until = resend_limit_us(history, contract)
     return contract.is_same_key_safe and (until is None or now_us < until)
 
 
-def resend_limit_us(doubt: Doubt, contract: Contract) -> int | None:
+def resend_limit_us(history: AttemptHistory, contract: Contract) -> int | None:
     """The last moment at which a resend in doubt may begin; None: no bound is known to apply.
 
     A recipient whose memory is of unknown length is believed for as long as one series of attempts
     may last, and not longer.
     """
-    if doubt.key_known_since_us is None or contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:
+    if history.key_known_since_us is None or contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:
         # Where repeats do no harm, the recipient need not remember the key.
         return None
     retention_s = contract.key.retention_s if contract.key is not None else None
     if retention_s is None:
-        return doubt.key_known_since_us + _us(contract.retry_window_s)
+        return history.key_known_since_us + _us(contract.retry_window_s)
     return resend_until_us(
-        doubt.key_known_since_us, _us(retention_s), _us(resend_margin_s(contract))
+        history.key_known_since_us, _us(retention_s), _us(resend_margin_s(contract))
     )
 
 
-def may_settle_itself(contract: Contract, effect_type: str, *, is_halted: bool = False) -> bool:
+def can_resolve_automatically(
+    contract: Contract, effect_type: str, *, is_halted: bool = False
+) -> bool:
     """Say whether anything but a person may end a doubt: the same key again, a look-up, an event."""
     may_retry = contract.is_same_key_safe or contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED
     return (
@@ -382,64 +384,66 @@ def may_settle_itself(contract: Contract, effect_type: str, *, is_halted: bool =
     )
 
 
-def happening_of(answer: AttemptAnswer) -> Happening:
+def trigger_of(outcome: AttemptOutcome) -> Trigger:
     """The row of the table that an answer to an attempt belongs to."""
-    match answer:
+    match outcome:
         case Success():
-            return Happening.SUCCESS
+            return Trigger.SUCCESS
         case Accepted():
-            return Happening.ACCEPTED
+            return Trigger.ACCEPTED
         case RejectedByRecipient():
-            return Happening.REJECTED
+            return Trigger.REJECTED
         case Fenced():
-            return Happening.FENCED
+            return Trigger.FENCED
         case NotExecuted():
-            return Happening.NOT_EXECUTED
+            return Trigger.NOT_EXECUTED
         case NotSent():
-            return Happening.NOT_SENT
+            return Trigger.NOT_SENT
         case InFlight():
-            return Happening.IN_FLIGHT
+            return Trigger.IN_FLIGHT
         case KeyConflict():
-            return Happening.KEY_CONFLICT
+            return Trigger.KEY_CONFLICT
         case Ambiguous():
-            return Happening.AMBIGUOUS
+            return Trigger.AMBIGUOUS
         case Abandoned():
-            return Happening.ABANDONED
+            return Trigger.ABANDONED
 
 
-def raises_doubt(answer: AttemptAnswer) -> bool:
+def is_unknown_outcome(outcome: AttemptOutcome) -> bool:
     """An answer that leaves open whether the attempt acted."""
-    return isinstance(answer, Ambiguous | InFlight | KeyConflict | Abandoned)
+    return isinstance(outcome, Ambiguous | InFlight | KeyConflict | Abandoned)
 
 
-def doubt_after(
-    doubt: Doubt, contract: Contract, answer: AttemptAnswer, attempt_no: int
+def first_unknown_after(
+    history: AttemptHistory, contract: Contract, outcome: AttemptOutcome, attempt_no: int
 ) -> int | None:
     """The lowest unsettled attempt once this answer is in."""
-    if raises_doubt(answer):
+    if is_unknown_outcome(outcome):
         return (
             attempt_no
-            if doubt.first_unknown_attempt is None
-            else min(doubt.first_unknown_attempt, attempt_no)
+            if history.first_unknown_attempt is None
+            else min(history.first_unknown_attempt, attempt_no)
         )
-    earlier = doubt.first_unknown_attempt is not None and doubt.first_unknown_attempt < attempt_no
+    earlier = (
+        history.first_unknown_attempt is not None and history.first_unknown_attempt < attempt_no
+    )
     if not earlier:
         return None
-    match answer:
+    match outcome:
         case Success() | Accepted():
             return None
         case RejectedByRecipient():
-            return None if contract.is_response_final_for_all else doubt.first_unknown_attempt
+            return None if contract.is_response_final_for_all else history.first_unknown_attempt
         case Fenced():
             first = contract.fence is not None and contract.fence.is_key_consulted_first
-            return None if first else doubt.first_unknown_attempt
+            return None if first else history.first_unknown_attempt
         case _:
-            return doubt.first_unknown_attempt
+            return history.first_unknown_attempt
 
 
-def reason_of(answer: AttemptAnswer) -> EffectReason | None:
+def reason_of(outcome: AttemptOutcome) -> EffectReason | None:
     """Why the effect is unknown after this answer."""
-    match answer:
+    match outcome:
         case Ambiguous(code=code, halt=halt):
             return halt or (EffectReason.AMBIGUOUS_RESPONSE if code else EffectReason.NO_RESPONSE)
         case InFlight():
@@ -468,7 +472,7 @@ def _us(seconds: float) -> int:
 def final_absence(
     contract: Contract,
     *,
-    asked_us: int,
+    checked_us: int,
     last_send_deadline_us: int | None,
     newer_confirmed_us: int | None,
 ) -> Finality:
@@ -489,7 +493,7 @@ def final_absence(
     lookup = contract.lookup
     if lookup is None or lookup.lag_s is None:
         return Finality.NONE
-    shown_us = asked_us - _us(lookup.lag_s)
+    shown_us = checked_us - _us(lookup.lag_s)
     if (
         contract.fence is not None
         and newer_confirmed_us is not None

@@ -20,7 +20,7 @@ from sqlalchemy.orm import Session
 
 from landed._internal.clock import Clock
 from landed._internal.fingerprint import digest_parts
-from landed.db.engines import refuse_autocommit
+from landed.db.engines import reject_autocommit
 from landed.idempotency.models import IdempotencyError, database_busy, key_in_use, keys
 
 # --- Transaction-scoped locks on keys and fences.
@@ -94,9 +94,9 @@ def acquire_lock(conn: Connection, name: bytes, *, wait: float) -> TransactionIn
     """
     if conn.dialect.name != "postgresql":
         acquire_write_lock(conn)
-        refuse_autocommit(conn)
+        reject_autocommit(conn)
         return TransactionInfo()
-    refuse_autocommit(conn)
+    reject_autocommit(conn)
     is_locked, has_snapshot, role = conn.execute(_TRY_LOCK, {"number": _number(name)}).one()
     if not is_locked:
         _wait_on_postgres(conn, name, wait)

@@ -17,7 +17,7 @@ from sqlalchemy.orm import Session, SessionTransactionOrigin
 
 from landed._internal.errors import ConfigurationError, Rejected, is_final
 from landed._internal.task_errors import NotInTransactionError, RetryTransactionError
-from landed.db.engines import refuse_autocommit
+from landed.db.engines import reject_autocommit
 from landed.effects.contracts import FenceText
 from landed.idempotency.guard import Guard, StoredResponse, guard
 from landed.idempotency.held import HeldTransaction
@@ -169,7 +169,7 @@ class IdempotentTransaction:
                     return
                 if conn.dialect.name == "sqlite":
                     acquire_write_lock(conn)
-                refuse_autocommit(conn)
+                reject_autocommit(conn)
             except NotInTransactionError as e:
                 raise ConfigurationError(
                     "The session is in autocommit mode, so its writes cannot commit together with the "

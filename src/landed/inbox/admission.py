@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 from sqlalchemy import Connection, Engine, select
 
 from landed.db.connection import insert_into, transact
-from landed.db.tables import forms
+from landed.db.tables import fingerprint_schemes
 from landed.db.types import is_storable, storable
 from landed.inbox import events as cloudevents
 from landed.inbox.classification import (
@@ -105,7 +105,7 @@ def remember(engine: Engine, registry: Registry) -> dict[str, Paths]:
     def _work(conn: Connection) -> dict[str, Paths]:
         if declared:
             conn.execute(
-                insert_into(conn, forms)
+                insert_into(conn, fingerprint_schemes)
                 .values(
                     [
                         {"name": name, "declaration": json.dumps(paths)}
@@ -116,7 +116,7 @@ def remember(engine: Engine, registry: Registry) -> dict[str, Paths]:
             )
         return {
             row.name: tuple(tuple(path) for path in json.loads(row.declaration))
-            for row in conn.execute(select(forms))
+            for row in conn.execute(select(fingerprint_schemes))
         }
 
     return transact(engine, _work, wait_ms=WAIT_MS)

@@ -40,8 +40,8 @@ from landed.db.connection import (
     is_retryable,
 )
 from landed.db.database import WorkerDatabase
-from landed.db.sessions import KeptOpen
-from landed.db.tables import schedule
+from landed.db.sessions import CommitGuard
+from landed.db.tables import queue as queue_rows
 from landed.inbox.receipts import HANDLE_QUEUE
 from landed.inbox.tasks import FailedJobs, HandlingSettings, Job, load
 from landed.worker import incidents, queue, tasks
@@ -266,7 +266,7 @@ async def run_discarded(
         under = OuterTransaction(sync)
         conn = under.conn
         # Python's SQLite driver begins a transaction at the first write. An earlier savepoint would commit.
-        conn.execute(delete(schedule).where(false()))
+        conn.execute(delete(queue_rows).where(false()))
 
         def call(handler: AsyncHandler, tx: Tx, argument: Any) -> None:
             attach_tx(sync, tx)
@@ -290,7 +290,7 @@ async def _call(
     handler: AsyncHandler, conn: Connection, session: AsyncSession, argument: Any
 ) -> None:
     try:
-        with in_managed_transaction(), KeptOpen(conn):
+        with in_managed_transaction(), CommitGuard(conn):
             await handler.function(session, argument)
             await session.run_sync(commit_session)  # of its savepoint
     except (SQLAlchemyError, RetryTransactionError, asyncio.CancelledError):
@@ -329,7 +329,7 @@ class HandlerRunner:
             RetryTransactionError: The database asked for the transaction to be retried.
             StorageError: The database failed. If that was during the commit, the outcome is unknown.
         """
-        async with self._database.turn:
+        async with self._database.write_lock:
             if isinstance(job.handler.function, AsyncHandler):
                 has_run = await run_in_session(
                     job,
@@ -370,7 +370,7 @@ class HandlerRunner:
         with cancellation.covering(conn):
             is_new = transaction.begin(timeout_s)
             if is_new:
-                with KeptOpen(conn):
+                with CommitGuard(conn):
                     _call_running(job, Tx(db, cause=job.cause, event=job.event))
             transaction.finish()
         if is_new:
@@ -450,7 +450,7 @@ class HandlerAgent(QueueRunner[Job]):
         *,
         owner: str,
         note: EventCallback = ignore_event,
-        chance: random.Random,
+        rng: random.Random,
         settings: HandlingSettings | None = None,
     ) -> None:
         self._settings = HandlingSettings() if settings is None else settings
@@ -462,7 +462,7 @@ class HandlerAgent(QueueRunner[Job]):
         self._owner = owner
         self._leases = Leases(database, lease_s=self._settings.takeover_s)
         self._runner = HandlerRunner(database, note=note)
-        self._failed = FailedJobs(database, settings=self._settings, chance=chance, note=note)
+        self._failed = FailedJobs(database, settings=self._settings, rng=rng, note=note)
         self._paused_scan: tuple[queue.Destinations, float] | None = None
 
     def room(self, held: int) -> int:
@@ -632,7 +632,7 @@ class Scheduler:
         db: AppConnection,
     ) -> tuple[_Position, int]:
         if position is None:
-            stored = migrations.remember_once(db.conn, _CURSOR + name, now.isoformat())
+            stored = migrations.write_if_absent(db.conn, _CURSOR + name, now.isoformat())
             start = datetime.fromisoformat(stored)
         else:
             start = position.done_until

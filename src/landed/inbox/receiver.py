@@ -27,7 +27,7 @@ from landed.db.connection import (
     AppContext,
     is_held,
     is_postgres,
-    raise_durability,
+    require_durable_commit,
     transact,
 )
 from landed.inbox import admission, receipts
@@ -445,7 +445,7 @@ def store_in_transaction(
     db: AppConnection, admitted: AdmittedDelivery, *, note: EventCallback
 ) -> DeliveryResponse:
     """Store an authentic delivery in the caller's transaction, and make that transaction's commit durable."""
-    raise_durability(db.conn)
+    require_durable_commit(db.conn)
     try:
         with bounded_waits(db.conn, GROUP_WAIT_MS):
             (outcome,) = store_deliveries(db, [admitted], note=note)
@@ -475,7 +475,7 @@ def bounded_waits(conn: Connection, wait_ms: int) -> Iterator[None]:
 # --- ``Receiver``: from the raw bytes of a delivery to an acknowledgement that is true.
 
 BEAT_S: Final = 20.0
-"""How often the ingest clock is told that we can receive; well under ``receiving_time.BEAT_US``."""
+"""How often the ingest clock is told that we can receive; well under ``receiving_time.HEARTBEAT_GAP_MAX_US``."""
 FLUSH_REJECTIONS_S: Final = 1.0
 
 

@@ -17,9 +17,9 @@ from sqlalchemy import ColumnElement, Connection, and_, exists, select, update
 from landed._internal.errors import ConfigurationError
 from landed.db import migrations
 from landed.db.connection import AppConnection, uuid_text
-from landed.db.tables import meta, schedule
+from landed.db.tables import incidents as incident_rows
+from landed.db.tables import meta, queue
 from landed.db.tables import outbox as outbox_rows
-from landed.db.tables import reviews as review_rows
 from landed.effects.executor import MISMATCH, report_undeclared
 from landed.effects.records import effect_queue, views
 from landed.inbox.receipts import HANDLE_QUEUE
@@ -55,7 +55,7 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
         ConfigurationError: A function seems to have been renamed.
     """
     conn = db.conn
-    handlers = (*registry.handlers, *registry.settled_handlers())
+    handlers = (*registry.handlers, *registry.done_handlers())
     declared = {
         *(f"effect {kind.name}" for kind in registry.effect_types.values()),
         *(f"job {name}" for name in registry.jobs),
@@ -155,13 +155,13 @@ def report_unclaimed(db: AppConnection, known: Collection[str], *, limit: int) -
     # A scalar subquery keeps the planner on the queue, which is small, and away from the outbox.
     destination = (
         select(outbox_rows.c.destination)
-        .where(outbox_rows.c.outbox_id == schedule.c.subject_id, outbox_rows.c.state == "queued")
+        .where(outbox_rows.c.outbox_id == queue.c.subject_id, outbox_rows.c.state == "queued")
         .scalar_subquery()
     )
     overdue = db.conn.execute(
-        select(schedule.c.subject_id, destination)
+        select(queue.c.subject_id, destination)
         .where(
-            schedule.c.queue == HANDLE_QUEUE,
+            queue.c.queue == HANDLE_QUEUE,
             destination.not_in([*known, ""]),
             _is_overdue_and_unreported(db, UNREADABLE),
         )
@@ -184,10 +184,10 @@ def report_unclaimed_effects(db: AppConnection, known: Collection[str], *, limit
     No executor of this release polls their queue. It reports unknown effects of known providers itself.
     """
     overdue = db.conn.execute(
-        select(schedule.c.work_id, schedule.c.subject_id)
+        select(queue.c.work_id, queue.c.subject_id)
         .where(
-            schedule.c.queue.startswith(effect_queue("")),
-            schedule.c.queue.not_in([effect_queue(name) for name in known]),
+            queue.c.queue.startswith(effect_queue("")),
+            queue.c.queue.not_in([effect_queue(name) for name in known]),
             _is_overdue_and_unreported(db, MISMATCH),
         )
         .limit(limit)
@@ -198,22 +198,22 @@ def report_unclaimed_effects(db: AppConnection, known: Collection[str], *, limit
         report_undeclared(db, effect)
     # An executor closes the incident only if the effect was claimed before.
     db.conn.execute(
-        update(schedule)
-        .where(schedule.c.work_id.in_([row.work_id for row in overdue]))
-        .values(claims=schedule.c.claims + 1)
+        update(queue)
+        .where(queue.c.work_id.in_([row.work_id for row in overdue]))
+        .values(claims=queue.c.claims + 1)
     )
     return len(overdue)
 
 
 def _is_overdue_and_unreported(db: AppConnection, kind: str) -> ColumnElement[bool]:
     return and_(
-        schedule.c.ready_at < db.now - GRACE_US,
-        schedule.c.lease_until.is_(None) | (schedule.c.lease_until < db.now),
+        queue.c.ready_at < db.now - GRACE_US,
+        queue.c.lease_until.is_(None) | (queue.c.lease_until < db.now),
         ~exists().where(
             incidents.IS_OPEN,
-            review_rows.c.subject_id == uuid_text(db.conn, schedule.c.subject_id),
-            review_rows.c.kind == kind,
-            review_rows.c.state == "open",
+            incident_rows.c.subject_id == uuid_text(db.conn, queue.c.subject_id),
+            incident_rows.c.kind == kind,
+            incident_rows.c.state == "open",
         ),
     )
 

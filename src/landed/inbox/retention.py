@@ -50,13 +50,13 @@ from landed.db.tables import (
     effect_causes,
     effects,
     erasure_reports,
+    incidents,
     outbox,
     payloads,
     quarantine,
     receipt_conflicts,
     receipts,
     reconciliations,
-    reviews,
 )
 from landed.effects.contracts import Contract
 from landed.effects.models import TERMINAL
@@ -178,8 +178,8 @@ def notes(conn: Connection, ids: Sequence[UUID]) -> None:
     if not ids:
         return
     conn.execute(
-        update(reviews)
-        .where(reviews.c.subject_id.in_([str(id) for id in ids]), reviews.c.state == "closed")
+        update(incidents)
+        .where(incidents.c.subject_id.in_([str(id) for id in ids]), incidents.c.state == "closed")
         .values(description="", resolution_note="")
     )
 
@@ -467,7 +467,7 @@ def _has_open_outbox(cause: Column[UUID]) -> ColumnElement[bool]:
 
 def _has_no_open_incident(conn: Connection, column: Column[UUID]) -> ColumnElement[bool]:
     """No review of it is open."""
-    return ~exists().where(IS_OPEN, reviews.c.subject_id == uuid_text(conn, column))
+    return ~exists().where(IS_OPEN, incidents.c.subject_id == uuid_text(conn, column))
 
 
 def _effects_of(conn: Connection, receipt_ids: Sequence[UUID]) -> list[UUID]:

@@ -21,7 +21,7 @@ from landed._internal.task_errors import (
     CeilingReachedError,
 )
 from landed.db.connection import AppConnection, is_postgres
-from landed.db.tables import runs
+from landed.db.tables import replays
 from landed.inbox.receipts import ConflictingReceipt, DuplicateReceipt, ReceiptResult
 
 BACKFILL: Final = "backfill"
@@ -90,7 +90,7 @@ def create(db: AppConnection, plan: RunPlan, *, by: str, why: str) -> UUID:
     replay_id = db.new_id()
     at = db.now
     db.conn.execute(
-        insert(runs).values(
+        insert(replays).values(
             replay_id=replay_id,
             requested_by=by,
             reason=_stated(why),
@@ -143,19 +143,19 @@ def start(db: AppConnection, replay_id: UUID) -> None:
 
 def for_workers(conn: Connection, namespaces: Sequence[str]) -> Sequence[RowMapping]:
     """Runs that are approved or go on, and read no file; the oldest first."""
-    found = select(runs).where(
-        runs.c.state.in_(("approved", "running")),
-        runs.c.kind != BACKFILL,
-        runs.c.namespace.in_(namespaces),
+    found = select(replays).where(
+        replays.c.state.in_(("approved", "running")),
+        replays.c.kind != BACKFILL,
+        replays.c.namespace.in_(namespaces),
     )
-    return conn.execute(found.order_by(runs.c.created_at)).mappings().all()
+    return conn.execute(found.order_by(replays.c.created_at)).mappings().all()
 
 
 def begin(db: AppConnection, replay_id: UUID) -> None:
     """Let an approved run begin; no other, for it may have been paused since it was looked at."""
     db.conn.execute(
-        update(runs)
-        .where(runs.c.replay_id == replay_id, runs.c.state == "approved")
+        update(replays)
+        .where(replays.c.replay_id == replay_id, replays.c.state == "approved")
         .values(state="running", changed_at=db.now)
     )
 
@@ -163,8 +163,8 @@ def begin(db: AppConnection, replay_id: UUID) -> None:
 def pause(db: AppConnection, replay_id: UUID, *, because: str) -> bool:
     """Stop a run until it is started again. Returns whether it was running."""
     paused = db.conn.execute(
-        update(runs)
-        .where(runs.c.replay_id == replay_id, runs.c.state == "running")
+        update(replays)
+        .where(replays.c.replay_id == replay_id, replays.c.state == "running")
         .values(state="paused", pause_reason=because[:500], changed_at=db.now)
     )
     return paused.rowcount == 1
@@ -173,8 +173,8 @@ def pause(db: AppConnection, replay_id: UUID, *, because: str) -> bool:
 def pause_all(db: AppConnection, *, because: str) -> int:
     """Stop every running run, until it is started again; returns how many went."""
     paused = db.conn.execute(
-        update(runs)
-        .where(runs.c.state == "running")
+        update(replays)
+        .where(replays.c.state == "running")
         .values(state="paused", pause_reason=because[:500], changed_at=db.now)
     )
     return paused.rowcount
@@ -203,7 +203,7 @@ def load(conn: Connection, replay_id: UUID) -> RowMapping:
     Raises:
         ActionRejectedError: there is none.
     """
-    row = conn.execute(select(runs).where(runs.c.replay_id == replay_id)).mappings().first()
+    row = conn.execute(select(replays).where(replays.c.replay_id == replay_id)).mappings().first()
     if row is None:
         raise ActionRejectedError(f"there is no run {replay_id}")
     return row
@@ -218,7 +218,7 @@ def selection_of(run: RowMapping) -> Mapping[str, Json]:
 def all_runs(conn: Connection, *, limit: int = 100) -> list[RowMapping]:
     """Runs, the newest first."""
     return list(
-        conn.execute(select(runs).order_by(runs.c.created_at.desc()).limit(limit)).mappings()
+        conn.execute(select(replays).order_by(replays.c.created_at.desc()).limit(limit)).mappings()
     )
 
 
@@ -229,12 +229,12 @@ def take_tokens(db: AppConnection, replay_id: UUID, *, wanted: int) -> int:
     holds one second's worth at most, and starts empty.
     """
     statement = select(
-        runs.c.state,
-        runs.c.rate_millitokens,
-        runs.c.bucket_millitokens,
-        runs.c.bucket_at,
+        replays.c.state,
+        replays.c.rate_millitokens,
+        replays.c.bucket_millitokens,
+        replays.c.bucket_at,
         db.now.label("at"),
-    ).where(runs.c.replay_id == replay_id)
+    ).where(replays.c.replay_id == replay_id)
     if is_postgres(db.conn.dialect):
         statement = statement.with_for_update()
     row = db.conn.execute(statement).one()
@@ -247,8 +247,8 @@ def take_tokens(db: AppConnection, replay_id: UUID, *, wanted: int) -> int:
     held = min(max(row.rate_millitokens, _MILLI), row.bucket_millitokens + gained)
     given = min(wanted, held // _MILLI)
     db.conn.execute(
-        update(runs)
-        .where(runs.c.replay_id == replay_id)
+        update(replays)
+        .where(replays.c.replay_id == replay_id)
         .values(bucket_millitokens=held - given * _MILLI, bucket_at=row.at)
     )
     return int(given)
@@ -279,27 +279,29 @@ def count_items(
     """
     tally = tally_of(taken)
     counted = db.conn.execute(
-        update(runs)
+        update(replays)
         .where(
-            runs.c.replay_id == replay_id, runs.c.state == "running", runs.c.cursor == cursor_from
+            replays.c.replay_id == replay_id,
+            replays.c.state == "running",
+            replays.c.cursor == cursor_from,
         )
         .values(
             cursor=cursor_to,
-            accepted=runs.c.accepted + tally["accepted"],
-            duplicates=runs.c.duplicates + tally["duplicates"],
-            ignored=runs.c.ignored + tally["ignored"],
-            quarantined=runs.c.quarantined + tally["quarantined"],
-            conflicts=runs.c.conflicts + tally["conflicts"],
-            rejected=runs.c.rejected + rejected,
+            accepted=replays.c.accepted + tally["accepted"],
+            duplicates=replays.c.duplicates + tally["duplicates"],
+            ignored=replays.c.ignored + tally["ignored"],
+            quarantined=replays.c.quarantined + tally["quarantined"],
+            conflicts=replays.c.conflicts + tally["conflicts"],
+            rejected=replays.c.rejected + rejected,
             changed_at=db.now,
         )
         .returning(
-            runs.c.accepted,
-            runs.c.ignored,
-            runs.c.quarantined,
-            runs.c.events_max,
-            runs.c.receipts_max,
-            runs.c.quarantines_max,
+            replays.c.accepted,
+            replays.c.ignored,
+            replays.c.quarantined,
+            replays.c.events_max,
+            replays.c.receipts_max,
+            replays.c.quarantines_max,
         )
     ).first()
     if counted is None:
@@ -357,8 +359,8 @@ def _change(
     **values: object,
 ) -> None:
     changed = db.conn.execute(
-        update(runs)
-        .where(runs.c.replay_id == replay_id, runs.c.state.in_(frm))
+        update(replays)
+        .where(replays.c.replay_id == replay_id, replays.c.state.in_(frm))
         .values(state=to, changed_at=db.now, **values)
     )
     if changed.rowcount != 1:

@@ -208,7 +208,7 @@ def load(
         found.effect_id: found
         for found in records.views(db.conn, _causes(rows.values(), "settled"))
     }
-    settled = registry.settled_handlers()
+    settled = registry.done_handlers()
     waiting = any(row.not_before for row in rows.values())
     now_us = db.now_us() if waiting else 0
     jobs = []
@@ -356,12 +356,12 @@ class FailedJobs:
         database: WorkerDatabase,
         *,
         settings: HandlingSettings,
-        chance: random.Random,
+        rng: random.Random,
         note: EventCallback,
     ) -> None:
         self._database = database
         self._settings = settings
-        self._chance = chance
+        self._chance = rng
         self._note = note
 
     async def overdue(self, job: Job, timeout_s: float) -> None:

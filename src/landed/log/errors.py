@@ -35,7 +35,7 @@ class VersionConflictError(LogRejectedError):
     ``(key, expected, actual)`` for each other aggregate in the request that has a conflict.
     """
 
-    move = RetryAction.REDERIVE
+    retry_action = RetryAction.REDERIVE
     code = 2003
 
     def __init__(
@@ -62,7 +62,7 @@ class SequenceTakenError(LogRejectedError):
     request wrote it. ``highest_seq`` is ``None`` if the node did not report it.
     """
 
-    move = RetryAction.ASK_OWNER
+    retry_action = RetryAction.ASK_OWNER
     code = 2002
 
     def __init__(
@@ -83,7 +83,7 @@ class SequenceTakenError(LogRejectedError):
 class SequenceInFlightError(LogRejectedError):
     """A write with this sequence or a higher one is accepted but not yet durable (2013)."""
 
-    move = RetryAction.HOLD
+    retry_action = RetryAction.HOLD
     code = 2013
 
     def __init__(
@@ -105,7 +105,7 @@ class SequenceInFlightError(LogRejectedError):
 class TrimmedError(LogRejectedError):
     """The requested version was trimmed (code 1000). Read again from ``first_version``."""
 
-    move = RetryAction.REREAD
+    retry_action = RetryAction.REREAD
     code = 1000
 
     def __init__(self, *, requested: int | None, first_version: int | None) -> None:
@@ -151,7 +151,7 @@ class NotAllowedError(LogRejectedError):
 class BusyError(LogRejectedError):
     """The node is overloaded and did not accept the request (codes 11000, 2012, 3006, 4007)."""
 
-    move = RetryAction.HOLD
+    retry_action = RetryAction.HOLD
     code = 11000
 
     def __init__(self, *, retry_after_s: float | None = None, code: int = 11000) -> None:
@@ -162,7 +162,7 @@ class BusyError(LogRejectedError):
 class NotLeaderError(LogRejectedError):
     """The node is not the leader and does not accept writes (codes 2011, 2027, 3005, 4006)."""
 
-    move = RetryAction.SEND_AGAIN
+    retry_action = RetryAction.SEND_AGAIN
     code = 2011
 
     def __init__(self, *, leader_address: str | None, code: int = 2011) -> None:
@@ -179,7 +179,7 @@ class NoFeedError(LogRejectedError):
 class NodeFailedError(LogRejectedError):
     """The request failed on the node and changed nothing (codes 1002 to 1005, 2009, 2010, ...)."""
 
-    move = RetryAction.HOLD
+    retry_action = RetryAction.HOLD
 
 
 # --- Not sent ---
@@ -192,7 +192,7 @@ class PoolUnavailableError(NotSentError):
 class PoolClosedError(PoolUnavailableError):
     """The pool is closed."""
 
-    move = RetryAction.GIVE_UP
+    retry_action = RetryAction.GIVE_UP
 
 
 class PoolExhaustedError(PoolUnavailableError):
@@ -214,7 +214,7 @@ class ConnectTimeoutError(ConnectFailedError, TimeoutError):
 class IdentityRejectedError(ConnectFailedError):
     """The server rejected the client's credentials. Check the API key or client certificate."""
 
-    move = RetryAction.GIVE_UP
+    retry_action = RetryAction.GIVE_UP
 
 
 class LeaderNotFoundError(ConnectFailedError):
@@ -228,7 +228,7 @@ class LeaderNotFoundError(ConnectFailedError):
 class RequestTooLargeError(NotSentError):
     """The request is larger than the protocol, this client or the log allows. Split it."""
 
-    move = RetryAction.GIVE_UP
+    retry_action = RetryAction.GIVE_UP
 
     def __init__(self, message: str, *, code: int | None = None) -> None:
         super().__init__(message)
@@ -241,7 +241,7 @@ class RequestTooLargeError(NotSentError):
 class ReadFailedError(LandedError):
     """A read received no usable response. It is safe to retry."""
 
-    move = RetryAction.SEND_AGAIN
+    retry_action = RetryAction.SEND_AGAIN
     outcome = Outcome.REJECTED
 
 

@@ -17,7 +17,7 @@ from sqlalchemy import Connection, RowMapping, select
 from landed._internal.keys import StoredPayload, get_encryption_keys, readable
 from landed._internal.task_errors import ActionRejectedError, RetryTransactionError
 from landed.db.connection import AppConnection, insert_into
-from landed.db.tables import actions, effects, payloads, quarantine
+from landed.db.tables import audit_log, effects, payloads, quarantine
 from landed.inbox import quarantine as quarantined_events
 from landed.inbox import runs
 from landed.inbox.classification import SourceConfig
@@ -80,7 +80,7 @@ def perform(
             raise _at_the_same_time(action) from None
         raise
     written = db.conn.execute(
-        insert_into(db.conn, actions)
+        insert_into(db.conn, audit_log)
         .values(
             action_id=action.action_id,
             actor=action.actor,
@@ -92,7 +92,7 @@ def perform(
             at=db.now,
         )
         .on_conflict_do_nothing()
-        .returning(actions.c.action_id)
+        .returning(audit_log.c.action_id)
     ).first()
     if written is None:
         raise _at_the_same_time(action)
@@ -105,7 +105,9 @@ def _at_the_same_time(action: Action) -> RetryTransactionError:
 
 def find(conn: Connection, action_id: UUID) -> RowMapping | None:
     """One action as it was written down."""
-    return conn.execute(select(actions).where(actions.c.action_id == action_id)).mappings().first()
+    return (
+        conn.execute(select(audit_log).where(audit_log.c.action_id == action_id)).mappings().first()
+    )
 
 
 def find_same(conn: Connection, action_id: UUID, verb: str, subject: str) -> RowMapping | None:
@@ -289,8 +291,8 @@ def audit_timelines(db: AppConnection, action: Action, told: Mapping[UUID, str])
 
 def looks(conn: Connection, ids: Collection[UUID] | None, *, limit: int) -> list[RowMapping]:
     """Who looked at what, the newest first; of some subjects only, if ids are given."""
-    query = select(actions).where(actions.c.action.in_([REVEAL, TIMELINE]))
+    query = select(audit_log).where(audit_log.c.action.in_([REVEAL, TIMELINE]))
     if ids is not None:
         subjects = [f"{kind}/{id}" for kind in (*_CONTENTS, "outbox") for id in ids]
-        query = query.where(actions.c.subject.in_(subjects))
-    return list(conn.execute(query.order_by(actions.c.at.desc()).limit(limit)).mappings())
+        query = query.where(audit_log.c.subject.in_(subjects))
+    return list(conn.execute(query.order_by(audit_log.c.at.desc()).limit(limit)).mappings())

@@ -13,7 +13,7 @@ from sqlalchemy import Connection, exists, select
 
 from landed._internal.task_errors import ActionRejectedError
 from landed.db.connection import AppConnection, read
-from landed.db.sessions import KeptOpen
+from landed.db.sessions import CommitGuard
 from landed.db.tables import effect_causes, receipts
 from landed.db.tables import effects as effect_rows
 from landed.inbox import runs
@@ -172,7 +172,7 @@ class _DryRun:
 
 
 def _call_sync(function: Any, tx: Tx, event: Any) -> None:
-    with KeptOpen(tx.conn):
+    with CommitGuard(tx.conn):
         function(tx, event)
 
 

@@ -16,7 +16,7 @@ from landed.effects import completion, records
 from landed.effects.contracts import Contract
 from landed.effects.models import TERMINAL, Certainty, EffectReason, EffectState, Finality, Method
 from landed.effects.records import EFFECT, EffectView, effect_queue, moved, reconcile_queue, view
-from landed.effects.transitions import Happening, VerdictKind, decide, situation_of
+from landed.effects.transitions import TransitionKind, Trigger, decide, situation_of
 from landed.ops.audit import Action, ActionResult, Details, perform
 from landed.worker import incidents
 from landed.worker import queue as task_queue
@@ -67,8 +67,8 @@ def requeue(db: AppConnection, action: Action, target: EffectToChange) -> Action
     """``effect.requeue``: a parked effect may be sent again, with a fresh budget."""
 
     def work(effect: EffectView) -> tuple[Details, Details]:
-        verdict = decide(Happening.REQUEUE, situation_of(effect.doubt, target.contract))
-        if verdict.kind is not VerdictKind.MOVE:
+        verdict = decide(Trigger.REQUEUE, situation_of(effect.history, target.contract))
+        if verdict.kind is not TransitionKind.MOVE:
             raise _refused(effect, "requeue", "only a parked effect can be sent again by a person")
         if effect.is_contradicted:
             raise _refused(effect, "requeue", "there is proof that it acted; reconcile it instead")
@@ -102,8 +102,8 @@ def give_up(db: AppConnection, action: Action, target: EffectToChange) -> Action
     """``effect.give_up``: end an effect whose outcome is unknown, without claiming that it failed."""
 
     def work(effect: EffectView) -> tuple[Details, Details]:
-        verdict = decide(Happening.GIVEN_UP, situation_of(effect.doubt, target.contract))
-        if verdict.kind is not VerdictKind.MOVE:
+        verdict = decide(Trigger.GIVEN_UP, situation_of(effect.history, target.contract))
+        if verdict.kind is not TransitionKind.MOVE:
             raise _refused(effect, "give up", "only an effect with an unknown outcome is given up")
         values = {
             "reason": EffectReason.GIVEN_UP.value,
@@ -125,8 +125,8 @@ def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
     """
 
     def work(effect: EffectView) -> tuple[Details, Details]:
-        verdict = decide(Happening.CANCEL, situation_of(effect.doubt, target.contract))
-        if verdict.kind is VerdictKind.MOVE:
+        verdict = decide(Trigger.CANCEL, situation_of(effect.history, target.contract))
+        if verdict.kind is TransitionKind.MOVE:
             values = {
                 "reason": EffectReason.OPERATOR.value,
                 **completion.terminal_values(db, None, Certainty.PROVEN),
@@ -144,7 +144,7 @@ def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
                 )
             _flag(db.conn, effect, is_cancel_requested=True)
             _due(db, effect, reconcile_queue(effect.recipient))
-        elif verdict.kind is VerdictKind.STAY:
+        elif verdict.kind is TransitionKind.STAY:
             _flag(db.conn, effect, is_cancel_requested=True)
         else:
             raise _refused(effect, "cancel", "only what has not been taken can be cancelled")
@@ -195,9 +195,9 @@ def resolve_manually(
     def work(effect: EffectView) -> tuple[Details, Details]:
         if not evidence.strip():
             raise _refused(effect, "decide", "say what it rests on")
-        happening = Happening.DECIDED_SUCCEEDED if has_acted else Happening.DECIDED_ABSENT
-        verdict = decide(happening, situation_of(effect.doubt, target.contract))
-        if verdict.kind is not VerdictKind.MOVE:
+        happening = Trigger.DECIDED_SUCCEEDED if has_acted else Trigger.DECIDED_ABSENT
+        verdict = decide(happening, situation_of(effect.history, target.contract))
+        if verdict.kind is not TransitionKind.MOVE:
             raise _refused(effect, "decide", "only an effect in doubt is decided by hand")
         values: dict[str, object] = {"first_unknown_attempt": None, "is_cancel_requested": False}
         if verdict.to in TERMINAL:

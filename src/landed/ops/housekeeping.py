@@ -108,7 +108,8 @@ class Housekeeper:
         """Page through the open doubts: whose resend is over, whose age needs a person."""
         worker_context = self._worker_context
         ids = await worker_context.transact(
-            lambda db: completion.doubtful(db.conn, limit=BATCH, after=self._page), is_durable=False
+            lambda db: completion.find_unresolved(db.conn, limit=BATCH, after=self._page),
+            is_durable=False,
         )
         self._page = ids[-1] if len(ids) == BATCH else None
         if not ids:
@@ -125,8 +126,8 @@ class Housekeeper:
         contract = worker_context.contract(db.conn, effect)
         if contract is None or effect.state not in (EffectState.UNKNOWN, EffectState.ACCEPTED):
             return False
-        is_over = completion.is_key_forgotten(effect, contract, now_us=now_us)
-        if is_over and completion.report_forgotten_key(db, effect, contract):
+        is_over = completion.is_key_expired(effect, contract, now_us=now_us)
+        if is_over and completion.report_expired_key(db, effect, contract):
             return True
         if is_over and incidents.is_open(
             db.conn, kind=EffectReason.KEY_EXPIRED.value, subject_id=str(effect.effect_id)
@@ -136,7 +137,7 @@ class Housekeeper:
         if now_us - since_us < int(contract.retry_window_s * 1_000_000):
             return False
         hours = (now_us - since_us) / 3_600_000_000
-        return completion.ask_person(db, effect, why=f"open for {hours:.1f} h")
+        return completion.request_manual_review(db, effect, why=f"open for {hours:.1f} h")
 
     # --- Erasing -------------------------------------------------------------------------------
 
@@ -161,12 +162,12 @@ class Housekeeper:
     async def _gauge(self) -> None:
         worker_context = self._worker_context
 
-        def _work(db: AppConnection) -> tuple[list[completion.DoubtAge], int]:
+        def _work(db: AppConnection) -> tuple[list[completion.UnresolvedAge], int]:
             migrations.keep(db)
             if not self._has_sources:  # there is no receiver to advance the clock
                 database.beat(db)
             return (
-                list(completion.doubt_ages(db)),
+                list(completion.get_unresolved_ages(db)),
                 completion.alert_age_us(db),
             )
 
@@ -181,7 +182,7 @@ class Housekeeper:
                 {
                     "recipient": recipient,
                     "seconds": 0.0 if age is None else age.age_us / 1_000_000,
-                    "count": 0 if age is None else age.doubts,
+                    "count": 0 if age is None else age.effects,
                 },
             )
 

@@ -513,7 +513,7 @@ class Subjects:
         sought = (
             [("Idempotency key", str(effect.idempotency_key))] if kind == "unknown_outcome" else []
         )
-        if kind == "unknown_outcome" and effect.doubt.is_halted:
+        if kind == "unknown_outcome" and effect.history.is_halted:
             kind = str(effect.reason)
         return SubjectInfo(kind, self.about(effect), words, error, [*values, *sought])
 

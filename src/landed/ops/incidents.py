@@ -27,15 +27,15 @@ from sqlalchemy import (
 from landed.db import migrations
 from landed.db.connection import AppConnection, uuid_text
 from landed.db.tables import (
-    actions,
+    audit_log,
     contracts,
     effects,
+    incidents,
     outbox,
+    queue,
     receipts,
     rejections,
-    reviews,
-    runs,
-    schedule,
+    replays,
     stopped_queues,
 )
 from landed.effects.records import EFFECT, reconcile_queue
@@ -91,7 +91,7 @@ def derived_incidents(conn: Connection, now_us: int) -> list[DerivedIncident]:
 
 
 def _runs(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
-    for row in conn.execute(select(runs).where(runs.c.state.in_(list(_RUNS)))):
+    for row in conn.execute(select(replays).where(replays.c.state.in_(list(_RUNS)))):
         # An approved run begins by itself, unless it reads a file that no worker may have.
         is_going = row.state == "running" or (row.state == "approved" and row.kind != BACKFILL)
         if is_going and row.changed_at > now_us - _STALLED_US:
@@ -105,7 +105,7 @@ def _runs(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
 
 
 def _queues(conn: Connection) -> Iterator[DerivedIncident]:
-    told_of = select(reviews.c.subject_id).where(IS_OPEN, reviews.c.subject_kind == "queue")
+    told_of = select(incidents.c.subject_id).where(IS_OPEN, incidents.c.subject_kind == "queue")
     for row in conn.execute(select(stopped_queues).where(stopped_queues.c.queue.not_in(told_of))):
         words = {"detail": f"{row.stopped_by} stopped it: {row.reason}"}
         yield DerivedIncident(
@@ -127,7 +127,7 @@ def _forged(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
     ).all()
     for row in rows:
         id = f"refused.{row.namespace}"
-        seen = select(func.max(actions.c.at)).where(actions.c.subject == f"incident.{id}")
+        seen = select(func.max(audit_log.c.at)).where(audit_log.c.subject == f"incident.{id}")
         newest = max(_newest(conn, row.namespace), conn.execute(seen).scalar() or 0)
         if newest < row.last_at:
             since = (moment(row.first_at) or "")[:16].replace("T", " ")
@@ -146,7 +146,7 @@ def _oversized(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
         select(rejections.c.namespace).where(rejections.c.reason == "too_large").distinct()
     ).scalars():
         id = f"oversized.{namespace}"
-        seen = select(func.max(actions.c.at)).where(actions.c.subject == f"incident.{id}")
+        seen = select(func.max(audit_log.c.at)).where(audit_log.c.subject == f"incident.{id}")
         since_us = max(conn.execute(seen).scalar() or 0, now_us - _OVERSIZED_SHOWN_US)
         count, first_us = conn.execute(
             select(func.sum(rejections.c.count), func.min(rejections.c.first_at)).where(
@@ -184,7 +184,7 @@ def _idle(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
     sign_us = int(migrations.read(conn, migrations.NEWEST) or 0)
     if sign_us > now_us - IDLE_US:
         return
-    due = select(schedule.c.ready_at).where(schedule.c.ready_at < now_us - IDLE_US)
+    due = select(queue.c.ready_at).where(queue.c.ready_at < now_us - IDLE_US)
     waiting = due.limit(_COUNTED_MAX).subquery()
     count, since = conn.execute(select(func.count(), func.min(waiting.c.ready_at))).one()
     if count:
@@ -218,8 +218,8 @@ def retrying(conn: Connection) -> list[dict[str, Any]]:
         for id in ids
     ]
     subjects = Subjects(conn, rows)
-    due = select(schedule.c.subject_id, schedule.c.ready_at).where(
-        schedule.c.kind.in_([OUTBOX, EFFECT]), schedule.c.subject_id.in_(ids)
+    due = select(queue.c.subject_id, queue.c.ready_at).where(
+        queue.c.kind.in_([OUTBOX, EFFECT]), queue.c.subject_id.in_(ids)
     )
     next_us = {row.subject_id: row.ready_at for row in conn.execute(due)}
     info = []
@@ -252,18 +252,18 @@ def _doubts(conn: Connection) -> Iterator[Select[Any]]:
     yield select(effects.c.effect_id).where(_AGAIN, needs_nobody).order_by(effects.c.created_at)
     for recipient in conn.execute(select(contracts.c.recipient).distinct()).scalars():
         yield (
-            select(schedule.c.subject_id)
+            select(queue.c.subject_id)
             .where(
-                schedule.c.queue == reconcile_queue(recipient),
-                schedule.c.ready_at.is_not(None),
-                _without_person(conn, schedule.c.subject_id),
+                queue.c.queue == reconcile_queue(recipient),
+                queue.c.ready_at.is_not(None),
+                _without_person(conn, queue.c.subject_id),
             )
-            .order_by(schedule.c.ready_at)
+            .order_by(queue.c.ready_at)
         )
 
 
 def _without_person(conn: Connection, id: ColumnElement[UUID]) -> ColumnElement[bool]:
-    return ~exists().where(IS_OPEN, reviews.c.subject_id == uuid_text(conn, id))
+    return ~exists().where(IS_OPEN, incidents.c.subject_id == uuid_text(conn, id))
 
 
 # --- Everything that needs a person, read from the records: oldest first, one entry a cause.
@@ -398,7 +398,7 @@ class IncidentList:
 
     def total(self) -> int:
         """How many entries there are."""
-        causes = select(reviews.c.cause).where(IS_OPEN).group_by(reviews.c.cause).subquery()
+        causes = select(incidents.c.cause).where(IS_OPEN).group_by(incidents.c.cause).subquery()
         counted = self.db.conn.execute(select(func.count()).select_from(causes)).scalar_one()
         return counted + len(self._others)
 
@@ -424,7 +424,7 @@ class IncidentList:
 
     def one(self, id: str) -> Json | None:
         """One entry; None if nothing of it is left."""
-        for row in self._counted(None, 1, reviews.c.cause == id):
+        for row in self._counted(None, 1, incidents.c.cause == id):
             return self._drawn([row])[id]
         found = (one for one in self._others if one.id == id)
         return next(map(self._other, found), None)
@@ -444,8 +444,8 @@ class IncidentList:
         about = {id: id for id in ids}
         handlings = select(outbox.c.outbox_id, outbox.c.cause_id).where(outbox.c.cause_id.in_(ids))
         about |= {row.outbox_id: row.cause_id for row in self.db.conn.execute(handlings)}
-        query = select(reviews.c.subject_id, reviews.c.cause).where(
-            IS_OPEN, reviews.c.subject_id.in_([str(id) for id in about])
+        query = select(incidents.c.subject_id, incidents.c.cause).where(
+            IS_OPEN, incidents.c.subject_id.in_([str(id) for id in about])
         )
         return {about[UUID(row.subject_id)]: row.cause for row in self.db.conn.execute(query)}
 
@@ -488,10 +488,10 @@ class IncidentList:
     def items(self, id: str, after: str = "") -> Json:
         """What a group holds, ten at a time; of an entry that stands alone, its story instead."""
         position = Position.parse(after)
-        query = select(reviews).where(IS_OPEN, reviews.c.cause == id)
+        query = select(incidents).where(IS_OPEN, incidents.c.cause == id)
         if position is not None:
-            query = query.where(_later(reviews.c.opened_at, reviews.c.subject_id, position))
-        order = (reviews.c.opened_at, reviews.c.subject_id)
+            query = query.where(_later(incidents.c.opened_at, incidents.c.subject_id, position))
+        order = (incidents.c.opened_at, incidents.c.subject_id)
         rows = self.db.conn.execute(query.order_by(*order).limit(ITEMS_SHOWN + 1)).mappings().all()
         if position is None and len({row["subject_id"] for row in rows}) == 1:
             only = [UUID(row["subject_id"]) for row in rows[:1] if _has_timeline(row)]
@@ -519,19 +519,21 @@ class IncidentList:
 
     def ended(self, *, limit: int = 5) -> list[Json]:
         """The newest decisions."""
-        pressed = select(actions).where(actions.c.action.startswith(VERB))
-        newest = self.db.conn.execute(pressed.order_by(actions.c.at.desc()).limit(limit)).mappings()
+        pressed = select(audit_log).where(audit_log.c.action.startswith(VERB))
+        newest = self.db.conn.execute(
+            pressed.order_by(audit_log.c.at.desc()).limit(limit)
+        ).mappings()
         return [Decision.read(row).drawn() for row in newest]
 
     # --- One entry --------------------------------------------------------------------------------
 
     def _groups(self, after: Position | None, limit: int) -> Sequence[Row[Any]]:
         """The oldest causes. Where many wait, they are among the oldest reviews: nothing else is counted."""
-        eldest = select(reviews.c.cause).where(IS_OPEN).order_by(reviews.c.opened_at)
+        eldest = select(incidents.c.cause).where(IS_OPEN).order_by(incidents.c.opened_at)
         if after is not None:
-            eldest = eldest.where(reviews.c.opened_at >= after.since)
+            eldest = eldest.where(incidents.c.opened_at >= after.since)
         looked_at = self.db.conn.execute(eldest.limit(_LOOKED_AT)).scalars().all()
-        found = self._counted(after, limit, reviews.c.cause.in_(set(looked_at)))
+        found = self._counted(after, limit, incidents.c.cause.in_(set(looked_at)))
         if len(found) < limit and len(looked_at) == _LOOKED_AT:
             return self._counted(after, limit)
         return found
@@ -539,22 +541,22 @@ class IncidentList:
     def _counted(
         self, after: Position | None, limit: int, *conditions: ColumnElement[bool]
     ) -> Sequence[Row[Any]]:
-        since = func.min(reviews.c.opened_at)
+        since = func.min(incidents.c.opened_at)
         query = (
             select(
-                reviews.c.cause,
+                incidents.c.cause,
                 since.label("since"),
                 func.count().label("size"),
-                func.sum(case((reviews.c.state == "retrying", 1), else_=0)).label("running"),
-                func.count(reviews.c.decision_id).label("decided"),
+                func.sum(case((incidents.c.state == "retrying", 1), else_=0)).label("running"),
+                func.count(incidents.c.decision_id).label("decided"),
             )
             .where(IS_OPEN, *conditions)
-            .group_by(reviews.c.cause)
-            .order_by(since, reviews.c.cause)
+            .group_by(incidents.c.cause)
+            .order_by(since, incidents.c.cause)
             .limit(limit)
         )
         if after is not None:
-            query = query.having(_later(since, reviews.c.cause, after))
+            query = query.having(_later(since, incidents.c.cause, after))
         return self.db.conn.execute(query).all()
 
     def _drawn(self, groups: Sequence[Row[Any]]) -> Mapping[str, Json]:
@@ -563,10 +565,10 @@ class IncidentList:
             return {}
         eldest = {(row.cause, row.since) for row in groups}
         found = self.db.conn.execute(
-            select(reviews).where(
+            select(incidents).where(
                 IS_OPEN,
-                reviews.c.cause.in_([row.cause for row in groups]),
-                reviews.c.opened_at.in_([row.since for row in groups]),
+                incidents.c.cause.in_([row.cause for row in groups]),
+                incidents.c.opened_at.in_([row.since for row in groups]),
             )
         ).mappings()
         samples = {row["cause"]: row for row in found if (row["cause"], row["opened_at"]) in eldest}
@@ -629,8 +631,8 @@ class IncidentList:
 
     def _newest(self, ids: Sequence[str]) -> Sequence[RowMapping]:
         subjects = [f"{VERB}{id}" for id in ids]
-        query = select(actions).where(actions.c.subject.in_(subjects))
-        return self.db.conn.execute(query.order_by(actions.c.at.desc())).mappings().all()
+        query = select(audit_log).where(audit_log.c.subject.in_(subjects))
+        return self.db.conn.execute(query.order_by(audit_log.c.at.desc())).mappings().all()
 
 
 def _since_then(last: Decision | None, *, running: int, decided: int) -> Json:
@@ -648,8 +650,8 @@ def _since_then(last: Decision | None, *, running: int, decided: int) -> Json:
 
 
 def _members(cause: str) -> Select[Any]:
-    order = (reviews.c.opened_at, reviews.c.incident_id)
-    return select(reviews).where(IS_OPEN, reviews.c.cause == cause).order_by(*order)
+    order = (incidents.c.opened_at, incidents.c.incident_id)
+    return select(incidents).where(IS_OPEN, incidents.c.cause == cause).order_by(*order)
 
 
 def _later(

@@ -14,18 +14,20 @@ from landed._internal.fingerprint import JCS, fingerprint_canonical
 from landed.db.connection import AppConnection, uuid_text
 from landed.db.migrations import has_digest_key, installation
 from landed.db.tables import (
-    actions,
     attempts,
+    audit_log,
     effects,
+    incidents,
     outbox,
     quarantine,
     receipts,
     reconciliations,
-    reviews,
-    runs,
-    schedule,
+    replays,
 )
 from landed.db.tables import outbox as outbox_rows
+from landed.db.tables import (
+    queue as queue_rows,
+)
 from landed.effects.contracts import idempotency_key, key_after
 from landed.effects.models import TERMINAL, EffectState
 from landed.effects.records import EFFECT, effect_queue, reconcile_queue
@@ -202,8 +204,8 @@ def _of_receipts(conn: Connection) -> Iterator[_Query]:
         quarantine.c.owner != "",
     )
     told = exists().where(
-        reviews.c.subject_id == uuid_text(conn, receipts.c.receipt_id),
-        reviews.c.subject_kind == "receipt",
+        incidents.c.subject_id == uuid_text(conn, receipts.c.receipt_id),
+        incidents.c.subject_kind == "receipt",
     )
     yield (
         "H14",
@@ -319,14 +321,14 @@ def _of_people(conn: Connection) -> Iterator[_Query]:
         "decided by hand without an action on record",
         select(reconciliations.c.effect_id).where(
             reconciliations.c.method == "operator",
-            ~exists().where(actions.c.subject == subject, actions.c.action == "effect.decide"),
+            ~exists().where(audit_log.c.subject == subject, audit_log.c.action == "effect.decide"),
         ),
     )
     yield (
         "H42",
         "it ran without an approval",
-        select(runs.c.replay_id).where(
-            runs.c.state.in_(["running", "completed", "paused"]), runs.c.approved_by.is_(None)
+        select(replays.c.replay_id).where(
+            replays.c.state.in_(["running", "completed", "paused"]), replays.c.approved_by.is_(None)
         ),
     )
 
@@ -380,7 +382,7 @@ def _schedule_agrees(conn: Connection) -> list[BrokenInvariant]:
     """Whatever is to be done is on the schedule, or a rebuild is due."""
     held = {
         (row.kind, row.subject_id)
-        for row in conn.execute(select(schedule.c.kind, schedule.c.subject_id))
+        for row in conn.execute(select(queue_rows.c.kind, queue_rows.c.subject_id))
     }
     missing = [
         work

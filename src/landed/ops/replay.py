@@ -24,8 +24,8 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed._internal.task_errors import ActionRejectedError, CeilingReachedError, TooOldError
 from landed.db.connection import AppConnection, AppContext, read, transact
-from landed.db.tables import effects, outbox, payloads, quarantine, receipts, schedule
-from landed.effects.completion import IS_IN_DOUBT
+from landed.db.tables import effects, outbox, payloads, quarantine, queue, receipts
+from landed.effects.completion import IS_UNRESOLVED
 from landed.effects.context import WorkerContext
 from landed.effects.models import EffectState
 from landed.inbox import quarantine as quarantined_events
@@ -535,7 +535,7 @@ def _pause_on_unknown_outcomes(db: AppConnection, run: RowMapping) -> bool:
         return False
     unknown = db.conn.execute(
         select(func.count()).where(
-            IS_IN_DOUBT,
+            IS_UNRESOLVED,
             effects.c.state == EffectState.UNKNOWN.value,
             effects.c.origin == origin_of(run["kind"], run["replay_id"]),
         )
@@ -549,11 +549,11 @@ def _pause_on_unknown_outcomes(db: AppConnection, run: RowMapping) -> bool:
 def _is_live_late(db: AppConnection) -> bool:
     """Live events wait too long for their handlers: the run yields (rule H32)."""
     waiting = db.conn.execute(
-        select(schedule.c.subject_id)
-        .join(outbox, outbox.c.outbox_id == schedule.c.subject_id)
+        select(queue.c.subject_id)
+        .join(outbox, outbox.c.outbox_id == queue.c.subject_id)
         .where(
-            schedule.c.queue == HANDLE_QUEUE,
-            schedule.c.ready_at < db.now - LIVE_LAG_MAX_US,
+            queue.c.queue == HANDLE_QUEUE,
+            queue.c.ready_at < db.now - LIVE_LAG_MAX_US,
             outbox.c.origin == LIVE,
             outbox.c.attempts == 0,
         )
@@ -597,7 +597,7 @@ class ReplayAgent:
         self._started = {id: started for id, started in self._started.items() if id in ids}
         done = 0
         for row in rows:
-            async with self._database.turn:
+            async with self._database.write_lock:
                 done += await asyncio.to_thread(self._advance, row)
         return done
 

@@ -18,7 +18,7 @@ from sqlalchemy import Connection, RowMapping, select
 from landed._internal.process import on_thread
 from landed._internal.task_errors import ActionRejectedError
 from landed.db.connection import AppConnection, is_postgres
-from landed.db.tables import actions, receipts, reviews
+from landed.db.tables import audit_log, incidents, receipts
 from landed.db.tables import outbox as outbox_rows
 from landed.effects import records
 from landed.effects.completion import Delays
@@ -144,8 +144,8 @@ def decide(
 
 def find_decision(conn: Connection, actor: str, key: str) -> tuple[str, Json] | None:
     """Return the decision that an actor made under a key, and the incident as it was afterwards."""
-    query = select(actions.c.action, actions.c.after)
-    row = conn.execute(query.where(actions.c.action_id == _action_id(actor, key))).first()
+    query = select(audit_log.c.action, audit_log.c.after)
+    row = conn.execute(query.where(audit_log.c.action_id == _action_id(actor, key))).first()
     return None if row is None else (row.action.removeprefix(VERB), json.loads(row.after)["entry"])
 
 
@@ -186,9 +186,9 @@ def _of_subject(
 def _locked(conn: Connection, id: str) -> Sequence[RowMapping]:
     """What is open of an entry; two people who decide at once come one after the other."""
     query = (
-        select(reviews)
-        .where(IS_OPEN, reviews.c.cause == id)
-        .order_by(reviews.c.opened_at, reviews.c.incident_id)
+        select(incidents)
+        .where(IS_OPEN, incidents.c.cause == id)
+        .order_by(incidents.c.opened_at, incidents.c.incident_id)
     )
     return (
         conn.execute(query.with_for_update() if is_postgres(conn.dialect) else query)
@@ -316,8 +316,8 @@ class _Acting:
                 "--app MODULE:APP"
             )
         declared = self._registry.effect_types.get((effect.recipient, effect.effect_type))
-        listening = () if declared is None else tuple(sorted(declared.settled_handlers))
-        return EffectToChange(effect.effect_id, contract, Delays(settled_handlers=listening))
+        listening = () if declared is None else tuple(sorted(declared.done_handlers))
+        return EffectToChange(effect.effect_id, contract, Delays(done_handlers=listening))
 
     def _events(self, ids: Sequence[UUID], do: str) -> None:
         if do == "release":

@@ -13,17 +13,17 @@ from sqlalchemy import Column, Connection, RowMapping, Table, Text, select
 
 from landed.db.connection import AppConnection
 from landed.db.tables import (
-    actions,
     attempts,
+    audit_log,
     effect_causes,
     effects,
+    incidents,
     outbox,
     quarantine,
+    queue,
     receipt_conflicts,
     receipts,
     reconciliations,
-    reviews,
-    schedule,
 )
 from landed.effects import records
 from landed.effects.contracts import Contract
@@ -68,7 +68,7 @@ def ids_of(conn: Connection, id: UUID, limit: int | None = FOUND_MAX) -> list[UU
 
 def subjects_of(conn: Connection, cause: str) -> list[UUID]:
     """What an entry is about whose story is told with it: one that stands alone."""
-    query = select(reviews.c.subject_id).where(IS_OPEN, reviews.c.cause == cause).distinct()
+    query = select(incidents.c.subject_id).where(IS_OPEN, incidents.c.cause == cause).distinct()
     found = [id for text in conn.execute(query.limit(2)).scalars() if (id := _uuid(text))]
     return found if len(found) == 1 else []
 
@@ -325,13 +325,11 @@ class _TimelineLoader:
     def _next(self, ids: Sequence[UUID]) -> str:
         """What comes next, and when."""
         for id in ids:
-            if any(row["state"] == "open" for row in self._of(reviews.c.subject_id, id)):
+            if any(row["state"] == "open" for row in self._of(incidents.c.subject_id, id)):
                 return "a person: landed incidents list"
         kinds = {"kind": f"{EFFECT} {OUTBOX}"}
         times = [
-            row["ready_at"]
-            for id in ids
-            for row in self._of(schedule.c.subject_id, id, kinds=kinds)
+            row["ready_at"] for id in ids for row in self._of(queue.c.subject_id, id, kinds=kinds)
         ]
         due = min((at_us for at_us in times if at_us is not None), default=None)
         if due is None:
@@ -340,7 +338,7 @@ class _TimelineLoader:
 
     def _people(self, kind: str, id: UUID) -> list[TimelineEntry]:
         lines = []
-        for row in self._of(reviews.c.subject_id, id):
+        for row in self._of(incidents.c.subject_id, id):
             lines.append(TimelineEntry(row["opened_at"], "needs a person", row["description"], BAD))
             if row["closed_at"] is not None:
                 by = f"{row['closed_by']}: {row['resolution_note']}"
@@ -349,7 +347,7 @@ class _TimelineLoader:
             TimelineEntry(
                 row["at"], row["action"].replace(".", " "), f"{row['actor']}: {row['reason']}"
             )
-            for row in self._of(actions.c.subject, id, f"{kind}/")
+            for row in self._of(audit_log.c.subject, id, f"{kind}/")
             if row["action"] != TIMELINE
         ]
         return lines
@@ -449,8 +447,8 @@ def _would_settle(effect: EffectView, contract: Contract | None, now_us: int) ->
     ]
     if contract.lookup is not None:
         ways.append(f"a look-up that finds it at {effect.recipient}")
-    if may_resend(effect.doubt, contract, now_us=now_us):
-        until = resend_limit_us(effect.doubt, contract)
+    if may_resend(effect.history, contract, now_us=now_us):
+        until = resend_limit_us(effect.history, contract)
         bound = "" if until is None else f" before {_utc(until)}"
         ways.append(f"sending it again under the same key{bound}")
     if contract.tombstone is not None:

@@ -16,7 +16,7 @@ from landed.db.database import WorkerDatabase
 from landed.effects.context import WorkerContext
 from landed.effects.executor import Executor
 from landed.effects.rate_limit import RateLimiter
-from landed.effects.reconciler import Reconciler, Rescuer
+from landed.effects.reconciler import AttemptRecovery, Reconciler
 from landed.inbox.handlers import HandlerAgent, Scheduler
 from landed.inbox.retention import check_retention
 from landed.inbox.tasks import HandlingSettings
@@ -46,7 +46,7 @@ def create_worker(
         registry=runtime.registry,
         worker=f"{socket.gethostname()}/{os.getpid()}",
         note=runtime.note,
-        chance=runtime.chance,
+        rng=runtime.rng,
         make_database=WorkerDatabase if borrowed is None else lambda *_: borrowed,
     )
     agents = create_loops(context, queues=queues, slots=concurrency)
@@ -73,7 +73,7 @@ def create_loops(
             worker_context.registry,
             owner=worker_context.worker,
             note=worker_context.note,
-            chance=worker_context.chance,
+            rng=worker_context.rng,
             settings=None
             if slots is None
             else HandlingSettings(concurrency=slots, batch=2 * slots),
@@ -82,7 +82,7 @@ def create_loops(
             worker_context.database,
             worker_context.registry,
             owner=worker_context.worker,
-            chance=worker_context.chance,
+            rng=worker_context.rng,
             note=worker_context.note,
         ),
     ]
@@ -95,7 +95,7 @@ def create_loops(
             recipient,
             worker_context.registry.recipients[recipient],
             clock=worker_context.app_context.clock,
-            chance=worker_context.chance,
+            rng=worker_context.rng,
             worker_settings=worker_context.worker_settings,
             note=worker_context.note,
             type_limits={
@@ -108,7 +108,7 @@ def create_loops(
         agents.append(Executor(worker_context, recipient, rate_limiter, slots=slots))
         agents.append(Reconciler(worker_context, recipient, rate_limiter, slots=slots))
     agents += [
-        Rescuer(worker_context),
+        AttemptRecovery(worker_context),
         ReplayAgent(worker_context),
         Housekeeper(worker_context, rate_limiters),
     ]

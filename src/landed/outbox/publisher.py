@@ -58,7 +58,7 @@ class PublishingSettings:
 class _Sent(NamedTuple):
     claim: task_queue.Claim
     row: tasks.OutboxRow
-    handed: SendResult
+    result: SendResult
 
 
 class Publisher:
@@ -71,7 +71,7 @@ class Publisher:
         queue: str,
         sink: AsyncSink,
         owner: str,
-        chance: random.Random,
+        rng: random.Random,
         note: EventCallback = ignore_event,
         settings: PublishingSettings | None = None,
         is_skipping: bool = False,
@@ -82,7 +82,7 @@ class Publisher:
         self._database = database
         self._sink = sink
         self._owner = owner
-        self._chance = chance
+        self._chance = rng
         self._note = note
         self._limits = limits = limits or Limits()
         defaults = settings or PublishingSettings()
@@ -109,13 +109,11 @@ class Publisher:
         if claimed:
             self._leases.hold([claim for claim, _ in claimed])
             async with self._leases.kept():
-                await self._hand_all_on(claimed)
+                await self._send_all(claimed)
         return len(claimed)
 
-    async def _hand_all_on(
-        self, claimed: Sequence[tuple[task_queue.Claim, tasks.OutboxRow]]
-    ) -> None:
-        pending = {asyncio.ensure_future(self._hand_on(claim, row)) for claim, row in claimed}
+    async def _send_all(self, claimed: Sequence[tuple[task_queue.Claim, tasks.OutboxRow]]) -> None:
+        pending = {asyncio.ensure_future(self._send(claim, row)) for claim, row in claimed}
         try:
             while pending:
                 # What is answered while a record is written is recorded together by the next.
@@ -155,17 +153,17 @@ class Publisher:
                 task_queue.finish(db.conn, [claim])
         return claimed
 
-    async def _hand_on(self, claim: task_queue.Claim, row: tasks.OutboxRow) -> _Sent:
+    async def _send(self, claim: task_queue.Claim, row: tasks.OutboxRow) -> _Sent:
         async with self._slots:
             self._note("crash_point", {"point": "crash-9"})
-            self._note_window(claim, row)
+            self._check_dedup_window(claim, row)
             try:
                 async with asyncio.timeout(self._settings.timeout_s):
-                    handed = await self._sink.send(self._outgoing(row))
+                    result = await self._sink.send(self._outgoing(row))
             except Exception as e:  # noqa: BLE001  # whatever a sink raises proves nothing
-                handed = NotDelivered(f"{type(e).__name__}: {e}")
+                result = NotDelivered(f"{type(e).__name__}: {e}")
             self._note("crash_point", {"point": "crash-10"})
-            return _Sent(claim, row, handed)
+            return _Sent(claim, row, result)
 
     def _outgoing(self, row: tasks.OutboxRow) -> OutgoingMessage:
         headers = cast("dict[str, str]", json.loads(row.headers))
@@ -179,7 +177,7 @@ class Publisher:
             order_seq=row.order_seq,
         )
 
-    def _note_window(self, claim: task_queue.Claim, row: tasks.OutboxRow) -> None:
+    def _check_dedup_window(self, claim: task_queue.Claim, row: tasks.OutboxRow) -> None:
         """A repeat later than the destination recognises it: consumers must."""
         window_s = getattr(self._sink, "dedup_window_s", None)
         if claim.claims <= 1 or window_s is None:
@@ -201,26 +199,28 @@ class Publisher:
                 "publish.attempted",
                 {
                     "queue": self.queue,
-                    "outcome": type(one.handed).__name__,
+                    "outcome": type(one.result).__name__,
                     "attempts": one.row.attempts,
                 },
             )
-            if isinstance(one.handed, NotDelivered) and one.handed.retry_after_s is not None:
-                until_ms = self._database.monotonic_ms() + one.handed.retry_after_s * 1000
+            if isinstance(one.result, NotDelivered) and one.result.retry_after_s is not None:
+                until_ms = self._database.monotonic_ms() + one.result.retry_after_s * 1000
                 self._paused_until_ms = max(self._paused_until_ms, until_ms)
 
     def _write(self, db: AppConnection, sent: Sequence[_Sent]) -> None:
-        taken = {
-            claim: (row.outbox_id, json.dumps(handed.proof))
-            for claim, row, handed in sent
-            if isinstance(handed, Delivered)
+        delivered = {
+            claim: (row.outbox_id, json.dumps(result.proof))
+            for claim, row, result in sent
+            if isinstance(result, Delivered)
         }
-        tasks.mark_delivered(db, dict(taken.values()))
-        task_queue.finish(db.conn, list(taken))
-        failed = [row for claim, row, _ in sent if claim in taken and row.last_error is not None]
+        tasks.mark_delivered(db, dict(delivered.values()))
+        task_queue.finish(db.conn, list(delivered))
+        failed = [
+            row for claim, row, _ in sent if claim in delivered and row.last_error is not None
+        ]
         incidents.close_subjects(db, [row.outbox_id for row in failed])
-        for claim, row, handed in sent:
-            match handed:
+        for claim, row, result in sent:
+            match result:
                 case Delivered():
                     pass
                 case NotDelivered(error=error, retry_after_s=wait_s):
@@ -236,7 +236,7 @@ class Publisher:
                     task_queue.requeue(db, claim, delay_us=0)
                     self._stop(db, error)
                 case _:
-                    assert_never(handed)
+                    assert_never(result)
 
     def _delay_us(self, tries: int, wait_s: float | None) -> int:
         settings = self._settings
@@ -282,7 +282,7 @@ def publishers(
     registry: Registry,
     *,
     owner: str,
-    chance: random.Random,
+    rng: random.Random,
     note: EventCallback = ignore_event,
     settings: PublishingSettings | None = None,
 ) -> list[Publisher]:
@@ -293,7 +293,7 @@ def publishers(
             queue=tasks.queue_of("event", destination.name),
             sink=cast("AsyncSink", destination.sink),
             owner=owner,
-            chance=chance,
+            rng=rng,
             note=note,
             settings=settings,
             is_skipping=not destination.blocks_on_failure,
@@ -308,7 +308,7 @@ def publishers(
             queue=incidents.ALERT_QUEUE,
             sink=AllSinks(sinks),
             owner=owner,
-            chance=chance,
+            rng=rng,
             note=note,
             settings=settings,
         )

@@ -27,7 +27,8 @@ from landed.app import Landed
 from landed.db import migrations
 from landed.db.connection import DATABASE_CLOCK, AppConnection, AppContext, transact
 from landed.db.database import WorkerDatabase
-from landed.db.tables import DIGEST_KEY, effects, outbox, schedule
+from landed.db.tables import DIGEST_KEY, effects, outbox
+from landed.db.tables import queue as queue_rows
 from landed.effects import records
 from landed.effects.api import Smtp
 from landed.effects.effect import Effect
@@ -186,7 +187,7 @@ class Harness:
         stack.enter_context(runtime.borrow(self._database))
         stack.enter_context(patch.object(runtime, "note", self._note))
         # The same jitter in every run.
-        stack.enter_context(patch.object(runtime, "chance", random.Random(0)))  # noqa: S311
+        stack.enter_context(patch.object(runtime, "rng", random.Random(0)))  # noqa: S311
         runtime.run_queue = self._run_queue
         self._registry = runtime.registry
         await self._database.transact(self._register)
@@ -212,7 +213,7 @@ class Harness:
     def _create_tables(self, conn: Connection) -> AppContext:
         migrations.migrate_within(conn, migrations.CORE)
         # Python's SQLite driver begins a transaction at the first write. An earlier savepoint would commit.
-        conn.execute(delete(schedule).where(false()))
+        conn.execute(delete(queue_rows).where(false()))
         key = migrations.read(conn, DIGEST_KEY)
         assert key is not None, "created with the tables"
         return _SimulatedContext(self._landed.name, key.encode(), self._clock)
@@ -243,9 +244,9 @@ class Harness:
     def _next_us(self, end_us: int, step_us: int, db: AppConnection) -> int:
         """Return the next time at which something may become due."""
         now_us = self._clock.us
-        ready = select(func.min(schedule.c.ready_at)).where(schedule.c.queue != ALERT_QUEUE)
-        times = [end_us, db.conn.scalar(ready.where(schedule.c.ready_at > now_us)) or end_us]
-        if db.conn.scalar(ready.where(schedule.c.ready_at <= now_us)) is not None:
+        ready = select(func.min(queue_rows.c.ready_at)).where(queue_rows.c.queue != ALERT_QUEUE)
+        times = [end_us, db.conn.scalar(ready.where(queue_rows.c.ready_at > now_us)) or end_us]
+        if db.conn.scalar(ready.where(queue_rows.c.ready_at <= now_us)) is not None:
             times.append(now_us + step_us)  # held back in memory, as by a circuit breaker
         for cron in self._registry.schedules.values():
             times += [int(t.timestamp()) * 1_000_000 for t in islice(cron.ticks_after(self.now), 1)]
@@ -357,7 +358,7 @@ class _SavepointDatabase(WorkerDatabase):
         def run(_: Connection) -> R:
             return self.transact_blocking(lambda conn: work(self.context.on(conn)))
 
-        async with self.turn:
+        async with self.write_lock:
             # Cancelling a statement, such as a lease renewal, would invalidate the connection.
             return await shielded(_run(self._conn, run))
 
@@ -472,8 +473,8 @@ def _expire_leases(conn: Connection) -> None:
             effects.c.not_before.is_not(None), effects.c.state == "pending"
         ),
     )
-    waiting = update(schedule).where(
-        schedule.c.ready_at.is_not(None), schedule.c.subject_id.not_in(delayed)
+    waiting = update(queue_rows).where(
+        queue_rows.c.ready_at.is_not(None), queue_rows.c.subject_id.not_in(delayed)
     )
     conn.execute(waiting.values(lease_until=1, ready_at=1))
     conn.execute(update(effects).where(effects.c.state == "sending").values(send_deadline=1))

@@ -85,7 +85,7 @@ _WRITES: Final = re.compile(
     r"\b(?:INSERT INTO|(?<!FOR )(?<!DO )UPDATE|DELETE FROM)\s+(?:\"?\w+\"?\.)?\"?(\w+)",
     re.IGNORECASE,
 )
-_BOOKKEEPING: Final = frozenset({"meta", "ingest_clock", "forms"})
+_BOOKKEEPING: Final = frozenset({"meta", "ingest_clock", "fingerprint_schemes"})
 """Commits to only these tables are no steps of the application's work."""
 _NOT_THE_USERS: Final = tuple(
     str(Path(folder).resolve())

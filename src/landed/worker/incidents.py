@@ -23,14 +23,14 @@ from sqlalchemy import (
 )
 
 from landed.db.connection import AppConnection, insert_into
-from landed.db.tables import alerts, reviews
+from landed.db.tables import alerts, incidents
 from landed.db.types import storable
 from landed.worker import queue, tasks
 
 # --- What needs a person, one row a subject, and the alert that tells of it; both commit with their cause.
 
 ALERT_QUEUE = "alert"
-IS_OPEN: Final[ColumnElement[bool]] = reviews.c.state != literal_column("'closed'")
+IS_OPEN: Final[ColumnElement[bool]] = incidents.c.state != literal_column("'closed'")
 """In the words of the indexes, or SQLite does not use them."""
 _PAGE: Final = 500
 _QUIET_US: Final = 3_600_000_000
@@ -69,7 +69,7 @@ def open_incident(db: AppConnection, review: NewIncident) -> bool:
         id, why = review.subject_id, f"now: {review.description}"[:2000]
         close_subjects(db, [id], note=storable(why), but=review.kind)
     at = db.now
-    statement = insert_into(db.conn, reviews).values(
+    statement = insert_into(db.conn, incidents).values(
         incident_id=db.new_id(),
         kind=review.kind,
         subject_kind=review.subject_kind,
@@ -82,15 +82,15 @@ def open_incident(db: AppConnection, review: NewIncident) -> bool:
     )
     opened = db.conn.execute(
         statement.on_conflict_do_update(
-            index_elements=[reviews.c.subject_id, reviews.c.kind],
+            index_elements=[incidents.c.subject_id, incidents.c.kind],
             index_where=IS_OPEN,
             set_={
                 "state": "open",
                 "description": statement.excluded.description,
                 "cause": statement.excluded.cause,
             },
-            where=reviews.c.state == "retrying",
-        ).returning(reviews.c.incident_id)
+            where=incidents.c.state == "retrying",
+        ).returning(incidents.c.incident_id)
     ).first()
     if opened is None:
         return False
@@ -102,8 +102,8 @@ def open_incident(db: AppConnection, review: NewIncident) -> bool:
 def is_open(conn: Connection, *, kind: str, subject_id: str) -> bool:
     """Whether a person is asked about this already."""
     found = conn.execute(
-        select(reviews.c.incident_id).where(
-            IS_OPEN, reviews.c.kind == kind, reviews.c.subject_id == subject_id
+        select(incidents.c.incident_id).where(
+            IS_OPEN, incidents.c.kind == kind, incidents.c.subject_id == subject_id
         )
     )
     return found.first() is not None
@@ -113,8 +113,8 @@ def mark_retrying(conn: Connection, subject_ids: Collection[UUID], decision_id: 
     """A person had the work of these subjects done again: it is over when the work is."""
     for page in _pages(subject_ids):
         conn.execute(
-            update(reviews)
-            .where(IS_OPEN, reviews.c.subject_id.in_(page))
+            update(incidents)
+            .where(IS_OPEN, incidents.c.subject_id.in_(page))
             .values(state="retrying", decision_id=decision_id)
         )
 
@@ -123,15 +123,15 @@ def regroup(conn: Connection, subject_ids: Collection[UUID], cause: str) -> None
     """List the open reviews of these subjects under one cause."""
     for page in _pages(subject_ids):
         conn.execute(
-            update(reviews).where(IS_OPEN, reviews.c.subject_id.in_(page)).values(cause=cause)
+            update(incidents).where(IS_OPEN, incidents.c.subject_id.in_(page)).values(cause=cause)
         )
 
 
 def transfer(conn: Connection, subject_id: UUID, to: UUID, decision_id: UUID) -> None:
     """Likewise, where the work is another subject's now: what becomes of that one ends it."""
     conn.execute(
-        update(reviews)
-        .where(IS_OPEN, reviews.c.subject_id == str(subject_id))
+        update(incidents)
+        .where(IS_OPEN, incidents.c.subject_id == str(subject_id))
         .values(subject_id=str(to), state="retrying", decision_id=decision_id)
     )
 
@@ -162,11 +162,11 @@ def close_subjects(
         but: a kind that stays open.
         only: the one kind to close; ``None`` closes all.
     """
-    is_chosen = reviews.c.kind != but if only is None else reviews.c.kind == only
+    is_chosen = incidents.c.kind != but if only is None else incidents.c.kind == only
     return sum(
         db.conn.execute(
-            update(reviews)
-            .where(IS_OPEN, reviews.c.subject_id.in_(page), is_chosen)
+            update(incidents)
+            .where(IS_OPEN, incidents.c.subject_id.in_(page), is_chosen)
             .values(
                 state="closed",
                 closed_by=by or "the program",

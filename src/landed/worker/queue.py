@@ -31,7 +31,8 @@ from sqlalchemy import (
 
 from landed.db.connection import AppConnection, insert_into, is_postgres
 from landed.db.statements import ID, NUMBER, TEXT, Each, Prepared, StatementParts
-from landed.db.tables import effects, outbox, schedule, stopped_queues
+from landed.db.tables import effects, outbox, stopped_queues
+from landed.db.tables import queue as queue_rows
 
 # --- Who works on what next: the only hot table, and disposable.
 
@@ -43,7 +44,7 @@ LEASE_US: Final = 30_000_000
 WORKER_DIED: Final = "the process that worked on it ended without a word"
 EXPIRED_LEASES_MAX: Final = 10
 """Claims in a row that may never come back before a person is asked."""
-_LOST: Final = schedule.c.expired_leases + case((schedule.c.lease_token.is_(None), 0), else_=1)
+_LOST: Final = queue_rows.c.expired_leases + case((queue_rows.c.lease_token.is_(None), 0), else_=1)
 """Lost claims, with the open one: it is claimed again only once its holder is gone."""
 
 
@@ -163,13 +164,13 @@ def release(conn: Connection, claims: Sequence[Claim]) -> None:
 @lru_cache(maxsize=256)
 def _claim_filtered(only: Destinations | ExcludedEffects) -> Prepared:
     if isinstance(only, ExcludedEffects):
-        is_subject = effects.c.effect_id == schedule.c.subject_id
+        is_subject = effects.c.effect_id == queue_rows.c.subject_id
         name = select(effects.c.effect_type).where(is_subject).scalar_subquery()
         return Prepared(lambda shape: _claiming(shape, name.not_in(only.names)), **_CLAIM_VALUES)
     # A scalar subquery keeps the planner on the queue's index; it could turn EXISTS into a hash join.
     destination = (
         select(outbox.c.destination)
-        .where(outbox.c.outbox_id == schedule.c.subject_id)
+        .where(outbox.c.outbox_id == queue_rows.c.subject_id)
         .scalar_subquery()
     )
     wanted = destination.in_(only.names) if only.names else false()
@@ -177,55 +178,55 @@ def _claim_filtered(only: Destinations | ExcludedEffects) -> Prepared:
 
 
 def _claiming(shape: StatementParts, *conditions: ColumnElement[bool]) -> Update:
-    other = schedule.alias("other")
+    other = queue_rows.alias("other")
     is_head = or_(
-        schedule.c.group_key.is_(None),
+        queue_rows.c.group_key.is_(None),
         ~exists().where(
-            other.c.queue == schedule.c.queue,
-            other.c.group_key == schedule.c.group_key,
-            other.c.group_seq < schedule.c.group_seq,
+            other.c.queue == queue_rows.c.queue,
+            other.c.group_key == queue_rows.c.group_key,
+            other.c.group_seq < queue_rows.c.group_seq,
         ),
     )
     due = (
-        select(schedule.c.work_id)
+        select(queue_rows.c.work_id)
         .where(
-            schedule.c.queue == shape["queue"],
-            schedule.c.ready_at <= shape.at,
-            or_(schedule.c.lease_until.is_(None), schedule.c.lease_until < shape.at),
+            queue_rows.c.queue == shape["queue"],
+            queue_rows.c.ready_at <= shape.at,
+            or_(queue_rows.c.lease_until.is_(None), queue_rows.c.lease_until < shape.at),
             is_head,
             *conditions,
         )
-        .order_by(schedule.c.ready_at)
+        .order_by(queue_rows.c.ready_at)
         .limit(shape["limit"])
     )
     chosen: ColumnElement[bool]
     if shape.is_postgres:
         # Materialised, or the planner may run the inner select again and claim past the limit.
         locked = (
-            due.with_for_update(skip_locked=True, of=schedule)
+            due.with_for_update(skip_locked=True, of=queue_rows)
             .cte("due")
             .prefix_with("MATERIALIZED", dialect="postgresql")
         )
-        chosen = schedule.c.work_id.in_(select(locked.c.work_id))
+        chosen = queue_rows.c.work_id.in_(select(locked.c.work_id))
     else:
-        chosen = schedule.c.work_id.in_(due)
+        chosen = queue_rows.c.work_id.in_(due)
     return (
-        update(schedule)
+        update(queue_rows)
         .where(chosen)
         .values(
             lease_owner=shape["owner"],
             lease_token=shape["token"],
             lease_until=shape.at + shape["lease_us"],
-            claims=schedule.c.claims + 1,
+            claims=queue_rows.c.claims + 1,
             expired_leases=_LOST,
         )
         .returning(
-            schedule.c.ready_at,
-            schedule.c.work_id,
-            schedule.c.kind,
-            schedule.c.subject_id,
-            schedule.c.claims,
-            schedule.c.expired_leases,
+            queue_rows.c.ready_at,
+            queue_rows.c.work_id,
+            queue_rows.c.kind,
+            queue_rows.c.subject_id,
+            queue_rows.c.claims,
+            queue_rows.c.expired_leases,
         )
     )
 
@@ -254,13 +255,13 @@ def _ours(claims: Sequence[Claim]) -> dict[str, Any]:
 
 def _are_ours(shape: StatementParts) -> ColumnElement[bool]:
     return and_(
-        shape.among(schedule.c.work_id, "works"), shape.among(schedule.c.lease_token, "tokens")
+        shape.among(queue_rows.c.work_id, "works"), shape.among(queue_rows.c.lease_token, "tokens")
     )
 
 
 _PUT: Final = Each(
     lambda each: each.insert(
-        schedule, ready_at=each.at + each["after_us"]
+        queue_rows, ready_at=each.at + each["after_us"]
     ).on_conflict_do_nothing(),
     work_id=ID,
     queue=TEXT,
@@ -278,38 +279,38 @@ _CLAIM_VALUES: Final[dict[str, Any]] = {
     "lease_us": NUMBER,
 }
 _CLAIM: Final = Prepared(_claiming, **_CLAIM_VALUES)
-_FINISH: Final = Prepared(lambda shape: delete(schedule).where(_are_ours(shape)))
+_FINISH: Final = Prepared(lambda shape: delete(queue_rows).where(_are_ours(shape)))
 _FREE: Final = Prepared(
     lambda shape: (
-        update(schedule)
+        update(queue_rows)
         .where(_are_ours(shape))
         .values(lease_owner=None, lease_token=None, lease_until=None)
     )
 )
 _COUNTED: Final = Prepared(
-    lambda shape: update(schedule).where(_are_ours(shape)).values(expired_leases=0)
+    lambda shape: update(queue_rows).where(_are_ours(shape)).values(expired_leases=0)
 )
 _RENEW: Final = Prepared(
     lambda shape: (
-        update(schedule).where(_are_ours(shape)).values(lease_until=shape.at + shape["lease_us"])
+        update(queue_rows).where(_are_ours(shape)).values(lease_until=shape.at + shape["lease_us"])
     ),
     lease_us=NUMBER,
 )
 _DUE_NOW: Final = Prepared(
     lambda shape: (
-        update(schedule)
+        update(queue_rows)
         .where(
-            schedule.c.kind == shape["kind"],
-            shape.among(schedule.c.subject_id, "subjects"),
-            schedule.c.lease_token.is_(None),
+            queue_rows.c.kind == shape["kind"],
+            shape.among(queue_rows.c.subject_id, "subjects"),
+            queue_rows.c.lease_token.is_(None),
         )
         .values(ready_at=shape.at)
     ),
     kind=TEXT,
 )
 _DROP: Final = Prepared(
-    lambda shape: delete(schedule).where(
-        schedule.c.kind == shape["kind"], shape.among(schedule.c.subject_id, "subjects")
+    lambda shape: delete(queue_rows).where(
+        queue_rows.c.kind == shape["kind"], shape.among(queue_rows.c.subject_id, "subjects")
     ),
     kind=TEXT,
 )
@@ -331,12 +332,12 @@ def requeue(
     """
     at = db.now
     result = db.conn.execute(
-        update(schedule)
-        .where(schedule.c.work_id == claim.work_id, schedule.c.lease_token == claim.token)
+        update(queue_rows)
+        .where(queue_rows.c.work_id == claim.work_id, queue_rows.c.lease_token == claim.token)
         .values(
             queue=claim.queue if queue is None else queue,
             ready_at=None if delay_us is None else at + delay_us,
-            expired_leases=schedule.c.expired_leases if is_untouched else 0,
+            expired_leases=queue_rows.c.expired_leases if is_untouched else 0,
             lease_owner=None,
             lease_token=None,
             lease_until=None,
@@ -369,7 +370,7 @@ def move(
     ``is_crash`` counts a claim that never came back; False forgets those before, None does not.
     """
     at = db.now
-    expired_leases = {None: schedule.c.expired_leases, True: _LOST, False: 0}[is_crash]
+    expired_leases = {None: queue_rows.c.expired_leases, True: _LOST, False: 0}[is_crash]
     values = {
         "queue": queue,
         "ready_at": None if delay_us is None else at + delay_us,
@@ -378,13 +379,13 @@ def move(
         "lease_until": None,
     }
     updated = db.conn.execute(
-        update(schedule)
-        .where(schedule.c.kind == kind, schedule.c.subject_id == subject_id)
+        update(queue_rows)
+        .where(queue_rows.c.kind == kind, queue_rows.c.subject_id == subject_id)
         .values(expired_leases=expired_leases, **values)
     )
     if updated.rowcount == 0:
         db.conn.execute(
-            insert(schedule).values(
+            insert(queue_rows).values(
                 work_id=db.new_id(),
                 kind=kind,
                 subject_id=subject_id,
@@ -430,7 +431,7 @@ def replace_all(db: AppConnection, works: Sequence[QueueEntry]) -> Rebuilt:
     stale = []
     held: set[tuple[str, UUID]] = set()
     for row in db.conn.execute(
-        select(schedule.c.work_id, schedule.c.kind, schedule.c.subject_id, schedule.c.queue)
+        select(queue_rows.c.work_id, queue_rows.c.kind, queue_rows.c.subject_id, queue_rows.c.queue)
     ):
         work = wanted.get((row.kind, row.subject_id))
         if work is None or work.queue != row.queue:
@@ -439,7 +440,7 @@ def replace_all(db: AppConnection, works: Sequence[QueueEntry]) -> Rebuilt:
             held.add((row.kind, row.subject_id))
     for start in range(0, len(stale), _PAGE):
         db.conn.execute(
-            delete(schedule).where(schedule.c.work_id.in_(stale[start : start + _PAGE]))
+            delete(queue_rows).where(queue_rows.c.work_id.in_(stale[start : start + _PAGE]))
         )
     missing = [work for key, work in wanted.items() if key not in held]
     for start in range(0, len(missing), _PAGE):
@@ -450,7 +451,7 @@ def replace_all(db: AppConnection, works: Sequence[QueueEntry]) -> Rebuilt:
 def stop_claims(conn: Connection) -> None:
     """Keep claims out until this transaction ends; on SQLite it is the only writer anyway."""
     if is_postgres(conn.dialect):
-        conn.exec_driver_sql(f"LOCK TABLE {schedule.fullname} IN EXCLUSIVE MODE")
+        conn.exec_driver_sql(f"LOCK TABLE {queue_rows.fullname} IN EXCLUSIVE MODE")
 
 
 # --- Queues that stand still until a person lets them go on.

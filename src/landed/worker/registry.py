@@ -284,14 +284,14 @@ class Registry:
 
     def all_handlers(self) -> list[Handler]:
         """Return the event handlers, jobs and ``done`` functions."""
-        return [*self.handlers.values(), *self.jobs.values(), *self.settled_handlers().values()]
+        return [*self.handlers.values(), *self.jobs.values(), *self.done_handlers().values()]
 
-    def settled_handlers(self) -> Mapping[str, Handler]:
+    def done_handlers(self) -> Mapping[str, Handler]:
         """Return the ``done`` functions of all effects, by name."""
         return {
             name: Handler(name=name, function=function)
             for effect_type in self.effect_types.values()
-            for name, function in effect_type.settled_handlers.items()
+            for name, function in effect_type.done_handlers.items()
         }
 
     def add_effect_type(self, effect_type: Effect[Any], warnings: tuple[str, ...]) -> None:

@@ -37,7 +37,7 @@ from landed.db.database import WorkerDatabase
 from landed.db.engines import (
     check_worker_engine,
     derive_engine,
-    refuse_autocommit,
+    reject_autocommit,
     sync_engine_of,
     use_running_loop,
     watch_errors,
@@ -95,7 +95,7 @@ class Runtime:
         self.is_dev = environment_flag("LANDED_DEV")
         """Development mode: missing secrets are faked, and the dashboard is open to localhost."""
         self.clock: Clock = SystemClock()
-        self.chance = random.Random()  # noqa: S311  # only for jitter
+        self.rng = random.Random()  # noqa: S311  # only for jitter
         self.note: EventCallback = _log_event
         self.wakeup = Wakeup()
         self.declarations: list[Callable[[Registry], object]] = []
@@ -289,7 +289,7 @@ class Runtime:
                 "Landed first, with `landed.lifespan` or `await landed.start()`."
             ) from e
         conn = session.connection()
-        refuse_autocommit(conn)
+        reject_autocommit(conn)
         event.listen(session, "after_commit", lambda _: self.notify(), once=True)
         return self._begin(self.app_context.on(conn), "local", session)
 

@@ -26,7 +26,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed._internal.errors import ConfigurationError
 from landed._internal.task_errors import CeilingReachedError
 from landed.db.connection import AppConnection, as_retry
-from landed.db.tables import runs
+from landed.db.tables import replays
 from landed.worker.functions import FunctionSpec, Limits
 from landed.worker.registry import ReceivedEvent
 
@@ -56,12 +56,12 @@ def count_effect(conn: Connection, origin: str) -> None:
     if replay_id is None:
         return
     counted = conn.execute(
-        update(runs)
+        update(replays)
         .where(
-            runs.c.replay_id == replay_id,
-            or_(runs.c.effects_max.is_(None), runs.c.new_effects < runs.c.effects_max),
+            replays.c.replay_id == replay_id,
+            or_(replays.c.effects_max.is_(None), replays.c.new_effects < replays.c.effects_max),
         )
-        .values(new_effects=runs.c.new_effects + 1)
+        .values(new_effects=replays.c.new_effects + 1)
     )
     if counted.rowcount != 1:
         raise CeilingReachedError(f"run {replay_id} may cause no more new effects")

@@ -23,7 +23,7 @@ from sqlalchemy.pool import NullPool
 
 from landed import Aggregate, AggregateEvent, ConfigurationError, Landed, connect, event
 from landed.cli.app import run
-from landed.db.tables import cursors, effects, receipts, schedule
+from landed.db.tables import cursors, effects, queue, receipts
 from landed.log.aggregates import is_key_record
 from landed.log.integration import handlers as aggregate_events
 from landed.log.model import Delete, DeletePart, FeedRead, Part, Write
@@ -161,7 +161,7 @@ async def test_one_effect_and_one_result_although_the_worker_dies(ledger_db, poi
         cards.kill_at(None)
         for _ in range(4):
             with ledger_db.engine.begin() as conn:
-                conn.execute(update(schedule).values(lease_until=1, ready_at=1))
+                conn.execute(update(queue).values(lease_until=1, ready_at=1))
                 conn.execute(
                     update(effects).where(effects.c.state == "sending").values(send_deadline=1)
                 )
@@ -183,7 +183,7 @@ async def test_a_renamed_handler_continues_its_work_and_repeats_nothing(ledger_d
         with pytest.raises(Killed):
             await old.work_until(2)
     with ledger_db.engine.begin() as conn:
-        conn.execute(update(schedule).values(lease_until=1))
+        conn.execute(update(queue).values(lease_until=1))
     async with recording(ledger_db, name="new", aliases=["old"], from_start=from_start) as new:
         await new.do(redeem, "c", 3)
         assert await new.work_until(3) == ["old c 1", "new c 2", "new c 3"]

@@ -165,7 +165,7 @@ def _attempt(c):
         ),
     )
     success = Success(b"ok", "r", "200")
-    told = structs.replace(worker_lives.DELAYS, settled_handlers=("paid",))
+    told = structs.replace(worker_lives.DELAYS, done_handlers=("paid",))
     c.path("attempt ends in success", end("a", success))
     c.path("attempt ends in success, one settlement handler", end("b", success, told))
     c.path("attempt ends in doubt", end("c", Ambiguous("reset")))
@@ -371,14 +371,14 @@ def _send_several(db):
     asked = [(effect, worker_lives.REPLAYS) for effect in effect_view.views(db.conn, ids)]
     rest = worker_lives.REPLAYS, Success(b"ok"), worker_lives.DELAYS, 1
     begun = beginning.begin_all(db, asked, worker="w")
-    ending.end_all(db, [ending.AnsweredAttempt(one.effect, *rest) for one in begun])
+    ending.end_all(db, [ending.FinishedAttempt(one.effect, *rest) for one in begun])
 
 
 def _look_at_time(db):
     deadlines.expired(db, limit=10)
-    deadlines.doubtful(db.conn, limit=10)
-    deadlines.doubtful(db.conn, limit=10, after=UUID(int=0))
-    deadlines.doubt_ages(db)
+    deadlines.find_unresolved(db.conn, limit=10)
+    deadlines.find_unresolved(db.conn, limit=10, after=UUID(int=0))
+    deadlines.get_unresolved_ages(db)
     deadlines.alert_age_us(db)
 
 

@@ -17,7 +17,7 @@ from sqlalchemy.orm import Session
 
 from landed import Api
 from landed._internal.task_errors import PayloadMismatchError
-from landed.db.tables import effects, outbox, reviews, schedule
+from landed.db.tables import effects, incidents, outbox, queue
 from landed.outbox import Delivered, OutgoingMessage
 from tests.both_databases.conftest import DIGEST_KEY, LedgerDb
 from tests.both_databases.programs import Program
@@ -209,7 +209,9 @@ async def test_a_published_message_keeps_large_integers(ledger_db: LedgerDb) -> 
 def open_incidents(db: LedgerDb) -> list[str]:
     with db.engine.connect() as conn:
         return list(
-            conn.execute(select(reviews.c.description).where(reviews.c.state != "closed")).scalars()
+            conn.execute(
+                select(incidents.c.description).where(incidents.c.state != "closed")
+            ).scalars()
         )
 
 
@@ -235,7 +237,7 @@ async def test_work_that_a_release_cannot_call_stays_pending_with_an_incident(
         called.append("new expire")
 
     async def work_when_due(program: Program) -> None:
-        ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
+        ledger_db.transact(lambda conn: conn.execute(update(queue).values(ready_at=1)))
         await program.work()
 
     async with old, new:
@@ -271,7 +273,7 @@ async def test_an_effect_that_no_release_has_is_an_incident_after_a_minute(
         called.append(order)
 
     def an_hour_passes(conn: Any) -> None:
-        conn.execute(update(schedule).values(ready_at=1))
+        conn.execute(update(queue).values(ready_at=1))
 
     async with old, new:
         with new.sessions.begin() as db:

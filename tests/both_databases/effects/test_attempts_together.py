@@ -13,7 +13,7 @@ from sqlalchemy.exc import IntegrityError, OperationalError
 from landed._internal.errors import StorageError
 from landed.db.tables import attempts as attempt_rows
 from landed.db.tables import effects as effect_rows
-from landed.db.tables import schedule as schedule_rows
+from landed.db.tables import queue
 from landed.effects import attempts as beginning
 from landed.effects import records as effects
 from landed.effects import sending as attempt
@@ -41,7 +41,7 @@ async def test_several_are_begun_and_ended_by_the_statements_of_one(ledger_db):
         return call.answer("200", result=b"ok")
 
     async with workers.acme(ledger_db, send=send) as acme:
-        acme.collect.settled_handlers.clear()
+        acme.collect.done_handlers.clear()
         ids = acme.ask_many(f"k{n}" for n in range(MANY))
         with worker_lives.statements(ledger_db.engine) as ran:
             assert await acme.executor.run_once() == MANY
@@ -99,9 +99,7 @@ async def test_each_of_several_is_ended_by_its_own_answer(ledger_db):
         queues = ledger_db.transact(
             lambda conn: dict(
                 conn.execute(
-                    select(schedule_rows.c.subject_id, schedule_rows.c.queue).where(
-                        schedule_rows.c.kind == effects.EFFECT
-                    )
+                    select(queue.c.subject_id, queue.c.queue).where(queue.c.kind == effects.EFFECT)
                 ).all()
             )
         )
@@ -185,7 +183,7 @@ async def test_answers_in_hand_outlive_a_database_that_is_away(ledger_db, monkey
 
 
 async def test_a_worker_that_has_to_leave_waits_for_no_database(ledger_db, monkeypatch):
-    monkeypatch.setattr(results, "LEAVE_S", 0.0)
+    monkeypatch.setattr(results, "SHUTDOWN_S", 0.0)
     with fake_recipients() as far:
         async with workers.acme(ledger_db, far) as acme:
             ids = acme.ask_many(f"k{n}" for n in range(MANY))
@@ -218,9 +216,7 @@ async def test_a_worker_killed_with_a_batch_in_hand_loses_none_of_it(ledger_db, 
                 assert all(len(acme.attempts(effect_id)) == 1 for effect_id in ids)
             if point in ("crash-14", "crash-15", "crash-16"):
                 assert far.requests == []
-            ledger_db.transact(
-                lambda conn: conn.execute(schedule_rows.update().values(lease_until=1))
-            )
+            ledger_db.transact(lambda conn: conn.execute(queue.update().values(lease_until=1)))
             for effect_id in ids:
                 if acme.see(effect_id).state is EffectState.SENDING:
                     acme.outdate(effect_id)

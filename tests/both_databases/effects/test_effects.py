@@ -18,7 +18,7 @@ from landed.db.connection import AppContext, as_retry, is_retryable, transact
 from landed.db.tables import effect_causes, order_heads
 from landed.db.tables import effects as effect_rows
 from landed.db.tables import outbox as outbox_rows
-from landed.db.tables import schedule as schedule_rows
+from landed.db.tables import queue as queue_rows
 from landed.effects import attempts as beginning
 from landed.effects import completion as deadlines
 from landed.effects import records as effect_view
@@ -232,7 +232,7 @@ def test_latest_wins_cancels_older_ones_never_begun_and_asks_about_the_others(le
         views = [worker_lives.seen(conn, e.effect_id) for e in asked]
         queues = {
             row.subject_id: row.queue
-            for row in conn.execute(select(schedule_rows.c.subject_id, schedule_rows.c.queue))
+            for row in conn.execute(select(queue_rows.c.subject_id, queue_rows.c.queue))
         }
     assert [v.state.value for v in views] == [
         "cancelled",

@@ -358,7 +358,7 @@ async def test_no_connection_is_held_while_a_send_waits(ledger_db):
 async def test_an_effect_costs_two_statements_to_begin_and_four_to_end(ledger_db):
     with fake_recipients() as far:
         async with workers.acme(ledger_db, far) as acme:
-            acme.collect.settled_handlers.clear()  # each costs its outbox row and its place
+            acme.collect.done_handlers.clear()  # each costs its outbox row and its place
             acme.ask("k1")
             executor = acme.executor
             with worker_lives.statements(ledger_db.engine) as ran:

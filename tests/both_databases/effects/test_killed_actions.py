@@ -13,9 +13,8 @@ from sqlalchemy import func, inspect, select
 from landed.db import migrations
 from landed.db.connection import open_engine
 from landed.db.migrations import prepare
-from landed.db.tables import actions as action_rows
+from landed.db.tables import audit_log, erasure_reports, outbox
 from landed.db.tables import effects as effect_rows
-from landed.db.tables import erasure_reports, outbox
 from landed.db.tables import receipts as receipt_rows
 from landed.db.types import PREFIX, SCHEMA
 from landed.inbox import quarantine as quarantines
@@ -72,10 +71,10 @@ def test_killed_at_any_statement_a_release_is_whole_or_absent(ledger_db: LedgerD
             cut_short.release, ledger_db.url, kept.receipt_id, action_id, at=statement
         ):
             break
-        assert (decision(), handlings(), count(ledger_db, action_rows)) == ("open", 0, 0)
+        assert (decision(), handlings(), count(ledger_db, audit_log)) == ("open", 0, 0)
         assert is_whole(ledger_db)
     assert statement > 6, "there were statements to be killed at"
-    assert (decision(), handlings(), count(ledger_db, action_rows)) == ("released", 1, 1)
+    assert (decision(), handlings(), count(ledger_db, audit_log)) == ("released", 1, 1)
     assert is_whole(ledger_db)
 
 
@@ -91,7 +90,7 @@ def test_killed_after_its_commit_an_act_is_repeated_and_is_one_act(ledger_db: Le
     again = cut_short.release(ledger_db.engine, ledger_db.app_context, *given)
     assert again.is_repeat
     assert again.after["decision"] == "released"
-    assert count(ledger_db, action_rows) == 1
+    assert count(ledger_db, audit_log) == 1
     with ledger_db.engine.connect() as conn:
         found = actions.find(conn, action_id)
     assert found is not None

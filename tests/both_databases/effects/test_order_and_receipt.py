@@ -7,7 +7,7 @@ from uuid import uuid4
 import pytest
 from sqlalchemy import delete, update
 
-from landed.db.tables import attempts, outbox, quarantine, reviews, schedule
+from landed.db.tables import attempts, incidents, outbox, quarantine, queue
 from landed.db.tables import effects as effect_rows
 from landed.db.tables import receipts as receipt_rows
 from landed.effects import completion as settle
@@ -50,7 +50,7 @@ def in_state(db, state):
         asked = effects.request(app_context.on(conn), worker_lives.intent("k"))
         if state in answers:
             # Not due again while the test looks, however slow the machine.
-            later = settle.Delays(retry_us=60_000_000, question_us=60_000_000)
+            later = settle.Delays(retry_us=60_000_000, lookup_us=60_000_000)
             answer = answers[state]
             worker_lives.attempted(app_context.on(conn), asked.effect_id, answer, delays=later)
         elif state is EffectState.SENDING:
@@ -126,7 +126,7 @@ def broken(db):
     ("rule", "damage"),
     [
         ("H14", lambda conn: conn.execute(delete(outbox))),
-        ("H14", lambda conn: conn.execute(delete(reviews))),
+        ("H14", lambda conn: conn.execute(delete(incidents))),
         ("E8", lambda conn: conn.execute(delete(attempts))),
         ("E8", lambda conn: conn.execute(update(effect_rows).values(attempt_no=7))),
         (
@@ -146,7 +146,7 @@ def broken(db):
             ),
         ),
         ("E21", lambda conn: conn.execute(update(effect_rows).values(first_unknown_attempt=None))),
-        ("E36", lambda conn: conn.execute(delete(schedule))),
+        ("E36", lambda conn: conn.execute(delete(queue))),
         ("H37", lambda conn: conn.execute(update(receipt_rows).values(erased_level=2))),
         ("H37", lambda conn: conn.execute(update(effect_rows).values(erased_level=1))),
         (

@@ -20,7 +20,7 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Landed
 from landed.db.tables import outbox as outbox_table
-from landed.db.tables import schedule
+from landed.db.tables import queue as queue_rows
 from landed.outbox import Delivered, Gone, NotDelivered, OutgoingMessage, SendResult, Undeliverable
 from landed.worker import queue as stopped_queues
 from landed.worker import tasks as outbox
@@ -130,7 +130,7 @@ def states(made: Shop) -> dict[str, str]:
 
 def make_due(made: Shop) -> None:
     with made.engine.begin() as conn:
-        conn.execute(update(schedule).values(ready_at=1, lease_until=None))
+        conn.execute(update(queue_rows).values(ready_at=1, lease_until=None))
 
 
 # --- Proof ---------------------------------------------------------------------------------------
@@ -147,7 +147,7 @@ def test_a_message_is_done_only_with_its_proof(ledger_db: LedgerDb):
         (row,) = made.outbox()
         assert (row.state, json.loads(row.proof)) == ("done", {"n": 3})
         with made.engine.connect() as conn:
-            assert conn.execute(select(schedule)).all() == []
+            assert conn.execute(select(queue_rows)).all() == []
 
 
 def test_a_sink_that_raises_or_hangs_has_not_taken_anything(ledger_db: LedgerDb):
@@ -350,14 +350,14 @@ def committing_at_random(made: Shop, writers: int, rows: int, keys: int) -> dict
     failures: list[BaseException] = []
 
     def write(number: int) -> None:
-        chance = random.Random(number)
+        rng = random.Random(number)
         try:
             for n in range(rows):
-                key, type = f"k{chance.randrange(keys)}", f"w{number}-{n}"
+                key, type = f"k{rng.randrange(keys)}", f"w{number}-{n}"
                 with patient(engine) as conn, Session(conn) as db:
                     made.topic.publish(db, type, {}, key=key)
-                    if chance.random() < 0.3:
-                        threading.Event().wait(chance.random() / 200)  # a slow user, holding ids
+                    if rng.random() < 0.3:
+                        threading.Event().wait(rng.random() / 200)  # a slow user, holding ids
                     with guard:  # the key's own lock is held, so this is the order of commits
                         committed[key].append(type)
                     conn.commit()

@@ -10,7 +10,7 @@ import pytest
 from sqlalchemy import select, update
 
 from landed.db.tables import effects as effect_rows
-from landed.db.tables import schedule as schedule_rows
+from landed.db.tables import queue as queue_rows
 from landed.effects import attempts as ending
 from landed.effects.context import WorkerSettings
 from landed.effects.contracts import Ambiguity, EvidenceEvent, Expiry, Lookup
@@ -105,7 +105,7 @@ async def test_with_neither_key_nor_lookup_it_stays_unknown_and_a_person_is_aske
 
 
 async def test_a_stored_error_is_not_looped_and_gets_a_review(ledger_db):
-    worker_settings = WorkerSettings(question_us=1_000_000, question_max_us=60_000_000)
+    worker_settings = WorkerSettings(lookup_us=1_000_000, lookup_max_us=60_000_000)
     with fake_recipients(fault="status:500") as far:
         clock = workers.Turned()
         async with workers.acme(
@@ -148,7 +148,7 @@ async def test_a_key_known_with_another_payload_is_never_sent_again(ledger_db):
 
 
 async def test_an_absence_that_is_never_final_settles_nothing_until_it_is_found(ledger_db):
-    worker_settings = WorkerSettings(question_us=1_000_000, question_max_us=900_000_000)
+    worker_settings = WorkerSettings(lookup_us=1_000_000, lookup_max_us=900_000_000)
     with fake_recipients(faults=deque(["lose"]), hides=True) as far:
         async with workers.acme(
             ledger_db, far, contract=worker_lives.LOOKUP_ONLY, worker_settings=worker_settings
@@ -397,7 +397,7 @@ async def test_an_event_settles_a_doubt_at_once_however_many_others_came(ledger_
             hour_us = 3_600_000_000
             ledger_db.transact(
                 lambda conn: conn.execute(
-                    update(schedule_rows).values(ready_at=schedule_rows.c.ready_at + hour_us)
+                    update(queue_rows).values(ready_at=queue_rows.c.ready_at + hour_us)
                 )
             )
             await acme.reconciler.run_once()
@@ -799,9 +799,9 @@ def _due_now(db) -> None:
     """Let all waiting work be due, as time would."""
     db.transact(
         lambda conn: conn.execute(
-            schedule_rows.update()
-            .where(schedule_rows.c.ready_at.is_not(None))
-            .values(ready_at=schedule_rows.c.ready_at - 10_000_000_000)
+            queue_rows.update()
+            .where(queue_rows.c.ready_at.is_not(None))
+            .values(ready_at=queue_rows.c.ready_at - 10_000_000_000)
         )
     )
 
@@ -809,7 +809,7 @@ def _due_now(db) -> None:
 def _ready_at(db, acme) -> int:
     """When the one piece of work is due, from now."""
     with db.engine.connect() as conn:
-        ready_at = conn.execute(select(schedule_rows.c.ready_at)).scalar_one()
+        ready_at = conn.execute(select(queue_rows.c.ready_at)).scalar_one()
         return ready_at - db.on(conn).now_us()
 
 

@@ -13,8 +13,7 @@ from landed._internal.task_errors import ActionRejectedError
 from landed.db.connection import transact
 from landed.db.tables import attempts as attempt_rows
 from landed.db.tables import effects as effect_rows
-from landed.db.tables import outbox, reconciliations, reviews
-from landed.db.tables import schedule as schedule_rows
+from landed.db.tables import incidents, outbox, queue, reconciliations
 from landed.effects import attempts as beginning
 from landed.effects import attempts as ending
 from landed.effects import evidence as reconcile
@@ -33,8 +32,8 @@ from landed.effects.models import (
     NotSent,
     Present,
     RejectedByRecipient,
-    Sealed,
     Success,
+    TombstoneWritten,
 )
 from landed.inbox import receipts
 from landed.ops import audit as actions
@@ -112,7 +111,7 @@ def now(db, effect):
 
 def queues(db):
     with db.engine.connect() as conn:
-        found = conn.execute(select(schedule_rows.c.queue).where(schedule_rows.c.queue != "alert"))
+        found = conn.execute(select(queue.c.queue).where(queue.c.queue != "alert"))
         return found.scalars().all()
 
 
@@ -140,7 +139,7 @@ def test_an_absence_without_finality_changes_nothing_however_often(ledger_db):
         assert lookup(ledger_db, effect, answer).state is EffectState.UNKNOWN
     with ledger_db.engine.connect() as conn:
         rows = conn.execute(select(reconciliations)).all()
-        assert conn.execute(select(reviews.c.kind)).scalars().all() == ["unknown_outcome"]
+        assert conn.execute(select(incidents.c.kind)).scalars().all() == ["unknown_outcome"]
     assert sum(row.repeats for row in rows) == 24
     assert len(rows) <= 13  # the useless ones are counted after the tenth
     assert queues(ledger_db) == [ASK]
@@ -215,7 +214,7 @@ def test_a_late_success_against_an_absence_decided_by_hand_is_an_incident(ledger
     after = now(ledger_db, begun.effect)
     assert (after.state, after.is_contradicted) == (EffectState.PARKED, True)
     with ledger_db.engine.connect() as conn:
-        opened = conn.execute(select(reviews.c.kind, reviews.c.severity)).all()
+        opened = conn.execute(select(incidents.c.kind, incidents.c.severity)).all()
         alerts = conn.execute(select(outbox.c.type).where(outbox.c.kind == "alert")).scalars()
         assert alerts.all() == ["contradiction"]
     assert sorted(map(tuple, opened)) == [
@@ -241,12 +240,12 @@ def test_a_proof_against_a_settled_effect_is_an_incident_and_the_state_stands(le
     assert now(ledger_db, begun.effect).is_contradicted
     lookup(ledger_db, begun.effect, Present(b"x"))
     with ledger_db.engine.connect() as conn:
-        assert conn.execute(select(reviews.c.severity)).scalars().all() == ["warning", "critical"]
+        assert conn.execute(select(incidents.c.severity)).scalars().all() == ["warning", "critical"]
 
 
 def test_cancelling_what_was_never_begun_takes_place_at_once(ledger_db):
     asked = ask(ledger_db)
-    delays = structs.replace(worker_lives.DELAYS, settled_handlers=("paid",))
+    delays = structs.replace(worker_lives.DELAYS, done_handlers=("paid",))
     done = ledger_db.transact(
         lambda conn: effect_actions.cancel(
             ledger_db.on(conn),
@@ -262,7 +261,7 @@ def test_cancelling_what_was_never_begun_takes_place_at_once(ledger_db):
 
 @pytest.mark.parametrize(
     ("answer", "state"),
-    [(Sealed(), EffectState.CANCELLED), (AlreadyCompleted(b"ok"), EffectState.CONFIRMED)],
+    [(TombstoneWritten(), EffectState.CANCELLED), (AlreadyCompleted(b"ok"), EffectState.CONFIRMED)],
 )
 def test_cancelling_in_doubt_asks_for_a_seal_and_the_seal_decides(ledger_db, answer, state):
     effect = ledger_db.transact(
@@ -275,7 +274,7 @@ def test_cancelling_in_doubt_asks_for_a_seal_and_the_seal_decides(ledger_db, ans
     )
     assert done.after == {"state": "unknown", "is_cancel_requested": True}
     asked = ledger_db.transact(
-        lambda conn: reconcile.record_seal(
+        lambda conn: reconcile.record_tombstone(
             ledger_db.on(conn),
             worker_lives.seen(conn, effect.effect_id),
             worker_lives.TOMBSTONED,
@@ -474,11 +473,11 @@ def test_an_emptied_schedule_is_rebuilt_from_what_remembers(ledger_db):
 
     ledger_db.transact(fill)
     columns = (
-        schedule_rows.c.queue,
-        schedule_rows.c.kind,
-        schedule_rows.c.subject_id,
-        schedule_rows.c.group_key,
-        schedule_rows.c.group_seq,
+        queue.c.queue,
+        queue.c.kind,
+        queue.c.subject_id,
+        queue.c.group_key,
+        queue.c.group_seq,
     )
 
     def rows(conn):
@@ -494,7 +493,7 @@ def test_an_emptied_schedule_is_rebuilt_from_what_remembers(ledger_db):
 
     with ledger_db.engine.connect() as conn:
         before = rows(conn)
-    ledger_db.transact(lambda conn: conn.execute(schedule_rows.delete()))
+    ledger_db.transact(lambda conn: conn.execute(queue.delete()))
     with ledger_db.engine.connect() as conn:
         broken = {b.rule for b in invariants.check(app_context.on(conn))}
     assert broken == {"E36"}

@@ -44,7 +44,8 @@ from landed import (
     Tombstoned,
 )
 from landed._internal.instrumentation import EventCallback, ignore_event
-from landed.db.tables import effects, receipts, reviews, schedule
+from landed.db.tables import effects, queue, receipts
+from landed.db.tables import incidents as incident_rows
 from landed.effects.context import WorkerContext, WorkerSettings
 from landed.ops.worker import Worker, create_loops
 from landed.outbox import Delivered, OutgoingMessage
@@ -56,7 +57,7 @@ from tests.both_databases.worker_lives import invariants
 INVOICE, TERMS = "invoice.finalized", "terms.changed"
 SECRET = "whsec_dGhlIHNlY3JldCBvZiB0aGUgc2hvcCBpbiB0ZXN0cw=="
 MAX_EVENT_AGE = timedelta(days=30)
-_AT_ONCE = WorkerSettings(retry_us=0, retry_max_us=0, question_us=0, question_max_us=0)
+_AT_ONCE = WorkerSettings(retry_us=0, retry_max_us=0, lookup_us=0, lookup_max_us=0)
 
 own = MetaData()
 bills = Table("bills", own, Column("event", Text, primary_key=True), Column("cents", Integer))
@@ -111,7 +112,7 @@ async def run_worker(landed: Landed, *queues: str) -> int:
         registry=runtime.registry,
         worker="w",
         note=runtime.note,
-        chance=random.Random(1),
+        rng=random.Random(1),
         worker_settings=_AT_ONCE,
     )
     return await Worker(
@@ -205,7 +206,7 @@ class Billing:
         """Expire the leases and send deadlines of dead workers, and continue their work."""
         for _ in range(3):
             with self.landed.runtime.engine.begin() as conn:
-                conn.execute(update(schedule).values(lease_until=1, ready_at=1))
+                conn.execute(update(queue).values(lease_until=1, ready_at=1))
                 conn.execute(update(effects).values(send_deadline=1))
             await self.work()
 
@@ -232,7 +233,7 @@ class Billing:
         return self.count(receipts)
 
     def incidents(self) -> int:
-        return self.count(reviews)
+        return self.count(incident_rows)
 
     def published(self) -> list[str]:
         return self.bus.read_text().split() if self.bus.exists() else []

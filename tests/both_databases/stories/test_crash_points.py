@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from sqlalchemy import delete, event, select, update
 
-from landed.db.tables import attempts, effects, schedule
+from landed.db.tables import attempts, effects, queue
 from landed.ops import invariants as rebuild
 from landed.testing import FaultyRecipient
 from tests.both_databases.conftest import LedgerDb
@@ -141,7 +141,7 @@ async def test_a_schedule_that_is_lost_with_the_process_costs_nothing(
     ledger_db: LedgerDb, bank: FaultyRecipient, bus: Path, point: str
 ):
     killed(point, ledger_db, bank, bus)
-    ledger_db.transact(lambda conn: conn.execute(delete(schedule)))
+    ledger_db.transact(lambda conn: conn.execute(delete(queue)))
     async with billing(ledger_db, bank, bus) as service:
         app_context = service.landed.runtime.app_context
         ledger_db.transact(lambda conn: rebuild.rebuild_schedule(app_context.on(conn)))

@@ -13,7 +13,7 @@ from sqlalchemy.orm import sessionmaker
 
 from landed import Landed
 from landed._internal.errors import ConfigurationError
-from landed.db.tables import schedule
+from landed.db.tables import queue
 from landed.effects import records as effects
 from landed.effects.contracts import check_contract
 from landed.testing import Crash, FaultyRecipient, ManualClock, crash_at, invariants, no_sockets
@@ -142,7 +142,7 @@ def test_broken_invariants_are_told_in_words(ledger_db, monkeypatch):
     landed = Landed(LEDGER, sessionmaker(ledger_db.engine))
     ledger_db.transact(lambda conn: effects.request(ledger_db.on(conn), worker_lives.intent("k")))
     invariants(landed)
-    ledger_db.transact(lambda conn: conn.execute(delete(schedule)))
+    ledger_db.transact(lambda conn: conn.execute(delete(queue)))
     with pytest.raises(AssertionError, match=r"E36"):
         invariants(landed)
     landed.runtime.close()

@@ -20,7 +20,7 @@ from landed._internal.errors import StorageError
 from landed._internal.task_errors import RetryTransactionError
 from landed.db import database as ledger_database
 from landed.db.connection import read
-from landed.db.tables import effect_causes, effects, schedule
+from landed.db.tables import effect_causes, effects, queue
 from landed.inbox import runs
 from landed.inbox.tasks import HandlingSettings
 from landed.ops.incidents import IncidentList
@@ -60,7 +60,7 @@ def killing(point: str) -> Any:
 def expire_leases(made: Shop) -> None:
     """As if every holder had been gone for long."""
     with made.engine.begin() as conn:
-        conn.execute(update(schedule).values(lease_until=1, ready_at=1))
+        conn.execute(update(queue).values(lease_until=1, ready_at=1))
 
 
 def work(made: Shop, **agent: Any) -> int:
@@ -100,7 +100,7 @@ def test_a_handlers_rows_effects_and_done_mark_are_kept_together(ledger_db: Ledg
                 str(receipt.receipt_id),
                 f"shop.bill/{TYPE}",
             )
-            queues = conn.execute(select(schedule.c.queue).order_by("queue")).scalars().all()
+            queues = conn.execute(select(queue.c.queue).order_by("queue")).scalars().all()
             assert list(queues) == ["effect:acme", "publish:bus"], (
                 "its own work is off the schedule"
             )
@@ -158,7 +158,7 @@ def test_work_that_comes_up_again_after_its_commit_finds_the_done_mark(ledger_db
         made.db.transact(lambda conn: put(made.app_context.on(conn), [again]))
         assert work(made) == 0
         with made.engine.connect() as conn:
-            queues = list(conn.execute(select(schedule.c.queue)).scalars())
+            queues = list(conn.execute(select(queue.c.queue)).scalars())
             assert "handle" not in queues, "it is off the schedule again"
         assert len(made.seen) == 1, "the handler does not run again"
         assert made.billed() == {"i1": 1200}
@@ -315,7 +315,7 @@ def test_a_failed_handler_waits_longer_each_time(ledger_db: LedgerDb):
                 before = conn.execute(select(made.app_context.on(conn).now)).scalar_one()
             work(made, settings=slow)
             with made.engine.connect() as conn:
-                ready = conn.execute(select(schedule.c.ready_at)).scalar_one()
+                ready = conn.execute(select(queue.c.ready_at)).scalar_one()
             longest.append(ready - before)
             expire_leases(made)
         assert 0 <= longest[0] < 11_000_000 + 5_000_000
@@ -494,7 +494,7 @@ def test_what_a_release_has_no_function_for_is_one_matter_and_names_that_release
     ledger_db.transact(lambda conn: reviews.open_incident(ledger_db.on(conn), failed))
     monkeypatch.setenv("LANDED_RELEASE", "4f2c")
     with shop(ledger_db) as made:
-        ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
+        ledger_db.transact(lambda conn: conn.execute(update(queue).values(ready_at=1)))
         asyncio.run(made.landed.worker().run_until_idle())
     monkeypatch.setenv("LANDED_RELEASE", "the next one")
     found = read(ledger_db.engine, lambda c: IncidentList(ledger_db.on(c)).page()[0])
@@ -594,7 +594,7 @@ def test_claims_that_might_end_before_their_handlers_do_are_given_back(ledger_db
         agent = made.agent(settings=HandlingSettings(limit_s=0.0, concurrency=1))
         assert asyncio.run(agent.run_once()) == 3
         with made.engine.connect() as conn:
-            held = conn.execute(select(schedule).where(schedule.c.lease_owner.is_not(None))).all()
+            held = conn.execute(select(queue).where(queue.c.lease_owner.is_not(None))).all()
             assert held == []
         work(made)
         assert sorted(event.id for event in made.seen) == ["i0", "i1", "i2"]

@@ -15,7 +15,7 @@ from sqlalchemy.orm import Session
 
 from landed._internal.task_errors import NotInTransactionError, RetryTransactionError
 from landed.db.connection import configure_sqlite
-from landed.db.tables import effects, order_heads, outbox, schedule
+from landed.db.tables import effects, order_heads, outbox, queue
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.declarations import Charge, Shop, bills, shop
 from tests.both_databases.worker_lives import counts
@@ -96,7 +96,7 @@ async def test_what_is_written_in_a_users_transaction_is_kept_with_it(
             assert kept == ["i1/collect", "i1/remind/1"]
             sent = conn.execute(select(outbox.c.kind, outbox.c.order_seq)).all()
             assert sent == [("event", 1)]
-            assert len(conn.execute(select(schedule)).all()) == 3
+            assert len(conn.execute(select(queue)).all()) == 3
 
 
 def test_a_savepoint_takes_its_effects_and_numbers_with_it(ledger_db: LedgerDb):

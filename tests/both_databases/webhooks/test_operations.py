@@ -23,7 +23,7 @@ from landed import Landed
 from landed._internal.clock import SystemClock
 from landed.cli import app as door_of_cli
 from landed.cli import options as log_lines
-from landed.db.tables import attempts, effects, outbox, quarantine, reviews, schedule
+from landed.db.tables import attempts, effects, incidents, outbox, quarantine, queue
 from landed.db.tables import receipts as receipt_rows
 from landed.effects.models import EffectState
 from landed.inbox import receipts
@@ -86,7 +86,7 @@ async def test_alerts_that_do_not_get_out_hold_up_no_receipt_and_are_few(
     await worker.run_until_idle(rounds_max=5)
     raised = [count for count in (1, 10, 100, 1000, 10_000) if count <= events]
     assert count(ledger_db, receipt_rows) == count(ledger_db, quarantine) == events
-    assert count(ledger_db, reviews, reviews.c.state == "open") == events
+    assert count(ledger_db, incidents, incidents.c.state == "open") == events
     assert count(ledger_db, outbox, outbox.c.kind == "alert") == len(raised)
     assert worker.health()["is_healthy"]
 
@@ -102,7 +102,7 @@ async def test_alerts_that_do_not_get_out_hold_up_no_receipt_and_are_few(
     assert later.health()["alert_age_s"] >= 3600
 
     pager.is_down = False
-    ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
+    ledger_db.transact(lambda conn: conn.execute(update(queue).values(ready_at=1)))
     mended = landed.worker(queues=["alert", "housekeeping"])
     await mended.run_until_idle(rounds_max=50)
     assert [incident["count"] for incident in pager.got] == [events] * len(raised)
@@ -144,7 +144,7 @@ async def test_no_log_line_holds_a_key_a_subject_or_a_payload(
         assert refused.status_code in (400, 401)
         await service.recover()
         assert bank.effects == 4
-        assert count(ledger_db, reviews) >= 2
+        assert count(ledger_db, incidents) >= 2
     out, err = capsys.readouterr()
     assert len(facts) > 20
     told = [line for line in [*facts, *out.splitlines(), *err.splitlines()] if secret in line]
@@ -232,7 +232,7 @@ def test_a_worker_that_is_stopped_with_twenty_open_sends_sends_none_of_them_agai
     ledger_db.transact(lambda conn: conn.execute(overdue))
     for queues in ("rescue", "effect,reconcile", "effect,reconcile"):
         ledger_db.transact(
-            lambda conn: conn.execute(update(schedule).values(ready_at=1, lease_until=1))
+            lambda conn: conn.execute(update(queue).values(ready_at=1, lease_until=1))
         )
         assert door_of_cli.run([*command, "--once", "--queues", queues]) == 0
     capsys.readouterr()

@@ -21,7 +21,7 @@ from landed._internal import keys as payload_keys
 from landed.cli.app import run
 from landed.db.connection import read
 from landed.db.migrations import DIGEST_KEY_CHECK
-from landed.db.tables import actions, effects, meta, outbox, schedule
+from landed.db.tables import audit_log, effects, meta, outbox, queue
 from landed.effects.api import Api
 from landed.effects.contracts import EvidenceEvent
 from landed.effects.effect import Result
@@ -111,7 +111,7 @@ def in_files(db: LedgerDb) -> bool:
 
 
 def make_due(db: LedgerDb) -> None:
-    db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
+    db.transact(lambda conn: conn.execute(update(queue).values(ready_at=1)))
 
 
 def entries(db: LedgerDb) -> list[dict[str, Any]]:
@@ -327,7 +327,7 @@ async def test_a_persons_data_is_erased_everywhere_and_nothing_is_done_twice_for
         await program.work()
         assert program.notes() == done
     with ledger_db.engine.connect() as conn:
-        (act,) = conn.execute(select(actions).where(actions.c.action == "data.erase")).all()
+        (act,) = conn.execute(select(audit_log).where(audit_log.c.action == "data.erase")).all()
     assert (act.reason, PERSON in act.subject + act.after) == ("asked to", False)
 
 

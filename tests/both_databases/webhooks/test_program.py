@@ -20,7 +20,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import ConfigurationError, Landed
 from landed._internal.task_errors import PayloadMismatchError
 from landed.cli.app import app, run
-from landed.db.tables import effects, outbox, schedule
+from landed.db.tables import effects, outbox, queue
 from landed.effects.api import Api
 from landed.effects.contracts import EvidenceEvent
 from landed.effects.effect import Result
@@ -193,7 +193,7 @@ async def test_what_is_to_be_done_after_a_while_waits_also_when_the_schedule_is_
         await program.work()
         assert not program.asked
         ledger_db.transact(lambda conn: conn.execute(update(effects).values(not_before=1)))
-        ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
+        ledger_db.transact(lambda conn: conn.execute(update(queue).values(ready_at=1)))
         await program.work()
         assert len(program.asked) == 1
 
@@ -228,7 +228,7 @@ async def test_a_job_is_done_once_in_the_programs_database_or_cancelled_for_good
         await program.work()
         assert program.notes() == ["1 late"]
         ledger_db.transact(lambda conn: conn.execute(update(outbox).values(not_before=1)))
-        ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
+        ledger_db.transact(lambda conn: conn.execute(update(queue).values(ready_at=1)))
         await program.work()
         assert program.notes() == ["1 late", "2 sold"]
         with program.sessions.begin() as db:
@@ -278,7 +278,7 @@ async def test_two_refunds_of_one_order_are_told_apart_by_the_events_that_prove_
         assert len(program.asked) == 2
         told = {"metadata": {"order": "7", "part": "2"}}
         assert await program.deliver("refund.succeeded", told) == 200
-        ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
+        ledger_db.transact(lambda conn: conn.execute(update(queue).values(ready_at=1)))
         await program.work()
         with program.sessions() as db:
             states = [refund.later(db, 7, cents=5, part=part).state for part in (1, 2)]

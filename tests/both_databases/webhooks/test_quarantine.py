@@ -9,9 +9,8 @@ from sqlalchemy import select
 
 from landed._internal.task_errors import ActionRejectedError, TooOldError
 from landed.db.connection import transact
-from landed.db.tables import actions as action_rows
+from landed.db.tables import audit_log, incidents, payloads, queue
 from landed.db.tables import outbox as outbox_rows
-from landed.db.tables import payloads, reviews, schedule
 from landed.db.tables import quarantine as quarantine_rows
 from landed.db.tables import receipts as receipt_rows
 from landed.effects import records as effects
@@ -73,8 +72,8 @@ def test_a_released_event_goes_the_way_of_every_other(ledger_db):
         receipt = conn.execute(select(receipt_rows)).one()
         handling = conn.execute(select(outbox_rows).where(outbox_rows.c.kind == "handle")).one()
         assert bytes(conn.execute(select(payloads.c.body)).scalar()) == b'{"cents": 1200}'
-        assert conn.execute(select(reviews.c.state)).scalars().all() == ["closed"]
-        due = conn.execute(select(schedule.c.subject_id).where(schedule.c.queue == "handle"))
+        assert conn.execute(select(incidents.c.state)).scalars().all() == ["closed"]
+        due = conn.execute(select(queue.c.subject_id).where(queue.c.queue == "handle"))
         assert due.scalars().all() == [handling.outbox_id]
     assert (row.decision, row.decided_by, receipt.disposition) == ("released", "ann", "released")
     assert handling.message_id == f"{receipt_id}:bill"
@@ -179,7 +178,7 @@ def test_an_act_repeated_under_its_id_is_done_once(ledger_db):
             lambda conn: actions.reject_quarantine(ledger_db.on(conn), action, receipt_id)
         )
     with ledger_db.engine.connect() as conn:
-        assert conn.execute(select(action_rows.c.action)).scalars().all() == ["quarantine.release"]
+        assert conn.execute(select(audit_log.c.action)).scalars().all() == ["quarantine.release"]
 
 
 def test_one_act_sent_many_times_at_once_is_done_once(ledger_db):
@@ -224,7 +223,7 @@ def test_reading_a_payload_is_an_act(ledger_db):
     )
     assert body == [b'{"cents": 1200}']
     with ledger_db.engine.connect() as conn:
-        row = conn.execute(select(action_rows)).one()
+        row = conn.execute(select(audit_log)).one()
     assert (row.action, row.subject) == ("payload.reveal", f"receipt/{receipt_id}")
     assert "1200" not in row.before + row.after
 
@@ -302,9 +301,9 @@ def test_a_parked_handling_keeps_no_place_on_the_schedule_until_it_is_retried(le
         ledger_db.transact(lambda conn: outbox.record_failure(conn, handling, "boom"))
     ledger_db.transact(lambda conn: outbox.park(ledger_db.on(conn), handling, error="boom"))
     with ledger_db.engine.connect() as conn:
-        assert conn.execute(select(schedule.c.work_id)).all() == []
+        assert conn.execute(select(queue.c.work_id)).all() == []
     ledger_db.transact(lambda conn: outbox.retry(ledger_db.on(conn), [handling]))
     with ledger_db.engine.connect() as conn:
         (row,) = outbox.rows(conn, [handling])
-        assert conn.execute(select(schedule.c.queue)).scalars().all() == ["handle"]
+        assert conn.execute(select(queue.c.queue)).scalars().all() == ["handle"]
     assert (row.state, row.attempts, row.cause_id) == ("queued", 0, kept.receipt_id)

@@ -8,7 +8,7 @@ import pytest
 from sqlalchemy import select
 
 from landed.db import tables
-from landed.db.tables import outbox, quarantine, receipt_conflicts, reviews
+from landed.db.tables import incidents, outbox, quarantine, receipt_conflicts
 from landed.db.tables import receipts as receipt_rows
 from landed.inbox import receipts
 from landed.inbox import receipts as rejections
@@ -96,7 +96,7 @@ def test_another_payload_under_one_identity_is_kept_once_as_evidence(ledger_db):
         assert [bytes(b) for b in conn.execute(select(receipt_conflicts.c.body)).scalars()] == [
             b'{"a":2}'
         ]
-        assert conn.execute(select(reviews.c.kind, reviews.c.severity)).all() == [
+        assert conn.execute(select(incidents.c.kind, incidents.c.severity)).all() == [
             ("receipt_conflict", "critical")
         ]
         kinds = conn.execute(select(outbox.c.kind)).scalars().all()

@@ -19,7 +19,7 @@ import pytest
 from sqlalchemy import delete, select, text, update
 
 from landed.cli import app as door_of_cli
-from landed.db.tables import actions, outbox, schedule
+from landed.db.tables import audit_log, outbox, queue
 from landed.db.tables import effects as effect_rows
 from landed.db.tables import quarantine as quarantined
 from landed.effects import records as contracts
@@ -225,7 +225,7 @@ def test_a_decision_about_an_unknown_outcome_needs_a_reason_and_an_approver_or_n
     assert cli(*resolve, *reason, *approval)[0] == 0
     with ledger_db.engine.connect() as conn:
         assert conn.scalars(select(effect_rows.c.state)).one() == state
-        audit = conn.execute(select(actions).where(actions.c.action.like("incident.%"))).one()
+        audit = conn.execute(select(audit_log).where(audit_log.c.action.like("incident.%"))).one()
     approver = "ann" if "ann" in approval else None
     assert (audit.actor, audit.reason) == ("bob", "statement 12")
     assert json.loads(audit.after)["approved_by"] == approver
@@ -239,7 +239,7 @@ def test_doctor_finds_what_is_broken_and_changes_nothing(
     code, out, _ = cli("doctor", "--database", cli.url)
     assert (code, out.splitlines()[-1]) == (0, "every invariant holds")
     with ledger_db.engine.begin() as conn:
-        conn.execute(delete(schedule))
+        conn.execute(delete(queue))
     found = cli.json("doctor", "--app", cli.target)
     assert {item["rule"] for item in found["broken"]} == {"E36"}
     assert cli("doctor", "--database", cli.url)[0] == 1
@@ -282,7 +282,7 @@ def test_a_paused_run_is_resumed_with_a_reason_and_goes_on(cli: Cli, tmp_path: P
     code, _, err = cli(*resume, "--reason", "retry")
     assert (code, "only a paused run is resumed" in err) == (1, True)
     with ledger_db.engine.connect() as conn:
-        (kept,) = conn.execute(select(actions).where(actions.c.action == "replay.resume")).all()
+        (kept,) = conn.execute(select(audit_log).where(audit_log.c.action == "replay.resume")).all()
     assert (kept.actor, kept.reason) == ("ann", "the conflict is looked into")
 
 
@@ -311,7 +311,9 @@ def test_a_set_that_changed_since_it_was_looked_at_is_not_released(
     assert cli(*resolve, seen["id"], "retry", "--expect-count", "3")[0] == 0
     assert decisions() == ["rejected"] + ["released"] * 3
     with ledger_db.engine.connect() as conn:
-        kept = conn.execute(select(actions).where(actions.c.action == "quarantine.release")).all()
+        kept = conn.execute(
+            select(audit_log).where(audit_log.c.action == "quarantine.release")
+        ).all()
     assert [row.actor for row in kept] == ["ann"] * 3
 
 
@@ -341,7 +343,7 @@ def test_a_stopped_queue_is_listed_and_resumed_once_with_a_reason(cli: Cli, ledg
     assert cli(*resume)[0] == 2, "it is not stopped any more"
     assert cli("incidents", "list", *database)[0] == 0
     with ledger_db.engine.connect() as conn:
-        (kept,) = conn.execute(select(actions).where(actions.c.action == "queue.resume")).all()
+        (kept,) = conn.execute(select(audit_log).where(audit_log.c.action == "queue.resume")).all()
     assert (kept.actor, kept.reason) == ("ann", "it is back")
     assert json.loads(kept.before) == {"stopped_because": "410 Gone"}
 

@@ -14,13 +14,13 @@ from landed._internal.clock import SystemClock
 from landed._internal.fingerprint import canonical_json
 from landed.db.tables import (
     alerts,
+    incidents,
     outbox,
     payloads,
     quarantine,
     receipt_conflicts,
     receipts,
     rejections,
-    reviews,
 )
 from landed.inbox import retention
 from landed.inbox.asgi import STATUSES
@@ -198,7 +198,7 @@ async def test_an_unknown_type_is_set_aside_with_everything_that_belongs_to_it(
         aside = one(ledger_db, quarantine)
         assert (aside.reason, aside.owner) == ("unsupported_type", "team-billing")
         assert json.loads(aside.payload)["data"] == {"cents": 1200}
-        assert one(ledger_db, reviews).subject_id == answer.headers["landed-receipt"]
+        assert one(ledger_db, incidents).subject_id == answer.headers["landed-receipt"]
         assert "unsupported_type" in one(ledger_db, alerts).dedupe_key
         assert one(ledger_db, outbox).kind == "alert"
 

@@ -10,7 +10,7 @@ from sqlalchemy import func, select
 from sqlalchemy.orm import Session
 
 from landed import ReceivedEvent
-from landed.db.tables import alerts, outbox, quarantine, receipts, reviews, schedule
+from landed.db.tables import alerts, incidents, outbox, quarantine, queue, receipts
 from landed.ops import invariants
 from tests.both_databases.conftest import LedgerDb
 from tests.both_databases.delivering import application, cloudevents
@@ -71,7 +71,7 @@ def test_killed_before_the_answer_a_repeat_makes_one_receipt(
     (lived,) = lives.live(ledger_db.url, [{"id": "e1"}, {"id": "e1"}])
     dispositions = [answer["disposition"] for answer in lived["answers"]]
     assert dispositions == ["duplicate" if is_kept else "accepted", "duplicate"]
-    assert rows(ledger_db, receipts) == rows(ledger_db, outbox) == rows(ledger_db, schedule) == 1
+    assert rows(ledger_db, receipts) == rows(ledger_db, outbox) == rows(ledger_db, queue) == 1
     assert is_whole(ledger_db)
 
 
@@ -87,7 +87,7 @@ def test_killed_after_the_answer_a_worker_finds_the_event_without_a_wake_up(
 def test_killed_at_any_statement_a_quarantine_is_whole_or_absent(
     ledger_db: LedgerDb, lives: Receivers
 ):
-    tables = (receipts, quarantine, reviews, alerts, outbox)
+    tables = (receipts, quarantine, incidents, alerts, outbox)
     for statement in range(40):
         (result,) = lives.live(ledger_db.url, [UNKNOWN], statement=statement)
         if result["signal"] == 0:
@@ -124,10 +124,10 @@ def test_after_every_process_was_killed_a_repeat_changes_no_row(
     ledger_db: LedgerDb, lives: Receivers
 ):
     lives.live(ledger_db.url, [{"id": "e1"}], point="crash-4")
-    before = [rows(ledger_db, table) for table in (receipts, outbox, schedule, quarantine)]
+    before = [rows(ledger_db, table) for table in (receipts, outbox, queue, quarantine)]
     (lived,) = lives.live(ledger_db.url, [{"id": "e1"}] * 2)
     assert [answer["disposition"] for answer in lived["answers"]] == ["duplicate"] * 2
-    after = [rows(ledger_db, table) for table in (receipts, outbox, schedule, quarantine)]
+    after = [rows(ledger_db, table) for table in (receipts, outbox, queue, quarantine)]
     assert after == before
 
 

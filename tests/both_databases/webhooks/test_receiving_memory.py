@@ -9,7 +9,7 @@ import pytest
 from sqlalchemy import func, select, update
 
 from landed.db.database import WorkerDatabase
-from landed.db.tables import receipts, reviews
+from landed.db.tables import incidents, receipts
 from landed.inbox import retention
 from landed.inbox.handlers import HandlerAgent
 from landed.ops import audit as actions
@@ -30,7 +30,7 @@ async def handle(at) -> int:
         WorkerDatabase(runtime.engine, runtime.app_context),
         runtime.registry,
         owner="w1",
-        chance=random.Random(1),
+        rng=random.Random(1),
     )
     seen = 0
     while found := await agent.run_once():
@@ -134,4 +134,4 @@ async def test_what_waits_for_a_person_is_remembered_until_it_was_decided(ledger
 
 
 def close_reviews(db: LedgerDb) -> None:
-    db.transact(lambda conn: conn.execute(update(reviews).values(state="closed")))
+    db.transact(lambda conn: conn.execute(update(incidents).values(state="closed")))

@@ -14,9 +14,8 @@ from landed._internal.task_errors import (
     CeilingReachedError,
 )
 from landed.db.connection import transact
-from landed.db.tables import gap_reports
+from landed.db.tables import gap_reports, replays
 from landed.db.tables import receipts as receipt_rows
-from landed.db.tables import runs as run_rows
 from landed.effects import records as effects
 from landed.inbox import receipts, runs
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
@@ -200,7 +199,7 @@ def test_the_bucket_is_shared_and_a_restart_does_not_refill_it(ledger_db):
     def passed(seconds):
         ledger_db.transact(
             lambda conn: conn.execute(
-                update(run_rows).values(bucket_at=run_rows.c.bucket_at - int(seconds * 1e6))
+                update(replays).values(bucket_at=replays.c.bucket_at - int(seconds * 1e6))
             )
         )
 

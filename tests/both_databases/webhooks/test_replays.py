@@ -21,7 +21,7 @@ from landed._internal.task_errors import ApprovalMissingError
 from landed.db.connection import transact
 from landed.db.database import WorkerDatabase
 from landed.db.tables import effects as effect_rows
-from landed.db.tables import quarantine, receipts, schedule
+from landed.db.tables import quarantine, queue, receipts
 from landed.effects.models import Ambiguous, Success
 from landed.inbox import retention, runs
 from landed.inbox.handlers import HandlerAgent
@@ -133,7 +133,7 @@ class Shop:
             WorkerDatabase(self.landed.runtime.engine, self.landed.runtime.app_context),
             self.landed.runtime.registry,
             owner="w1",
-            chance=random.Random(1),
+            rng=random.Random(1),
         )
 
         async def run() -> None:
@@ -284,10 +284,10 @@ def test_a_run_in_doubt_is_paused_with_the_numbers_and_goes_on_once_it_is_settle
 def test_killed_anywhere_a_run_neither_skips_nor_recounts(shop: Shop):
     replay_id = shop.approved()
     source = shop.source(*[shop.line(f"i{n}") for n in range(40)])
-    chance = random.Random(3)
+    rng = random.Random(3)
     kills = 0
     for _ in range(60):
-        left = chance.randint(0, 12)
+        left = rng.randint(0, 12)
 
         def note(name: str, _fields: Any) -> None:
             nonlocal left
@@ -361,7 +361,7 @@ def test_stale_signatures_pass_only_under_approval_and_false_ones_never(shop: Sh
 
 def test_a_run_yields_to_live_events_that_wait(shop: Shop):
     assert shop.deliver(shop.line("live")) == "accepted"
-    late = update(schedule).values(ready_at=schedule.c.ready_at - 120_000_000)
+    late = update(queue).values(ready_at=queue.c.ready_at - 120_000_000)
     shop.db.transact(lambda conn: conn.execute(late))
     replay_id = shop.approved()
     source = shop.source(shop.line("old"))

@@ -13,11 +13,10 @@ from landed._internal.task_errors import ActionRejectedError
 from landed.db import database as receiving_time
 from landed.db.connection import transact
 from landed.db.tables import effects as effect_rows
-from landed.db.tables import erasure_reports, ingest_clock, metadata, payloads
+from landed.db.tables import erasure_reports, ingest_clock, metadata, payloads, queue
 from landed.db.tables import outbox as outbox_rows
 from landed.db.tables import receipts as receipt_rows
 from landed.db.tables import rejections as rejected
-from landed.db.tables import schedule as schedule_rows
 from landed.effects import attempts as ending
 from landed.effects import evidence as reconcile
 from landed.effects import records as effects
@@ -70,7 +69,7 @@ def handled_event(db, id="e", key="invoice/1", **more):
         )
         done = rows.scalars().all()
         outbox.mark_done(db.on(conn), done)
-        conn.execute(delete(schedule_rows).where(schedule_rows.c.subject_id.in_(done)))
+        conn.execute(delete(queue).where(queue.c.subject_id.in_(done)))
         return kept.receipt_id, asked.effect_id
 
     return db.transact(work)

@@ -19,7 +19,7 @@ from twilio.request_validator import RequestValidator
 
 from landed import ConfigurationError, Landed, ReceivedEvent
 from landed.cli.app import run
-from landed.db.tables import schedule
+from landed.db.tables import queue
 from landed.inbox.source import Source
 from landed.ops.invariants import rebuild_schedule
 from landed.providers.services import GitHub, Shopify, Slack, Stripe, Twilio
@@ -104,7 +104,7 @@ class Shop(Program):
         await self.work()
 
     async def an_hour_passes(self) -> None:
-        due = update(schedule).where(schedule.c.ready_at.is_not(None)).values(ready_at=1)
+        due = update(queue).where(queue.c.ready_at.is_not(None)).values(ready_at=1)
         self.db.transact(lambda conn: conn.execute(due))
         await self.work()
 
@@ -164,7 +164,7 @@ async def test_a_quarantined_event_blocks_its_order_key_until_it_is_resolved(
         await strict.send("2", "charged", {"customer": 7, "cents": "many"})
         await strict.send("3", "charged", {"customer": 7, "cents": 3})
         assert strict.notes() == ["1"]
-        ledger_db.transact(lambda conn: conn.execute(delete(schedule)))
+        ledger_db.transact(lambda conn: conn.execute(delete(queue)))
         ledger_db.transact(lambda conn: rebuild_schedule(ledger_db.on(conn)))
         await strict.work()
         assert strict.notes() == ["1"]

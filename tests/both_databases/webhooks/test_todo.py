@@ -15,7 +15,7 @@ from landed.cli import app as door_of_cli
 from landed.cli import worker
 from landed.db.connection import read
 from landed.db.tables import outbox as outbox_rows
-from landed.db.tables import schedule
+from landed.db.tables import queue
 from landed.effects import records as contracts
 from landed.effects.api import Api
 from landed.inbox import receipts
@@ -153,7 +153,7 @@ def test_work_that_no_worker_takes_is_listed(ledger_db: LedgerDb) -> None:
         lambda conn: receipts.store_receipts(context.on(conn), [worker_lives.arrival("e1")])
     )
     assert listed(ledger_db) == []
-    ledger_db.transact(lambda conn: conn.execute(update(schedule).values(ready_at=1)))
+    ledger_db.transact(lambda conn: conn.execute(update(queue).values(ready_at=1)))
     (entry,) = listed(ledger_db)
     assert entry["summary"] == "waits, and no worker runs"
 

@@ -16,11 +16,9 @@ from sqlalchemy.orm import Session
 from landed.cli import app as door_of_cli
 from landed.db.connection import read
 from landed.db.tables import effects as effect_rows
+from landed.db.tables import incidents, queue, replays
 from landed.db.tables import outbox as outbox_rows
 from landed.db.tables import quarantine as quarantined
-from landed.db.tables import reviews as review_rows
-from landed.db.tables import runs as run_rows
-from landed.db.tables import schedule
 from landed.effects import completion as settle
 from landed.effects import records as contracts
 from landed.effects import records as effects
@@ -115,7 +113,7 @@ def row_that(kind: str, of: str, state: str) -> Make:
     def make(conn: Connection, db: LedgerDb) -> None:
         context = db.app_context
         if of == "settled":
-            effect_after(Success(b"", None, "200"), settled_handlers=("collect.done",))(conn, db)
+            effect_after(Success(b"", None, "200"), done_handlers=("collect.done",))(conn, db)
         elif of == "handle":
             receipts.store_receipts(context.on(conn), [worker_lives.arrival("evt_1")])
         else:
@@ -172,7 +170,7 @@ def stopped(conn: Connection, db: LedgerDb) -> None:
 
 def no_worker(conn: Connection, db: LedgerDb) -> None:
     receipts.store_receipts(db.on(conn), [worker_lives.arrival("e1")])
-    conn.execute(update(schedule).values(ready_at=1))
+    conn.execute(update(queue).values(ready_at=1))
 
 
 def run_in(state: str) -> Make:
@@ -187,7 +185,7 @@ def run_in(state: str) -> Make:
         if state == "paused":
             runs.pause(context.on(conn), id, because="too many conflicts")
         if state in ("approved", "running"):  # and no worker is there
-            conn.execute(update(run_rows).values(changed_at=1))
+            conn.execute(update(replays).values(changed_at=1))
 
     return make
 
@@ -206,7 +204,7 @@ MADE: Final[dict[str, tuple[str, Make]]] = {
     "effect refused, with proof": (
         "contradiction",
         contradicted(
-            effect_after(RejectedByRecipient(b"", "402"), settled_handlers=("collect.done",))
+            effect_after(RejectedByRecipient(b"", "402"), done_handlers=("collect.done",))
         ),
     ),
     "effect pending, with other parameters": ("arguments_mismatch", mismatched),
@@ -255,8 +253,8 @@ def test_no_state_is_forgotten() -> None:
     tables = {
         "outbox": states_of(outbox_rows, "state"),
         "quarantine": states_of(quarantined, "decision"),
-        "run": states_of(run_rows, "state"),
-        "review": states_of(review_rows, "state"),
+        "run": states_of(replays, "state"),
+        "review": states_of(incidents, "state"),
         "effect": states_of(effect_rows, "state") - set(TERMINAL),
     }
     states = {f"{table} {state}" for table, found in tables.items() for state in found}
@@ -335,6 +333,6 @@ def press(conn: Connection, db: LedgerDb, program: Any, entry: dict[str, Any], d
     if not now.get("ended"):
         assert now["progress"] == {"done": 0, "of": 1, "failed": 0}
         soon_us = db.on(conn).now_us() + 60_000_000  # before an unknown outcome's periodic check
-        due = select(func.count()).select_from(schedule).where(schedule.c.ready_at < soon_us)
+        due = select(func.count()).select_from(queue).where(queue.c.ready_at < soon_us)
         assert conn.execute(due).scalar_one() > 0
     raise TakenBackError

@@ -20,7 +20,7 @@ from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.instrumentation import ignore_event
 from landed._internal.retention_periods import DAY_S, InstallationDelays, RetentionLimits
 from landed.db.tables import effects as effect_rows
-from landed.db.tables import schedule as schedule_rows
+from landed.db.tables import queue as queue_rows
 from landed.effects.context import WorkerContext, WorkerSettings
 from landed.effects.models import EffectState
 from landed.effects.rate_limit import RateLimiter
@@ -324,7 +324,7 @@ async def test_a_schedule_lost_under_load_costs_no_effect(ledger_db):
             )
             running = asyncio.ensure_future(worker.run())
             await until(lambda: far.effects >= 5)
-            await acme.worker_context.transact(lambda db: db.conn.execute(schedule_rows.delete()))
+            await acme.worker_context.transact(lambda db: db.conn.execute(queue_rows.delete()))
             await acme.worker_context.transact(rebuild.rebuild_schedule)
             await until(lambda: _settled(ledger_db) == len(ids), within_s=60)
             worker.stop()
@@ -375,7 +375,7 @@ def flow_of(clock, *, rate_per_s=None, worker_settings=None, note=ignore_event):
         "acme",
         replace(worker_lives.REPLAYS, rate_per_s=rate_per_s),
         clock=clock,
-        chance=random.Random(1),
+        rng=random.Random(1),
         worker_settings=worker_settings
         or WorkerSettings(breaker_after=3, breaker_s=10.0, breaker_max_s=40.0),
         note=note,
@@ -429,7 +429,7 @@ def test_a_rate_is_a_bucket_that_is_given_back_what_was_not_used():
     clock = workers.Turned()
     rate_limiter = flow_of(clock, rate_per_s=2.0)
     assert [rate_limiter.take_some(1) for _ in range(3)] == [True, True, False]
-    rate_limiter.give_back()
+    rate_limiter.release()
     assert rate_limiter.take_some(1)
     clock.advance(0.5)
     assert rate_limiter.room(8) == 1
@@ -443,13 +443,13 @@ def test_questions_come_ever_more_slowly_up_to_a_cap(ledger_db):
         app_context=ledger_db.app_context,
         registry=Registry(),
         worker="w",
-        chance=random.Random(3),
-        worker_settings=WorkerSettings(question_us=1_000, question_max_us=100_000),
+        rng=random.Random(3),
+        worker_settings=WorkerSettings(lookup_us=1_000, lookup_max_us=100_000),
     )
     effect = ledger_db.transact(lambda conn: worker_lives.doubted(ledger_db.on(conn), "k"))
     for questions, low, high in ((0, 500, 1_000), (3, 4_000, 8_000), (40, 50_000, 100_000)):
         delays = {
-            worker_context.question_us(structs.replace(effect, lookup_count=questions))
+            worker_context.lookup_us(structs.replace(effect, lookup_count=questions))
             for _ in range(50)
         }
         assert low <= min(delays) <= max(delays) <= high

@@ -10,8 +10,7 @@ from sqlalchemy import select, update
 from sqlalchemy.orm import Session
 
 from landed.db.tables import effects as effect_rows
-from landed.db.tables import outbox, reviews
-from landed.db.tables import schedule as schedule_rows
+from landed.db.tables import incidents, outbox, queue
 from landed.effects.contracts import Lookup
 from landed.effects.models import EffectState, Finality
 from landed.ops import invariants
@@ -123,7 +122,7 @@ async def test_a_worker_killed_while_it_asks_or_rescues_is_followed_by_one_that_
 
 async def _recovered(acme, effect_id):
     """What other workers do once the leases and the deadline of the dead one are over."""
-    acme.db.transact(lambda conn: conn.execute(schedule_rows.update().values(lease_until=1)))
+    acme.db.transact(lambda conn: conn.execute(queue.update().values(lease_until=1)))
     if acme.see(effect_id).state is EffectState.SENDING:
         acme.outdate(effect_id)
     await acme.rescuer.run_once()
@@ -167,7 +166,7 @@ def test_work_that_ends_its_process_is_set_aside_and_the_rest_is_done_meanwhile(
         assert left.last_error == schedule.WORKER_DIED
     with ledger_db.engine.connect() as conn:
         (note,) = conn.execute(
-            select(reviews.c.description).where(reviews.c.state == "open")
+            select(incidents.c.description).where(incidents.c.state == "open")
         ).scalars()
     assert schedule.WORKER_DIED in note
 
@@ -202,14 +201,12 @@ def handle(done, db: Session):
 
 def _is_anything_left(db):
     with db.engine.connect() as conn:
-        waiting = select(schedule_rows.c.work_id).where(schedule_rows.c.queue == "handle")
+        waiting = select(queue.c.work_id).where(queue.c.queue == "handle")
         return conn.execute(waiting).first() is not None
 
 
 def _let_claims_end(conn):
     """What is claimed by a process that is gone is due again, as it is some seconds later."""
     conn.execute(
-        update(schedule_rows)
-        .values(lease_until=1, ready_at=1)
-        .where(schedule_rows.c.lease_until.is_not(None))
+        update(queue).values(lease_until=1, ready_at=1).where(queue.c.lease_until.is_not(None))
     )

@@ -198,7 +198,7 @@ class Shop:
         runtime.app_context = AppContext(runtime.name, DIGEST_KEY, clock)
         runtime.note = note
         runtime.engine = self.engine = database_file().engine
-        runtime.chance.seed(0)
+        runtime.rng.seed(0)
         # Hours instead of weeks, so that erasure happens within a run.
         registry = runtime.registry
         registry.installation = INSTALLATION
@@ -215,7 +215,7 @@ class Shop:
             app_context=self.context,
             registry=registry,
             worker="another",
-            chance=runtime.chance,
+            rng=runtime.rng,
         )
         queues = ("handle", "effect", "reconcile", "rescue")
         self.other_worker = Worker(create_loops(other, queues=queues, slots=1), note=ignore_event)

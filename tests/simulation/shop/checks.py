@@ -14,11 +14,11 @@ from landed.db.connection import AppContext
 from landed.db.tables import (
     attempts,
     effects,
+    incidents,
     outbox,
     quarantine,
     receipts,
     reconciliations,
-    reviews,
 )
 from landed.effects.models import EffectState, Finality
 from landed.inbox.tasks import TRIES_MAX
@@ -281,5 +281,5 @@ def _parked(conn: Connection) -> set[bytes]:
 
 
 def _subjects(conn: Connection, kind: str) -> set[str]:
-    found = conn.execute(select(reviews.c.subject_id).where(reviews.c.kind == kind))
+    found = conn.execute(select(incidents.c.subject_id).where(incidents.c.kind == kind))
     return set(found.scalars())

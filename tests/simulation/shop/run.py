@@ -21,7 +21,7 @@ from landed._internal.instrumentation import EventCallback, ignore_event
 from landed._internal.task_errors import ActionRejectedError
 from landed.db import database as receiving_time
 from landed.db.connection import AppContext, transact
-from landed.db.tables import effects, schedule
+from landed.db.tables import effects, queue
 from landed.effects import effect as effect_module
 from landed.effects.completion import Delays
 from landed.effects.models import TERMINAL
@@ -196,13 +196,13 @@ class SimulatedShop:
         # The receiver was open during the pause, although no heartbeat ran in it.
         transact(
             self._shop.engine,
-            lambda conn: receiving_time.beat(context.on(conn), apart_max_us=1 << 60),
+            lambda conn: receiving_time.beat(context.on(conn), gap_max_us=1 << 60),
         )
 
     def _rebuild_schedule(self) -> None:
         self._tell("the schedule is lost, and made anew")
         context = self._shop.context
-        transact(self._shop.engine, lambda conn: conn.execute(delete(schedule)))
+        transact(self._shop.engine, lambda conn: conn.execute(delete(queue)))
         transact(self._shop.engine, lambda conn: rebuild.rebuild_schedule(context.on(conn)))
 
     def _compare_rows(self) -> None:

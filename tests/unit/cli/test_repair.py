@@ -47,11 +47,11 @@ def test_no_damage_ends_a_check_in_a_traceback(tmp_path, capsys):
     with opened(path) as log:
         log.fill(key(1), seqs=range(1, 70))
     sound = path.read_bytes()
-    chance = random.Random(1)
+    rng = random.Random(1)
     for _ in range(150):
         damaged = bytearray(sound)
-        for _ in range(chance.choice((1, 4, 50))):
-            damaged[chance.randrange(100, len(damaged))] = chance.randrange(256)
+        for _ in range(rng.choice((1, 4, 50))):
+            damaged[rng.randrange(100, len(damaged))] = rng.randrange(256)
         path.write_bytes(damaged)
         assert run(capsys, "verify", path)[0] in {0, 1}
     path.write_bytes(sound)

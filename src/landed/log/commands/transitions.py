@@ -299,14 +299,14 @@ def after_write(error: LandedError) -> StepResult:
             pass
     if error.outcome is Outcome.UNKNOWN:
         return StepResult.UNKNOWN
-    if error.move is RetryAction.GIVE_UP:
+    if error.retry_action is RetryAction.GIVE_UP:
         return StepResult.WRITE_REJECTED
     return StepResult.NOT_SENT if error.outcome is Outcome.NOT_SENT else StepResult.BUSY
 
 
 def after_read(error: LandedError) -> StepResult:
     """Classify the error of a read as transient (READ_FAILED) or permanent (BROKEN)."""
-    is_transient = error.outcome is Outcome.UNKNOWN or error.move is not RetryAction.GIVE_UP
+    is_transient = error.outcome is Outcome.UNKNOWN or error.retry_action is not RetryAction.GIVE_UP
     if is_transient or isinstance(error, StorageError | PoolUnavailableError):
         return StepResult.READ_FAILED
     return StepResult.BROKEN

@@ -84,7 +84,7 @@ def choose_action(error: LandedError) -> SendAction:
             return SendAction.BLOCK
         case _:
             pass
-    if error.outcome is Outcome.UNKNOWN or error.move is not RetryAction.GIVE_UP:
+    if error.outcome is Outcome.UNKNOWN or error.retry_action is not RetryAction.GIVE_UP:
         return SendAction.REPEAT
     return SendAction.BLOCK
 

@@ -68,7 +68,7 @@ def begin(name: str) -> None:
 
 def shorten_delays() -> None:
     defaults = WorkerSettings.__init__.__kwdefaults__
-    delays = dict.fromkeys(("retry_us", "retry_max_us", "question_us", "question_max_us"), 20_000)
+    delays = dict.fromkeys(("retry_us", "retry_max_us", "lookup_us", "lookup_max_us"), 20_000)
     changes = {**delays, "lease_s": 1.0, "breaker_after": 1_000_000}
     assert changes.keys() <= defaults.keys()
     defaults.update(changes)

@@ -35,17 +35,17 @@ from landed.effects.models import (
     Success,
 )
 from landed.effects.transitions import (
-    Doubt,
-    VerdictKind,
+    AttemptHistory,
+    TransitionKind,
     certainty_of,
     decide,
-    doubt_after,
     final_absence,
-    happening_of,
+    first_unknown_after,
+    is_unknown_outcome,
     may_resend,
-    raises_doubt,
     resend_limit_us,
     situation_of,
+    trigger_of,
     weakest,
 )
 
@@ -70,7 +70,7 @@ DOUBTFUL = (InFlight, KeyConflict, Ambiguous, Abandoned)
 
 
 def sending(attempt_no=2, first_unknown_attempt=1):
-    return Doubt(
+    return AttemptHistory(
         state=EffectState.SENDING,
         attempt_no=attempt_no,
         first_unknown_attempt=first_unknown_attempt,
@@ -82,8 +82,8 @@ def sending(attempt_no=2, first_unknown_attempt=1):
 def test_only_what_is_not_definite_raises_doubt(answer):
     first = sending(attempt_no=1, first_unknown_attempt=None)
     expected = 1 if isinstance(answer, DOUBTFUL) else None
-    assert raises_doubt(answer) is isinstance(answer, DOUBTFUL)
-    assert doubt_after(first, WORST, answer, 1) == expected
+    assert is_unknown_outcome(answer) is isinstance(answer, DOUBTFUL)
+    assert first_unknown_after(first, WORST, answer, 1) == expected
 
 
 @pytest.mark.parametrize(
@@ -104,9 +104,9 @@ def test_only_what_is_not_definite_raises_doubt(answer):
 def test_a_later_answer_clears_doubt_only_if_it_speaks_for_the_earlier_attempt(
     answer, contract, doubt, state
 ):
-    assert doubt_after(sending(), contract, answer, 2) == doubt
-    verdict = decide(happening_of(answer), situation_of(sending(), contract, attempt_no=2))
-    assert (verdict.kind, verdict.to) == (VerdictKind.MOVE, state)
+    assert first_unknown_after(sending(), contract, answer, 2) == doubt
+    verdict = decide(trigger_of(answer), situation_of(sending(), contract, attempt_no=2))
+    assert (verdict.kind, verdict.to) == (TransitionKind.MOVE, state)
 
 
 @given(
@@ -117,16 +117,16 @@ def test_a_later_answer_clears_doubt_only_if_it_speaks_for_the_earlier_attempt(
 )
 def test_doubt_and_terminal_states_never_meet(answer, contract, attempt_no, first_unknown_attempt):
     doubt = sending(attempt_no, first_unknown_attempt)
-    after = doubt_after(doubt, contract, answer, attempt_no)
-    verdict = decide(happening_of(answer), situation_of(doubt, contract, attempt_no=attempt_no))
-    assert verdict.kind is VerdictKind.MOVE
+    after = first_unknown_after(doubt, contract, answer, attempt_no)
+    verdict = decide(trigger_of(answer), situation_of(doubt, contract, attempt_no=attempt_no))
+    assert verdict.kind is TransitionKind.MOVE
     assert not (verdict.to in TERMINAL and after is not None)
     assert not (verdict.to is EffectState.RETRY and after is not None)
     assert not (verdict.to is EffectState.UNKNOWN and after is None)
 
 
 def unknown(key_known_since_us=0, is_final=False):
-    return Doubt(
+    return AttemptHistory(
         state=EffectState.UNKNOWN,
         attempt_no=1,
         first_unknown_attempt=1,
@@ -164,7 +164,7 @@ def test_certainty_is_that_of_the_weakest_step(steps):
 def absence(contract, *, asked_s, deadline_s=100.0, newer_s=None):
     return final_absence(
         contract,
-        asked_us=int(asked_s * S),
+        checked_us=int(asked_s * S),
         last_send_deadline_us=None if deadline_s is None else int(deadline_s * S),
         newer_confirmed_us=None if newer_s is None else int(newer_s * S),
     )

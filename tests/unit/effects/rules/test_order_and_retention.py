@@ -19,8 +19,8 @@ from landed.effects.transitions import (
     FenceVerdict,
     FreeVersion,
     SameVersion,
+    classify_version,
     compare_fence,
-    judge_version,
 )
 
 H = 3600.0
@@ -32,7 +32,7 @@ MARGIN = 120.0
 
 @given(st.integers(1, 9), st.none() | st.integers(1, 9), st.booleans())
 def test_a_version_is_taken_once_and_an_old_one_is_behind_the_head(version, head, is_taken):
-    taken = judge_version(version, head_version=head, is_version_taken=is_taken)
+    taken = classify_version(version, head_version=head, is_version_taken=is_taken)
     if is_taken:
         assert isinstance(taken, SameVersion)
     else:

@@ -10,9 +10,9 @@ from landed.effects.models import TERMINAL, EffectState
 from landed.effects.transitions import (
     TABLE,
     EffectSituation,
-    Happening,
     LateMove,
-    VerdictKind,
+    TransitionKind,
+    Trigger,
     decide,
     late,
 )
@@ -20,93 +20,93 @@ from landed.effects.transitions import (
 STANDINGS = st.builds(
     EffectSituation,
     state=st.sampled_from(EffectState),
-    is_in_doubt=st.booleans(),
+    has_unknown_attempt=st.booleans(),
     may_resend=st.booleans(),
-    answer_speaks_for_all=st.booleans(),
+    is_response_final_for_all=st.booleans(),
     is_key_consulted_first=st.booleans(),
     is_cancelling=st.booleans(),
 )
-HAPPENINGS = st.sampled_from(Happening)
+HAPPENINGS = st.sampled_from(Trigger)
 
 # What settles a doubt: an answer that says it acted, a final absence, a seal, or a person.
 EVIDENCE = {
-    Happening.SUCCESS,
-    Happening.PRESENT,
-    Happening.ALREADY_COMPLETED,
-    Happening.ABSENT_FENCED,
-    Happening.TOMBSTONED,
-    Happening.DECIDED_SUCCEEDED,
-    Happening.GIVEN_UP,
+    Trigger.SUCCESS,
+    Trigger.PRESENT,
+    Trigger.ALREADY_COMPLETED,
+    Trigger.ABSENT_FENCED,
+    Trigger.TOMBSTONED,
+    Trigger.DECIDED_SUCCEEDED,
+    Trigger.GIVEN_UP,
 }
 
 
 @given(HAPPENINGS, STANDINGS)
-def test_every_cell_has_a_verdict(happening: Happening, situation: EffectSituation) -> None:
+def test_every_cell_has_a_verdict(happening: Trigger, situation: EffectSituation) -> None:
     verdict = decide(happening, situation)
-    assert (verdict.kind is VerdictKind.MOVE) or verdict.to is situation.state
+    assert (verdict.kind is TransitionKind.MOVE) or verdict.to is situation.state
 
 
 @given(HAPPENINGS, STANDINGS)
-def test_nothing_leaves_a_terminal_state(happening: Happening, situation: EffectSituation) -> None:
+def test_nothing_leaves_a_terminal_state(happening: Trigger, situation: EffectSituation) -> None:
     if situation.state in TERMINAL:
         assert decide(happening, situation).to is situation.state
 
 
 @given(HAPPENINGS, STANDINGS)
 def test_an_unknown_effect_becomes_terminal_only_by_evidence(
-    happening: Happening, situation: EffectSituation
+    happening: Trigger, situation: EffectSituation
 ) -> None:
     if situation.state is EffectState.UNKNOWN and decide(happening, situation).to in TERMINAL:
-        speaks = happening in (Happening.REJECTED, Happening.FENCED) and (
-            not situation.is_in_doubt
-            or situation.answer_speaks_for_all
+        speaks = happening in (Trigger.REJECTED, Trigger.FENCED) and (
+            not situation.has_unknown_attempt
+            or situation.is_response_final_for_all
             or situation.is_key_consulted_first
         )
         assert happening in EVIDENCE or speaks
 
 
 @given(HAPPENINGS, STANDINGS)
-def test_only_a_begin_opens_an_attempt(happening: Happening, situation: EffectSituation) -> None:
+def test_only_a_begin_opens_an_attempt(happening: Trigger, situation: EffectSituation) -> None:
     if (
         decide(happening, situation).to is EffectState.SENDING
         and situation.state is not EffectState.SENDING
     ):
-        assert happening is Happening.BEGIN
+        assert happening is Trigger.BEGIN
 
 
-@pytest.mark.parametrize("happening", [Happening.NOT_SENT, Happening.NOT_EXECUTED])
-def test_a_proven_non_act_does_not_clear_an_earlier_doubt(happening: Happening) -> None:
-    sending = EffectSituation(state=EffectState.SENDING, is_in_doubt=True)
+@pytest.mark.parametrize("happening", [Trigger.NOT_SENT, Trigger.NOT_EXECUTED])
+def test_a_proven_non_act_does_not_clear_an_earlier_doubt(happening: Trigger) -> None:
+    sending = EffectSituation(state=EffectState.SENDING, has_unknown_attempt=True)
     assert EffectState.UNKNOWN is decide(happening, sending).to
-    sure = EffectSituation(state=EffectState.SENDING, is_in_doubt=False)
+    sure = EffectSituation(state=EffectState.SENDING, has_unknown_attempt=False)
     assert EffectState.RETRY is decide(happening, sure).to
 
 
 def test_a_timeout_is_unknown_and_never_a_failure() -> None:
-    sending = EffectSituation(state=EffectState.SENDING, is_in_doubt=False)
-    for happening in (Happening.AMBIGUOUS, Happening.ABANDONED, Happening.IN_FLIGHT):
+    sending = EffectSituation(state=EffectState.SENDING, has_unknown_attempt=False)
+    for happening in (Trigger.AMBIGUOUS, Trigger.ABANDONED, Trigger.IN_FLIGHT):
         assert EffectState.UNKNOWN is decide(happening, sending).to
 
 
 def test_an_unknown_effect_is_sent_again_only_if_the_contract_allows_it() -> None:
     assert (
-        VerdictKind.REFUSE
+        TransitionKind.REFUSE
         is decide(
-            Happening.BEGIN, EffectSituation(state=EffectState.UNKNOWN, is_in_doubt=True)
+            Trigger.BEGIN, EffectSituation(state=EffectState.UNKNOWN, has_unknown_attempt=True)
         ).kind
     )
-    allowed = EffectSituation(state=EffectState.UNKNOWN, is_in_doubt=True, may_resend=True)
-    assert EffectState.SENDING is decide(Happening.BEGIN, allowed).to
+    allowed = EffectSituation(state=EffectState.UNKNOWN, has_unknown_attempt=True, may_resend=True)
+    assert EffectState.SENDING is decide(Trigger.BEGIN, allowed).to
 
 
 def test_every_row_has_a_cell_for_every_column() -> None:
-    assert set(Happening) == set(TABLE)
+    assert set(Trigger) == set(TABLE)
     assert {7} == {len(row.split()) for row in TABLE.values()}
 
 
 @given(HAPPENINGS, st.sampled_from(EffectState), st.booleans(), st.booleans())
 def test_a_late_answer_never_undoes_a_terminal_state(
-    happening: Happening, state: EffectState, is_newest: bool, is_same_result: bool
+    happening: Trigger, state: EffectState, is_newest: bool, is_same_result: bool
 ) -> None:
     move = late(happening, state, is_newest=is_newest, is_same_result=is_same_result)
     if state in TERMINAL:
@@ -115,9 +115,9 @@ def test_a_late_answer_never_undoes_a_terminal_state(
 
 def test_a_late_success_confirms_what_was_unknown_and_contradicts_what_was_refused() -> None:
     assert LateMove.CONFIRM is late(
-        Happening.SUCCESS, EffectState.UNKNOWN, is_newest=True, is_same_result=True
+        Trigger.SUCCESS, EffectState.UNKNOWN, is_newest=True, is_same_result=True
     )
     for state in (EffectState.REJECTED, EffectState.FENCED, EffectState.CANCELLED):
         assert LateMove.CONTRADICT is late(
-            Happening.SUCCESS, state, is_newest=True, is_same_result=True
+            Trigger.SUCCESS, state, is_newest=True, is_same_result=True
         )

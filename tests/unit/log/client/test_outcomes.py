@@ -81,7 +81,7 @@ async def test_a_change_without_a_trustworthy_response_is_unknown_and_never_sent
             await pool.write(write())
         unknown = raised.value
         assert (unknown.reason, unknown.outcome) == (reason, Outcome.UNKNOWN)
-        assert (unknown.move, unknown.attempts, unknown.served_by) == (
+        assert (unknown.retry_action, unknown.attempts, unknown.served_by) == (
             RetryAction.HOLD,
             1,
             node.address,

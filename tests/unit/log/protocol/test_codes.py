@@ -260,8 +260,8 @@ def test_what_the_loop_does_next_follows_from_the_code():
         2005: RetryAction.GIVE_UP,
         2900: RetryAction.GIVE_UP,
     }
-    assert {code: error_of(WRITE, Failure(code)).move for code in moves} == moves
-    assert error_of(READ, Failure(1000)).move is RetryAction.REREAD
+    assert {code: error_of(WRITE, Failure(code)).retry_action for code in moves} == moves
+    assert error_of(READ, Failure(1000)).retry_action is RetryAction.REREAD
 
 
 def test_a_request_that_the_node_could_not_read_was_not_applied():
@@ -424,7 +424,7 @@ def test_every_error_pickles_whole():
         copy = pickle.loads(pickle.dumps(error))
         assert type(copy) is type(error)
         assert str(copy) == str(error)
-        assert (copy.outcome, copy.move) == (error.outcome, error.move)
+        assert (copy.outcome, copy.retry_action) == (error.outcome, error.retry_action)
         fields, wanted = dict(copy.__dict__), dict(error.__dict__)
         # Errors inside errors are copies too, and exceptions compare by identity.
         assert [a for a, _ in fields.pop("tried", [])] == [a for a, _ in wanted.pop("tried", [])]
