@@ -1,6 +1,6 @@
 """``@landed.once`` on a FastAPI route: the endpoint that FastAPI calls in place of the function."""
 
-from __future__ import annotations
+# No deferred annotations, because FastAPI could not resolve those of nested functions.
 
 import asyncio
 import functools
@@ -120,8 +120,6 @@ def _yields(parameter: inspect.Parameter) -> bool:
 
 
 # --- ``@landed.once`` on a FastAPI route: the endpoint that FastAPI calls in place of the function.
-
-# No deferred annotations, because FastAPI could not resolve those of nested functions.
 
 
 _FIRST: Final = "landed_first"

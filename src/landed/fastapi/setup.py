@@ -1,6 +1,6 @@
 """``landed.install(app)``, and the validation of an application's idempotent routes."""
 
-from __future__ import annotations
+# No deferred annotations, because FastAPI could not resolve those of nested functions.
 
 import logging
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator
@@ -192,8 +192,6 @@ def _adds_caller(dependant: Any, idempotent: Any) -> bool:
 
 
 # --- Routes that let a client resolve an unknown outcome: key status, tombstones, and the published contract.
-
-# No deferred annotations, because FastAPI could not resolve those of nested functions.
 
 
 _REJECTED: Final = "rejected"

@@ -1,6 +1,6 @@
 """The ASGI application that serves the ``/offline`` routes."""
 
-from __future__ import annotations
+# No deferred annotations, because FastAPI could not resolve those of nested functions.
 
 import functools
 import gzip
