@@ -54,7 +54,7 @@ def answer(once: OnceFunction, caller: Callable[..., Any] | str, given: dict[str
         result = once.run(asked, given, answer_of, refusal_of)
     except Rejected as refused:
         return _problem(refused)
-    kept = result.answer
+    kept = result.response
     if result.is_replayed:
         headers = [*kept.headers, ("Content-Type", kept.content_type)]
         response = flask.Response(kept.body, kept.status, headers)

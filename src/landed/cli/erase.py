@@ -111,7 +111,7 @@ def _in_database(
     from landed.db.migrations import version
     from landed.idempotency.key_store import name_of, scope_of
     from landed.idempotency.models import TABLES
-    from landed.idempotency.status import answers_about, purge_responses
+    from landed.idempotency.status import find_responses, purge_responses
     from landed.ops.erasure import find_mentions, forget
     from landed.ops.timeline import load_timelines
 
@@ -122,7 +122,7 @@ def _in_database(
     def answers(conn: Connection) -> tuple[list[bytes], int]:
         if not version(conn, TABLES):
             return [], 0
-        return answers_about(conn, reference_pattern(what), scopes=scopes)
+        return find_responses(conn, reference_pattern(what), scopes=scopes)
 
     kept = db.read(lambda conn: find_mentions(conn, what))
     given, unreadable = db.read(answers)

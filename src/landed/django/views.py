@@ -89,7 +89,7 @@ def answer(
             result = once.run(asked, given, answer_of_returned, refusal_of, session=session)
     except Rejected as refused:
         return _problem(refused)
-    kept = result.answer
+    kept = result.response
     if result.is_replayed:
         response = HttpResponse(kept.body, kept.content_type or None, kept.status)
         for name, value in kept.headers:

@@ -1,1 +1,1 @@
-"""``@landed.once`` on FastAPI's path operations."""
+"""The FastAPI integration: idempotent routes and ``Landed.install``."""

@@ -37,19 +37,17 @@ from landed._internal.fingerprint import digest_parts
 from landed.idempotency.checks import no_stream
 from landed.idempotency.guard import StoredResponse
 from landed.idempotency.held import is_held
-from landed.idempotency.locks import Turns
+from landed.idempotency.locks import KeyQueue
 from landed.idempotency.models import BodyDigest, IdempotencyError, database_busy, key_in_use
 from landed.idempotency.once import OnceFunction
 from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
-
-# --- A request body that is fingerprinted as it arrives, and that can be read again without filling memory.
 
 _MEMORY_BYTES: Final = 1024 * 1024
 _CHUNK_BYTES: Final = 256 * 1024
 
 
 class RecordedBody:
-    """A replacement for an ASGI ``receive`` that records the body."""
+    """A replacement for an ASGI ``receive`` that fingerprints the body and spools it for rereading."""
 
     def __init__(self, scope: Scope, receive: Receive) -> None:
         self._scope, self._receive = scope, receive
@@ -110,8 +108,6 @@ class RecordedBody:
         return message
 
 
-# --- One request to an idempotent route. FastAPI handles it as usual, while Landed holds back the commit.
-
 T = TypeVar("T")
 
 SCOPE_KEY: Final = "landed.exchange"
@@ -126,7 +122,7 @@ _VOLATILE_HEADER: Final = re.compile(
 """Headers that clients and proxies change between the attempts of one request."""
 _LOGGER: Final = logging.getLogger("landed")
 _CURRENT: Final[ContextVar[Exchange | None]] = ContextVar(SCOPE_KEY, default=None)
-_BLOCKING_LOCKS: Final = Turns()
+_BLOCKING_LOCKS: Final = KeyQueue()
 """For the whole process, because several ``Landed`` objects can share an event loop."""
 _in_progress: Final[set[tuple[str, str | None]]] = set()
 """The scopes and keys whose function runs in this process."""
@@ -152,13 +148,14 @@ class ExchangeMiddleware:
         """The application's routes have been validated."""
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Run an HTTP request in an ``Exchange``, and pass anything else through."""
         if scope["type"] == "http":
             await Exchange(self._owner, scope, receive, send).run(self._app)
         else:
             await self._app(scope, receive, send)
 
 
-def note_session(session: Session, transaction: SessionTransaction) -> None:
+def record_session(session: Session, transaction: SessionTransaction) -> None:
     """Record the transactions that a request's dependencies begin. Listens to ``after_transaction_create``."""
     exchange = _CURRENT.get()
     if exchange is not None and transaction.parent is None and exchange.route is not None:
@@ -224,12 +221,14 @@ class Exchange:
 
     @property
     def body(self) -> RecordedBody:
+        """The recorded request body."""
         if self._body is None:
             self._body = RecordedBody(self.scope, self._receive)
         return self._body
 
     @property
     def transaction(self) -> IdempotentTransaction:
+        """The transaction that ``begin`` started."""
         assert self._transaction is not None
         return self._transaction
 
@@ -349,7 +348,7 @@ class Exchange:
         # The caller is not known yet. Other callers have other headers, or at worst wait for the timeout.
         name = digest_parts(self.scope["path"].encode(), self._headers_digest().encode())
         try:
-            await self._queue(once.store.turns, name)
+            await self._queue(once.store.queue, name)
         except IdempotencyError:
             self._has_timed_out = True
 
@@ -358,10 +357,10 @@ class Exchange:
         name = digest_parts(*(each.encode() for each in names))
         await self._queue(_BLOCKING_LOCKS, name)
 
-    async def _queue(self, turns: Turns, name: bytes) -> None:
+    async def _queue(self, queue: KeyQueue, name: bytes) -> None:
         began, wait = time.monotonic(), self._route.once.wait - self._queued_s
         try:
-            await self._cleanup.enter_async_context(turns.taken_async(name, wait_s=wait))
+            await self._cleanup.enter_async_context(queue.lock_async(name, wait_s=wait))
         finally:
             self._queued_s += time.monotonic() - began
 
@@ -405,9 +404,9 @@ class Exchange:
                 raise key_in_use()
             wait = max(0, once.wait - self._queued_s)
             self.has_started = self._transaction.begin(request, wait=wait)
-        except Rejected as refused:
+        except Rejected as rejection:
             self._transaction.held.mark_start()
-            self.reject(refused)
+            self.reject(rejection)
             return False
         if self._transaction.stored is not None:
             self.replay(self._transaction.stored)
@@ -416,9 +415,9 @@ class Exchange:
             self._cleanup.callback(_in_progress.discard, identity)
         return self.has_started
 
-    def reject(self, refused: Rejected) -> None:
+    def reject(self, rejection: Rejected) -> None:
         """Respond with one of Landed's own rejections."""
-        self._replacement = problem(refused)
+        self._replacement = problem(rejection)
 
     def replay(self, stored: StoredResponse) -> None:
         """Respond with a stored response."""
@@ -544,9 +543,9 @@ def exchange_of(request: Request) -> Exchange:
     return exchange
 
 
-def problem(refused: Rejected) -> Response:
+def problem(rejection: Rejected) -> Response:
     """Convert a rejection to an RFC 9457 response."""
-    return Response(refused.document(), refused.status, refused.headers, PROBLEM_TYPE)
+    return Response(rejection.document(), rejection.status, rejection.headers, PROBLEM_TYPE)
 
 
 def exempt_from_thread_limit() -> None:

@@ -46,7 +46,7 @@ from landed.idempotency.transaction import IdempotentRequest, IdempotentTransact
 from landed.worker.functions import session_class
 from landed.worker.transactions import in_managed_transaction
 
-# --- Find the session of a route that has no parameter annotated as one.
+# --- Finding the session --------------------------------------------------------------------------
 
 _DEPTH_MAX: Final = 3
 """Reaches ``service.unit_of_work.repository.session``."""
@@ -119,7 +119,7 @@ def _yields(parameter: inspect.Parameter) -> bool:
     return inspect.isgeneratorfunction(dependency) or inspect.isasyncgenfunction(dependency)
 
 
-# --- ``@landed.once`` on a FastAPI route: the endpoint that FastAPI calls in place of the function.
+# --- The endpoint ---------------------------------------------------------------------------------
 
 
 _FIRST: Final = "landed_first"
@@ -505,11 +505,11 @@ class _AggregateRoute(_Route):
                     renderer.render_error,
                     before_run=renderer.reset,
                 )
-            except Rejected as refused:
-                exchange.reject(refused)
+            except Rejected as rejection:
+                exchange.reject(rejection)
                 return Response()
             if result.is_replayed:
-                exchange.replay(result.answer)
+                exchange.replay(result.response)
                 return Response()
             exchange.has_started, exchange.returned = True, renderer.response
             renderer.response.headers["idempotent-replayed"] = "false"

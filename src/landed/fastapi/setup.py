@@ -20,14 +20,14 @@ from landed._internal.errors import ConfigurationError, Rejected
 from landed.fastapi.exchange import (
     ROUTE_ATTRIBUTE,
     ExchangeMiddleware,
-    note_session,
     problem,
+    record_session,
     reject_other_session,
 )
 from landed.idempotency.checks import no_stream
-from landed.idempotency.held import note_changes
+from landed.idempotency.held import record_changes
 from landed.idempotency.key_store import KeyStore, is_anonymous
-from landed.idempotency.models import asked_key, database_busy
+from landed.idempotency.models import database_busy, parse_path_key
 from landed.idempotency.once import OnceFunction
 from landed.idempotency.status import (
     WELL_KNOWN,
@@ -39,8 +39,6 @@ from landed.idempotency.status import (
     tombstone,
 )
 from landed.idempotency.transaction import ensure_tables, is_transient
-
-# --- ``landed.install(app)``, and the validation of an application's idempotent routes.
 
 STREAMS: Final = (StreamingResponse, FileResponse)
 _PATH: Final = "/landed"
@@ -61,9 +59,9 @@ def install(
     # The router is inside all middleware, whenever that is added.
     if not isinstance(router.middleware_stack, ExchangeMiddleware):
         router.middleware_stack = ExchangeMiddleware(router.middleware_stack, app)
-    if not event.contains(Session, "after_transaction_create", note_session):
-        event.listen(Session, "after_transaction_create", note_session)
-        event.listen(Session, "after_begin", note_changes)
+    if not event.contains(Session, "after_transaction_create", record_session):
+        event.listen(Session, "after_transaction_create", record_session)
+        event.listen(Session, "after_begin", record_changes)
         event.listen(Session, "before_flush", reject_other_session)
         event.listen(Session, "before_commit", reject_other_session)
 
@@ -191,7 +189,7 @@ def _adds_caller(dependant: Any, idempotent: Any) -> bool:
     return not inner or any(child.call not in own for child in inner)
 
 
-# --- Routes that let a client resolve an unknown outcome: key status, tombstones, and the published contract.
+# --- Key lookups, tombstones and the published contract -------------------------------------------
 
 
 _REJECTED: Final = "rejected"
@@ -205,7 +203,7 @@ def key_router(
     prefix: str,
     caller: Callable[..., Any] | str,
 ) -> APIRouter:
-    """See ``Landed.key_router``. ``functions`` is a live view of the declared functions."""
+    """Build the routes of ``Landed.key_router``. ``functions`` is a live view of the declared functions."""
     router, who = APIRouter(), Depends(caller if callable(caller) else lambda: caller)
 
     def check_functions() -> None:
@@ -226,7 +224,9 @@ def key_router(
                 options = {"isolation_level": "READ COMMITTED"} if is_postgres else {}
                 conn = session.connection(execution_options=options)
                 ensure_tables(conn, auto_migrate=store.auto_migrate, inline=False)
-                found: KeyStatus = operation(conn, scope=store.scope_of(caller), key=asked_key(key))
+                found: KeyStatus = operation(
+                    conn, scope=store.scope_of(caller), key=parse_path_key(key)
+                )
             return found
 
         def run_sync() -> KeyStatus:
@@ -244,8 +244,8 @@ def key_router(
                     found = await db.run_sync(run)
             else:
                 found = await run_in_threadpool(run_sync)
-        except Rejected as refused:
-            return problem(refused)
+        except Rejected as rejection:
+            return problem(rejection)
         except Exception as e:
             if not is_transient(e):
                 raise

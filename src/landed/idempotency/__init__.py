@@ -1,12 +1,12 @@
-"""Let any service act once for each ``Idempotency-Key``, inside its own transaction.
+"""Idempotency keys that are stored in the application's own transaction.
 
-Start with guard.py. ``Landed.once`` builds on it.
+``guard`` is the low-level API. ``Landed.once`` is built on it.
 """
 
 from landed._internal.errors import missing_extra_error
 
 try:
-    import sqlalchemy as _  # noqa: F401  # asked for here, so that its lack is one sentence
+    import sqlalchemy as _  # noqa: F401  # so that a missing extra gives one clear error
 except ModuleNotFoundError as error:
     raise missing_extra_error(error) from None
 

@@ -1,4 +1,4 @@
-"""What a declaration shows already: slips that a customer's request would find, or nobody."""
+"""Startup checks of an idempotent function's signature, annotations and source."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from landed._internal.errors import ConfigurationError
 _ROUTING: Final = frozenset(
     {"get", "post", "put", "patch", "delete", "head", "options", "route", "api_route"}
 )
-"""The last names of decorators that make a function a route, whatever the framework."""
+"""The attribute names of route decorators in any framework, such as ``post`` in ``@app.post``."""
 _STREAMS: Final = frozenset(
     {
         collections.abc.AsyncGenerator,
@@ -28,8 +28,8 @@ _STREAMS: Final = frozenset(
 )
 
 
-def hints_of(function: Callable[..., Any], *, is_whole: bool = True) -> dict[str, Any]:
-    """Resolve a function's annotations. ``is_whole`` keeps the metadata of ``Annotated``.
+def hints_of(function: Callable[..., Any], *, include_extras: bool = True) -> dict[str, Any]:
+    """Resolve a function's annotations. ``include_extras`` keeps the metadata of ``Annotated``.
 
     As in FastAPI, a parameter with a ``Depends`` default may name a type that only the type checker imports.
     It resolves to ``Any``.
@@ -43,7 +43,7 @@ def hints_of(function: Callable[..., Any], *, is_whole: bool = True) -> dict[str
     for name, annotation in function.__annotations__.items():
         single = types.SimpleNamespace(__annotations__={name: annotation})
         try:
-            hints |= typing.get_type_hints(single, namespace, include_extras=is_whole)
+            hints |= typing.get_type_hints(single, namespace, include_extras=include_extras)
         except NameError as e:
             if name not in parameters or dependency_of(parameters[name]) is None:
                 raise ConfigurationError(
@@ -65,14 +65,19 @@ def dependency_of(parameter: inspect.Parameter) -> Callable[..., Any] | None:
 
 
 def check(
-    function: Callable[..., Any], names: Sequence[str], promised: Any, *, key: object, fence: object
+    function: Callable[..., Any],
+    names: Sequence[str],
+    required_type: Any,
+    *,
+    key: object,
+    fence: object,
 ) -> None:
     """Validate the declaration of an idempotent function.
 
     Args:
         function: the declared function.
         names: its parameters.
-        promised: the type that it must return.
+        required_type: the type that it must return.
         key: see ``KeyPolicy``.
         fence: see ``FencePolicy``.
 
@@ -102,25 +107,28 @@ def check(
     if fence is not None and key == "optional":
         raise ConfigurationError('A fence needs a key on every request. Remove key="optional".')
     is_stream = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
-    kinds = kinds_of(promised)
-    # Django's responses say so by themselves.
+    kinds = kinds_of(required_type)
+    # Django's response classes have a `streaming` attribute.
     if is_stream or any(
         kind in _STREAMS or getattr(kind, "streaming", 0) is True for kind in kinds
     ):
         raise no_stream(function)
-    _check_return(function, promised)
+    _check_return(function, required_type)
 
 
 def no_stream(function: Callable[..., Any], *, by: str = "") -> ConfigurationError:
-    """What to say of a response that is sent piece by piece; ``by`` a setting of the route, if it says so."""
+    """Build the error for a streaming response.
+
+    ``by`` is the route setting that causes it, if any.
+    """
     return ConfigurationError(
-        f"{function.__name__} answers with a stream, which cannot be kept for the next copy of the request: "
-        f"return a value or a plain response{by and f', and take {by} off its route'}"
+        f"{function.__name__} returns a stream, which cannot be stored for a retry. Return a value or a "
+        f"regular response{by and f', and remove {by} from its route'}."
     )
 
 
 def kinds_of(annotation: Any) -> Iterator[Any]:
-    """The types that an annotation allows, each without its arguments."""
+    """Yield the types that an annotation allows, without their type arguments."""
     origin = typing.get_origin(annotation)
     if origin in (typing.Union, types.UnionType):
         for member in typing.get_args(annotation):
@@ -132,7 +140,7 @@ def kinds_of(annotation: Any) -> Iterator[Any]:
 
 
 def is_route_already(function: Callable[..., Any]) -> bool:
-    """Say whether a decorator below ``once`` has made a function a route, by what its source says."""
+    """Return whether the function's source has a route decorator below ``once``."""
     decorators = [
         each.func if isinstance(each, ast.Call) else each for each in _decorators_of(function)
     ]
@@ -141,7 +149,7 @@ def is_route_already(function: Callable[..., Any]) -> bool:
 
 
 def response_class_of(function: Callable[..., Any]) -> object:
-    """The ``response_class`` that a decorator above ``once`` gives to the route, by what its source says."""
+    """Return the ``response_class`` that a decorator in the source specifies, or ``None``."""
     for decorator in _decorators_of(function):
         for given in getattr(decorator, "keywords", ()):
             if given.arg == "response_class":
@@ -158,29 +166,29 @@ def _decorators_of(function: Callable[..., Any]) -> list[ast.expr]:
 def _source_of(function: Callable[..., Any]) -> ast.stmt | None:
     try:
         (declared,) = ast.parse(textwrap.dedent(inspect.getsource(function))).body
-    except (OSError, SyntaxError, TypeError, ValueError):  # typed into a console, for one
+    except (OSError, SyntaxError, TypeError, ValueError):  # for example, defined in a REPL
         return None
     return declared
 
 
-def _check_return(function: Callable[..., Any], promised: Any) -> None:
-    """A forgotten ``return`` would be found when the row is written and the answer cannot be made."""
-    if promised is Any or not {None, type(None), inspect.Signature.empty}.isdisjoint(
-        kinds_of(promised)
+def _check_return(function: Callable[..., Any], required_type: Any) -> None:
+    """Reject a function that lacks its ``return`` and would fail only after its writes."""
+    if required_type is Any or not {None, type(None), inspect.Signature.empty}.isdisjoint(
+        kinds_of(required_type)
     ):
         return
     declared = _source_of(function)
-    if isinstance(declared, ast.FunctionDef | ast.AsyncFunctionDef) and not _ends_otherwise(
+    if isinstance(declared, ast.FunctionDef | ast.AsyncFunctionDef) and not _returns_or_raises(
         declared
     ):
         raise ConfigurationError(
-            f"{function.__name__} promises to return {getattr(promised, '__name__', promised)}, and has "
-            "no `return` with a value: add it, or promise `-> None`"
+            f"{function.__name__} is annotated to return {getattr(required_type, '__name__', required_type)}, but has "
+            "no `return` with a value. Add one, or write `-> None`."
         )
 
 
-def _ends_otherwise(declared: ast.FunctionDef | ast.AsyncFunctionDef) -> bool:
-    """Say whether it returns a value somewhere, or only ever raises."""
+def _returns_or_raises(declared: ast.FunctionDef | ast.AsyncFunctionDef) -> bool:
+    """Return whether the function returns a value anywhere, or ends with ``raise``."""
     inner: list[ast.AST] = list(declared.body)
     while inner:
         node = inner.pop()

@@ -48,44 +48,47 @@ if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncSession
 
 WAIT_S: Final = 5.0
-"""How long a request waits for another under the same key before it is refused."""
+"""Seconds that a duplicate waits for the original request before it is rejected."""
 
-# A cookie is a secret of the first caller's session; the server adds the others to each answer.
-_NOT_KEPT: Final = frozenset(
+# A cookie is a secret of the first client's session. The server adds the others to every response.
+_NOT_STORED: Final = frozenset(
     {"content-type", "content-length", "date", "server", "connection", "set-cookie"}
 )
 
-# Built once: to build a statement takes SQLAlchemy longer than to execute it.
+# Built once, because SQLAlchemy takes longer to build a statement than to execute it.
 _FIND: Final = select(keys).where(keys.c.key_digest == bindparam("digest"))
-_KEEP: Final = insert(keys)
-_KEEP_ON_POSTGRES: Final = insert(keys).values(recorded_at=NOW_ON_POSTGRES).returning(DURABLE)
+_INSERT: Final = insert(keys)
+_INSERT_ON_POSTGRES: Final = insert(keys).values(recorded_at=NOW_ON_POSTGRES).returning(DURABLE)
 _PROBE: Final = (
     postgresql.insert(keys).values(recorded_at=0).on_conflict_do_nothing().returning(keys.c.state)
 )
 
 
 class StoredResponse(NamedTuple):
-    """What is stored under a key, and given again to every repeat."""
+    """The response that is stored under an idempotency key and returned for every retry."""
 
     status: int
     body: bytes = b""
     content_type: str = "application/json"
     headers: tuple[tuple[str, str], ...] = ()
-    """Others than the content type, in their order."""
+    """The headers other than the content type, in their original order."""
 
     @classmethod
     def of_headers(
         cls, status: int, body: bytes, headers: Iterable[tuple[str, str]]
     ) -> StoredResponse:
-        """Take a web framework's response, without what is true of its first copy only."""
-        kept = [(name.lower(), value) for name, value in headers]
-        content_type = next((value for name, value in kept if name == "content-type"), "")
-        kept = [(name, value) for name, value in kept if name not in _NOT_KEPT]
-        return cls(status, body, content_type, tuple(kept))
+        """Build a stored response, omitting cookies and the headers that the server adds."""
+        stored = [(name.lower(), value) for name, value in headers]
+        content_type = next((value for name, value in stored if name == "content-type"), "")
+        stored = [(name, value) for name, value in stored if name not in _NOT_STORED]
+        return cls(status, body, content_type, tuple(stored))
 
     @classmethod
     def of_row(cls, row: Row[Any]) -> StoredResponse:
-        """Read it from a key's record; of one that is erased, or cannot be read, only the status is left."""
+        """Read the response from a key's row.
+
+        If it was erased or cannot be decrypted, only its status remains.
+        """
         headers = json.loads(if_readable(row.headers) or b"[]")
         body = if_readable(row.body) or b""
         return cls(
@@ -95,21 +98,25 @@ class StoredResponse(NamedTuple):
 
 @dataclass(slots=True)
 class GuardedOperation:
-    """One guarded request. If ``replayed``, act no more and give ``response``; else set ``response``."""
+    """The state of a guarded request.
+
+    If ``replayed`` is true, skip the work and return ``response``. Otherwise do the work and set
+    ``response``.
+    """
 
     replayed: bool = False
     response: StoredResponse | None = None
 
 
-class _Taken(NamedTuple):
-    """What the fence holds now."""
+class _FenceState(NamedTuple):
+    """A fence's current version, and the digest of the key that set it."""
 
     version: int | None
     by: bytes | None
 
 
 class Guard:
-    """A context manager, sync or async as the connection is. Made by ``guard``."""
+    """The context manager that ``guard`` returns. Use ``async with`` for an async connection."""
 
     def __init__(
         self,
@@ -126,36 +133,40 @@ class Guard:
         self._target = conn
         self._scope = scope
         self._key = key
-        # Of a plain digest a request could be found by trying, where it has few forms.
+        # Keyed, because a request with few possible values could be guessed from an unkeyed digest.
         self._fingerprint = keyed_digest(key.encode(), fingerprint)
         self._fence = fence
         self._expires_us = expires_us
         self._wait_s = wait
         self._clock = clock
         self._digest = key_digest(scope, key)
-        self._taken = _Taken(None, None)
+        self._fence_state = _FenceState(None, None)
         self._info = TransactionInfo()
         self._operation = GuardedOperation()
 
     def __enter__(self) -> GuardedOperation:
         if not isinstance(self._target, Connection | Session):
-            raise ConfigurationError("an asynchronous connection is guarded with `async with`")
+            raise ConfigurationError(
+                "The connection is asynchronous. Write `async with guard(...)`."
+            )
         return self._enter(connection_of(self._target))
 
     def __exit__(self, kind: type[BaseException] | None, *_rest: object) -> None:
         if kind is None and not self._operation.replayed:
             assert isinstance(self._target, Connection | Session)
-            self._keep(connection_of(self._target))
+            self._store_response(connection_of(self._target))
 
     async def __aenter__(self) -> GuardedOperation:
         if isinstance(self._target, Connection | Session):
-            raise ConfigurationError("a synchronous connection is guarded with a plain `with`")
+            raise ConfigurationError(
+                "The connection is synchronous. Write `with guard(...)`, without `async`."
+            )
         return await self._target.run_sync(lambda conn: self._enter(connection_of(conn)))
 
     async def __aexit__(self, kind: type[BaseException] | None, *_rest: object) -> None:
         if kind is None and not self._operation.replayed:
             assert not isinstance(self._target, Connection | Session)
-            await self._target.run_sync(lambda conn: self._keep(connection_of(conn)))
+            await self._target.run_sync(lambda conn: self._store_response(connection_of(conn)))
 
     # --- Before ---------------------------------------------------------------------------------
 
@@ -171,13 +182,13 @@ class Guard:
                 RejectionReason.KEY_INVALID,
                 f"A key of 1 to {KEY_LENGTH_MAX} characters is required.",
             )
-        # The deadline is checked again once no other request can be ahead of this one.
+        # The deadline is checked twice, because it can pass while the request waits for the lock.
         self._check_expiry(conn)
         self._info = acquire_lock(conn, self._digest, wait=self._wait_s)
         self._check_expiry(conn)
         with as_login_role(conn, self._info.restricted_role):
             is_new = self._info.has_snapshot and self._can_insert(conn)
-            found = None if is_new else self._recorded(conn)
+            found = None if is_new else self._find(conn)
             if found is None and self._fence is not None:
                 self._check_fence(conn, self._fence)
         return found
@@ -201,20 +212,26 @@ class Guard:
 
     def _check_expiry(self, conn: Connection) -> None:
         if self._expires_us is not None and now_us(conn, self._clock) > self._expires_us:
-            raise IdempotencyError(RejectionReason.EXPIRED, "the request came after its deadline")
+            raise IdempotencyError(
+                RejectionReason.EXPIRED, "The request arrived after its Landed-Expires deadline."
+            )
 
-    def _recorded(self, conn: Connection) -> StoredResponse | None:
+    def _find(self, conn: Connection) -> StoredResponse | None:
         row = conn.execute(_FIND, {"digest": self._digest}).one_or_none()
         if row is None:
             return None
         if row.state == "tombstoned":
             raise IdempotencyError(
-                RejectionReason.TOMBSTONED, "this key is sealed and can never act"
+                RejectionReason.TOMBSTONED,
+                "This idempotency key was tombstoned, so no request with it can run.",
             )
         if bytes(row.fingerprint) != self._fingerprint:
             raise IdempotencyError(
                 RejectionReason.KEY_REUSED,
-                "this key belongs to another request; use a new key for a new request",
+                (
+                    "This idempotency key was used for a different request. Use a new key for "
+                    "each operation."
+                ),
             )
         return StoredResponse.of_row(row)
 
@@ -222,25 +239,27 @@ class Guard:
         name = digest_parts(self._scope.encode(), fence.domain.encode(), fence.key.encode())
         acquire_lock(conn, name, wait=self._wait_s)
         row = conn.execute(
-            select(fences.c.version, fences.c.updated_by).where(self._is_my_fence(fence))
+            select(fences.c.version, fences.c.updated_by).where(self._fence_condition(fence))
         ).one_or_none()
         if row is not None:
-            self._taken = _Taken(row.version, bytes(row.updated_by))
+            self._fence_state = _FenceState(row.version, bytes(row.updated_by))
         verdict = compare_fence(
             fence.version,
             self._digest.hex(),
-            taken_version=self._taken.version,
-            taken_key=None if self._taken.by is None else self._taken.by.hex(),
+            taken_version=self._fence_state.version,
+            taken_key=None if self._fence_state.by is None else self._fence_state.by.hex(),
         )
         if verdict is FenceVerdict.REFUSE:
             raise IdempotencyError(
                 RejectionReason.FENCED,
-                f"version {fence.version} is not above version {self._taken.version}, which was "
-                "taken here",
-                current_version=self._taken.version or 0,
+                (
+                    f"Version {fence.version} is not higher than the current version, "
+                    f"{self._fence_state.version}."
+                ),
+                current_version=self._fence_state.version or 0,
             )
 
-    def _is_my_fence(self, fence: FenceText) -> ColumnElement[bool]:
+    def _fence_condition(self, fence: FenceText) -> ColumnElement[bool]:
         return and_(
             fences.c.scope_digest == scope_digest(self._scope),
             fences.c.domain == fence.domain,
@@ -267,13 +286,13 @@ class Guard:
             role = current_role(conn, only_restricted=True)
         try:
             with as_login_role(conn, role):
-                keep_record(conn, self._clock, self._record(response))
+                insert_key(conn, self._clock, self._record(response))
                 if self._fence is not None:
-                    self._move_fence(conn, self._fence, now_us(conn, self._clock))
+                    self._advance_fence(conn, self._fence, now_us(conn, self._clock))
         except IntegrityError as e:
             raise _duplicate_was_first() from e
 
-    def _keep(self, conn: Connection) -> None:
+    def _store_response(self, conn: Connection) -> None:
         if self._operation.response is None:
             raise ConfigurationError("A guarded request must end with a response. Set op.response.")
         self.store(conn, self._operation.response)
@@ -290,9 +309,9 @@ class Guard:
             "body": response.body,
         }
 
-    def _move_fence(self, conn: Connection, fence: FenceText, at: int) -> None:
+    def _advance_fence(self, conn: Connection, fence: FenceText, at: int) -> None:
         values = {"version": fence.version, "updated_by": self._digest, "updated_at": at}
-        if self._taken.version is None:
+        if self._fence_state.version is None:
             place = {
                 "scope_digest": scope_digest(self._scope),
                 "domain": fence.domain,
@@ -302,12 +321,12 @@ class Guard:
             return
         moved = conn.execute(
             update(fences)
-            .where(self._is_my_fence(fence), fences.c.version == self._taken.version)
+            .where(self._fence_condition(fence), fences.c.version == self._fence_state.version)
             .values(**values)
         )
         if moved.rowcount != 1:
             raise RetryTransactionError(
-                "the fence moved meanwhile; run the whole transaction again"
+                "A concurrent request advanced the fence. Retry the whole transaction."
             )
 
 
@@ -317,12 +336,12 @@ def _duplicate_was_first() -> RetryTransactionError:
     )
 
 
-def keep_record(conn: Connection, clock: Clock, record: Mapping[str, object]) -> None:
-    """Write what became of a key, for a commit that is durable before any answer."""
+def insert_key(conn: Connection, clock: Clock, record: Mapping[str, object]) -> None:
+    """Insert a key's row. On PostgreSQL, also make sure that the commit is durable."""
     if conn.dialect.name == "postgresql":
-        conn.execute(_KEEP_ON_POSTGRES, record)
+        conn.execute(_INSERT_ON_POSTGRES, record)
     else:
-        conn.execute(_KEEP, {**record, "recorded_at": now_us(conn, clock)})
+        conn.execute(_INSERT, {**record, "recorded_at": now_us(conn, clock)})
 
 
 def guard(
@@ -336,25 +355,27 @@ def guard(
     wait: float = WAIT_S,
     clock: Clock | None = None,
 ) -> Guard:
-    """Let a business change happen once under its key.
+    """Run a block of database work at most once per idempotency key.
 
-    ``with guard(conn, ...) as op``, or ``async with`` on an asynchronous connection.
+    Write ``with guard(conn, ...) as op``, or ``async with`` for an async connection.
 
     Args:
-        conn: in a transaction that you began and will commit; answer the sender only after that. Do not
-            lower ``synchronous_commit`` in between: an answer must not outlive what it tells of.
-        scope: whose keys they are, for example the authenticated account; only a digest is kept.
-        key: the sender's idempotency key, as ``keyed_request`` reads it from the headers.
-        fingerprint: of the request, from there as well.
-        fence: domain, order key and version, where order matters.
-        expires_us: the request's deadline, microseconds since 1970.
-        wait: how long to wait for another request under this key (PostgreSQL; SQLite waits as
-            long as its busy timeout says).
-        clock: for tests.
+        conn: A connection or session in a transaction that you commit. Send the response only after
+            the
+            commit, and do not lower ``synchronous_commit`` after the block.
+        scope: The owner of the key, such as the authenticated account. Only a digest is stored.
+        key: The client's idempotency key, from ``keyed_request``.
+        fingerprint: The request's fingerprint, from ``keyed_request``.
+        fence: The domain, ordering key and version, if requests must be applied in order.
+        expires_us: The request's deadline, in microseconds since 1970.
+        wait: Seconds to wait for a concurrent request with this key on PostgreSQL. SQLite uses its
+            busy
+            timeout instead.
+        clock: Replaces the system clock in tests.
 
     Raises:
-        IdempotencyError: on entry: it must not act; nothing was written.
-        RetryTransactionError: under snapshot isolation: run the transaction again.
+        IdempotencyError: On entry, if the request must not run. Nothing was written.
+        RetryTransactionError: A concurrent request completed first. Retry the whole transaction.
     """
     return Guard(
         conn,

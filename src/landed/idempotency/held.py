@@ -452,7 +452,7 @@ def is_held(session: Session) -> bool:
     return _HELD in session.info
 
 
-def note_changes(_session: Session, transaction: SessionTransaction, conn: Connection) -> None:
+def record_changes(_session: Session, transaction: SessionTransaction, conn: Connection) -> None:
     """Record SQLite's change counter, which reveals a dependency's writes. Listens to ``after_begin``."""
     if conn.dialect.name == "sqlite" and not transaction.nested:
         driver: Any = conn.connection.driver_connection

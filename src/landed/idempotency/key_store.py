@@ -1,4 +1,4 @@
-"""An application's idempotency keys: where they are stored, and how callers are told apart."""
+"""An application's idempotency keys: where they are stored, and how callers are identified."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from sqlalchemy.orm import InstanceState, Session, scoped_session, sessionmaker
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import digest_parts, keyed_digest
 from landed._internal.keys import load_digest_key
-from landed.idempotency.locks import Turns
+from landed.idempotency.locks import KeyQueue
 from landed.idempotency.models import check_tables, create_tables
 from landed.idempotency.status import erase
 from landed.worker.runtime import Runtime
@@ -116,12 +116,13 @@ class KeyStore:
                 "sessionmaker with one engine."
             )
         self.sessions = database
-        self.turns = Turns()
+        self.queue = KeyQueue()
         self.runtime: Runtime | None = None
         """Its tables must exist before a function's transaction takes SQLite's write lock."""
 
     @property
     def is_async(self) -> bool:
+        """Whether the application has an async sessionmaker."""
         return isinstance(self.sessions, async_sessionmaker)
 
     @cached_property

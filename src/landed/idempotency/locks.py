@@ -23,8 +23,6 @@ from landed._internal.fingerprint import digest_parts
 from landed.db.engines import reject_autocommit
 from landed.idempotency.models import IdempotencyError, database_busy, key_in_use, keys
 
-# --- Transaction-scoped locks on keys and fences.
-
 NOW_ON_POSTGRES: Final = text(
     "(extract(epoch from pg_catalog.clock_timestamp()) * 1000000)::bigint"
 )
@@ -178,21 +176,19 @@ def _number(name: bytes) -> int:
     return int.from_bytes(digest_parts(b"landed.idempotency", name)[:8], "big", signed=True)
 
 
-# --- A queue for duplicate requests in one process, which they enter before they take a database connection.
-#
-# Without it, the duplicates of one slow request would exhaust the connection pool. The queue is only an
-# optimization: the database decides which request runs.
+class KeyQueue:
+    """Named locks where duplicate requests in one process wait before they take a database connection.
 
-
-class Turns:
-    """Named locks that threads and event loops share."""
+    Without it, the duplicates of one slow request would exhaust the connection pool. It is only an
+    optimization, because the database decides which request runs. Threads and event loops can share it.
+    """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._taken: dict[bytes, Future[None]] = {}
+        self._holders: dict[bytes, Future[None]] = {}
 
     @contextmanager
-    def taken(self, name: bytes, *, wait_s: float) -> Iterator[None]:
+    def lock(self, name: bytes, *, wait_s: float) -> Iterator[None]:
         """Lock a name for the duration of the block.
 
         Raises:
@@ -207,8 +203,8 @@ class Turns:
             self._release(name)
 
     @asynccontextmanager
-    async def taken_async(self, name: bytes, *, wait_s: float) -> AsyncIterator[None]:
-        """Lock a name like ``taken``, without blocking the event loop."""
+    async def lock_async(self, name: bytes, *, wait_s: float) -> AsyncIterator[None]:
+        """Lock a name like ``lock``, without blocking the event loop."""
         until = time.monotonic() + wait_s
         while (holder := self._take(name)) is not None:
             # Unlike wait_for, this does not cancel the holder's future at a timeout.
@@ -221,14 +217,14 @@ class Turns:
     def _take(self, name: bytes) -> Future[None] | None:
         """Take the lock, or return a future that completes when its holder releases it."""
         with self._lock:
-            holder = self._taken.get(name)
+            holder = self._holders.get(name)
             if holder is None:
-                self._taken[name] = Future()
+                self._holders[name] = Future()
             return holder
 
     def _release(self, name: bytes) -> None:
         with self._lock:
-            released = self._taken.pop(name)
+            released = self._holders.pop(name)
         released.set_result(None)
 
 

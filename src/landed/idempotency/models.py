@@ -1,4 +1,4 @@
-"""Keyed requests, their errors and their tables."""
+"""Request fingerprints, idempotency errors and the key tables."""
 
 from __future__ import annotations
 
@@ -31,24 +31,27 @@ from landed.db.migrations import TableSet, check_version, migrate_within
 from landed.db.types import PAYLOAD, SCHEMA
 from landed.effects.contracts import FenceText, parse_expires, parse_fence
 
-# --- What a recipient may say instead of acting: one table of reasons, statuses and sentences.
+# --- Errors -------------------------------------------------------------------------------------
 
 
 class RejectionReason(StrEnum):
-    """Why a request did not act. The word is the ``code`` of its answer, and the end of its type."""
+    """The reason why a request was not executed.
+
+    The value is the ``code`` of the error response.
+    """
 
     KEY_INVALID = "idempotency_key_invalid"
-    """No ``Idempotency-Key``, several, or one that cannot be read."""
+    """The ``Idempotency-Key`` header is missing, repeated or invalid."""
     MALFORMED = "malformed"
-    """Another header cannot be read, or the body is too large."""
+    """Another header is invalid, or the body is too large."""
     EXPIRED = "expired"
     TOMBSTONED = "idempotency_key_tombstoned"
     KEY_REUSED = "idempotency_key_reused"
-    """The key belongs to another request."""
+    """The key was already used for a different request."""
     FENCED = "fenced"
-    """A newer version has passed, or another key has this one."""
+    """A higher version was already applied, or another key applied this version."""
     KEY_IN_USE = "idempotency_key_in_use"
-    """The first request with this key is still under way."""
+    """The original request with this key is still in progress."""
     TEMPORARILY_UNAVAILABLE = "temporarily_unavailable"
     """The database is busy."""
 
@@ -57,8 +60,8 @@ STATUS_OF: Final[Mapping[RejectionReason, int]] = MappingProxyType(
     {
         RejectionReason.KEY_INVALID: 400,
         RejectionReason.MALFORMED: 400,
-        # Not 410: a deadline is checked before the key record, so this answer speaks for this
-        # request alone. An earlier one may have acted; a sealed key certainly never did.
+        # Not 410. The deadline is checked before the key is looked up, so an earlier request with
+        # this key may have been executed. A 410 promises that none was.
         RejectionReason.EXPIRED: 408,
         RejectionReason.TOMBSTONED: 410,
         RejectionReason.KEY_REUSED: 422,
@@ -67,18 +70,18 @@ STATUS_OF: Final[Mapping[RejectionReason, int]] = MappingProxyType(
         RejectionReason.TEMPORARILY_UNAVAILABLE: 503,
     }
 )
-"""HTTP's number for each reason."""
+"""The HTTP status for each reason."""
 
 _RETRYABLE: Final = frozenset({RejectionReason.KEY_IN_USE, RejectionReason.TEMPORARILY_UNAVAILABLE})
 
 
 class IdempotencyError(Rejected):
-    """The request did not act here, and wrote nothing. ``reason`` says what the sender may conclude.
+    """A rejection by Landed itself. The request was not executed and wrote nothing.
 
     Args:
-        reason: one of ``RejectionReason``.
-        detail: for a person; holds nothing of the payload.
-        extensions: members of the answer, as the ``current_version`` of the fence that refused it.
+        reason: Why the request was rejected. It determines the HTTP status.
+        detail: A human-readable message. It must not contain request data.
+        extensions: Extra members of the response body, such as a fence's ``current_version``.
     """
 
     def __init__(self, reason: RejectionReason, detail: str, **extensions: int) -> None:
@@ -104,7 +107,7 @@ def database_busy() -> IdempotencyError:
     )
 
 
-# --- One keyed request: which key, for what, and until when. No web framework is needed here.
+# --- Requests -----------------------------------------------------------------------------------
 
 T = TypeVar("T")
 
@@ -114,11 +117,11 @@ _BOUNDARY: Final = re.compile(r'boundary="?([^";]+)', re.IGNORECASE)
 
 @dataclass(frozen=True, slots=True)
 class KeyedRequest:
-    """One request, as its method, URL, headers and body say it."""
+    """A request's idempotency key, fingerprint and related headers."""
 
     key: str
     fingerprint: bytes
-    """Of method, path, query and body: what the key is bound to."""
+    """A digest of the method, path, query and body. The key is bound to it."""
     fence: FenceText | None
     expires_us: int | None
     body: bytes
@@ -127,22 +130,24 @@ class KeyedRequest:
 def keyed_request(
     method: str, path: str, query: str, headers: Iterable[tuple[str, str]], body: bytes
 ) -> KeyedRequest:
-    """Read ``Idempotency-Key``, ``Landed-Fence`` and ``Landed-Expires``.
+    """Fingerprint a request, and read its key, fence and deadline from the headers.
 
     Args:
-        method: as ``POST``.
-        path: of the URL, as the service routes by it.
-        query: of the URL, without the question mark.
-        headers: every line, as ``headers.items()`` of Starlette and Werkzeug gives them.
-        body: the raw bytes.
+        method: The HTTP method, such as ``POST``.
+        path: The URL's path.
+        query: The URL's query string, without the question mark.
+        headers: All (name, value) pairs, such as ``headers.items()`` in Starlette or Werkzeug.
+        body: The raw request body.
 
     Raises:
-        IdempotencyError: the key is missing, or a header is none or comes twice.
+        IdempotencyError: The key is missing, or a header is invalid or repeated.
     """
     lines = [(name.lower(), value) for name, value in headers]
     key = read_key(lines, is_required=True)
     assert key is not None
-    fingerprint = request_fingerprint(method, path, query, _only(lines, "content-type") or "", body)
+    fingerprint = request_fingerprint(
+        method, path, query, _single_header(lines, "content-type") or "", body
+    )
     return KeyedRequest(key, fingerprint, read_fence(lines), read_expiry(lines), body)
 
 
@@ -169,11 +174,11 @@ def read_expiry(lines: list[tuple[str, str]]) -> int | None:
     return _parse(lines, "landed-expires", parse_expires)
 
 
-def asked_key(segment: str) -> str:
-    """Read the key that a question's URL names, with its percent-encoding undone.
+def parse_path_key(segment: str) -> str:
+    """Parse an idempotency key from a percent-decoded URL path segment.
 
     Raises:
-        IdempotencyError: no request could have this key, so nothing is said about it.
+        IdempotencyError: The segment is not a valid key.
     """
     try:
         return key_in_path(segment)
@@ -233,83 +238,88 @@ def request_fingerprint(
 
 
 def _parse(lines: list[tuple[str, str]], name: str, parse: Callable[[str], T]) -> T | None:
-    value = _only(lines, name)
+    value = _single_header(lines, name)
     try:
         return None if value is None else parse(value)
     except ValueError as e:
         raise IdempotencyError(RejectionReason.MALFORMED, str(e)) from None
 
 
-def _only(lines: list[tuple[str, str]], name: str) -> str | None:
-    """The value of a header; of two lines none is taken, since a proxy may have taken the other."""
+def _single_header(lines: list[tuple[str, str]], name: str) -> str | None:
+    """Return a header's value.
+
+    A repeated header is rejected, because a proxy may have used the other value.
+    """
     values = [value for found, value in lines if found == name]
     if len(values) > 1:
-        raise IdempotencyError(RejectionReason.MALFORMED, f"more than one {name} header")
+        raise IdempotencyError(
+            RejectionReason.MALFORMED, f"The request has more than one {name} header."
+        )
     return values[0] if values else None
 
 
-# --- The recipient's own tables. They lie in the service's database, and share nothing with a sender's.
+# --- Tables -------------------------------------------------------------------------------------
 
 metadata: Final = MetaData(SCHEMA)
 
 keys: Final = Table(
     "landed_idempotency_keys",
     metadata,
-    Column("key_digest", LargeBinary, primary_key=True),  # of scope and key; outlives an erasure
-    Column("scope_digest", LargeBinary, nullable=False),  # whose it is
+    Column("key_digest", LargeBinary, primary_key=True),  # of scope and key; never erased
+    Column("scope_digest", LargeBinary, nullable=False),  # identifies the caller
     Column("state", Text, CheckConstraint("state IN ('completed', 'tombstoned')"), nullable=False),
-    Column("fingerprint", LargeBinary),  # of the request, under the key that only its sender knows
+    Column("fingerprint", LargeBinary),  # keyed with the idempotency key
     Column("status", Integer),
     Column("content_type", Text),
-    Column("headers", PAYLOAD),  # the answer's, as JSON; emptied by an erasure
-    Column("body", PAYLOAD),  # emptied by an erasure
+    Column("headers", PAYLOAD),  # JSON; NULL after erasure
+    Column("body", PAYLOAD),  # NULL after erasure
     Column("recorded_at", BigInteger, nullable=False, index=True),
     Column("erased_at", BigInteger),
 )
-"""Key records and tombstones: one row says for ever which of the two a key became."""
+"""Completed keys and tombstones. A row's state never changes."""
 
 fences: Final = Table(
     "landed_fences",
     metadata,
-    Column("scope_digest", LargeBinary, primary_key=True),  # a caller may be a secret
+    Column("scope_digest", LargeBinary, primary_key=True),  # a scope may be secret
     Column("domain", Text, primary_key=True),
     Column("fence_key", Text, primary_key=True),
     Column("version", BigInteger, nullable=False),
-    Column("updated_by", LargeBinary, nullable=False),  # the key digest of what took it
+    Column("updated_by", LargeBinary, nullable=False),  # the digest of the key that set it
     Column("updated_at", BigInteger, nullable=False),
 )
-"""The newest version taken, per order key."""
+"""The highest applied version for each ordering key."""
 
 TABLES: Final = TableSet("idempotency", metadata)
 
 
 def create_tables(conn: Connection) -> None:
-    """Make the tables, or bring them up to date, in your transaction; safe from every replica at once.
+    """Create or upgrade the key tables in your transaction. Concurrent calls are safe.
 
-    In an Alembic migration: ``create_tables(op.get_bind())``.
+    In an Alembic migration, call ``create_tables(op.get_bind())``.
 
     Raises:
-        StorageForeignError: a newer version made them.
+        IncompatibleStorageError: A newer version of Landed created the tables.
     """
-    get_encryption_keys()  # a key that is none, or needs an extra, is told of now and not at a request
+    get_encryption_keys()  # reports an invalid encryption key now, not at the first request
     migrate_within(conn, TABLES)
 
 
 def check_tables(conn: Connection) -> None:
-    """Make nothing.
+    """Check that the key tables exist and are up to date.
 
     Raises:
-        StorageForeignError: the tables are not there, or of another version.
+        IncompatibleStorageError: The tables are missing or have another version.
     """
     get_encryption_keys()
     check_version(conn, TABLES)
 
 
 def key_digest(scope: str, key: str) -> bytes:
-    """What a key is remembered by: SHA-256 over its parts, 32 bytes."""
+    """Return the 32-byte SHA-256 digest under which a key is stored."""
     return digest_parts(scope.encode(), key.encode())
 
 
 def scope_digest(scope: str) -> bytes:
-    """What a caller is remembered by: SHA-256, 32 bytes."""
+    """Return the 32-byte SHA-256 digest under which a caller is stored."""
     return digest_parts(scope.encode())

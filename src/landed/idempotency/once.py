@@ -55,7 +55,7 @@ RenderError = Callable[[Exception], StoredResponse | None]
 WAIT_S: Final = 5.0
 """Seconds that a duplicate waits for the original request before it is rejected."""
 _ATTEMPTS_MAX: Final = 5
-"""Of a call without HTTP, which has no client to retry it."""
+"""The attempts for a call without HTTP, which has no client to retry it."""
 _VERSION_MAX: Final = 2**63 - 1
 
 
@@ -88,12 +88,12 @@ class OnceFunction:
 
     def __post_init__(self) -> None:
         names = [parameter.name for parameter in self.parameters]
-        check(self.function, names, self.promised, key=self.key, fence=self.fence)
+        check(self.function, names, self.required_type, key=self.key, fence=self.fence)
         if not self.wait >= 0:
             raise ConfigurationError(f"The wait must be 0 seconds or more, not {self.wait!r}.")
 
     @property
-    def promised(self) -> Any:
+    def required_type(self) -> Any:
         """The type that the function must return."""
         return self.returns
 
@@ -109,6 +109,7 @@ class OnceFunction:
 
     @property
     def is_async(self) -> bool:
+        """Whether the function is an ``async def``."""
         return inspect.iscoroutinefunction(self.function)
 
     @property
@@ -242,9 +243,9 @@ class OnceFunction:
         """
         if (runtime := self.store.unprepared()) is not None:
             runtime.prepare()
-        turn = request.key and self.store.turns.taken(_turn_name(request), wait_s=self.wait)
+        queued = request.key and self.store.queue.lock(_queue_name(request), wait_s=self.wait)
         call = _Call(self, request, arguments, render, render_error, is_retrying)
-        with turn or nullcontext():
+        with queued or nullcontext():
             if (given := session or unwrap_session(arguments.get(self.session or ""))) is not None:
                 return call.with_given_session(given, given)
             with self._open_session() as db:
@@ -262,10 +263,10 @@ class OnceFunction:
         """Call an async function like ``run``."""
         if (runtime := self.store.unprepared()) is not None:
             await asyncio.to_thread(runtime.prepare)
-        turn = request.key and self.store.turns.taken_async(_turn_name(request), wait_s=self.wait)
+        queued = request.key and self.store.queue.lock_async(_queue_name(request), wait_s=self.wait)
         call = _Call(self, request, arguments, render, render_error, is_retrying)
         result: Result
-        async with turn or nullcontext():
+        async with queued or nullcontext():
             given = unwrap_session(arguments.get(self.session or ""))
             if isinstance(given, Session) or (given is None and not self.store.is_async):
                 raise ConfigurationError(
@@ -295,8 +296,10 @@ class OnceFunction:
         request = self.direct_request(key, arguments, caller)
         arguments = self._field_defaults() | arguments
         with self._explain_renames():
-            result = self.run(request, arguments, self._render, refusal_answer, is_retrying=True)
-        return self.value_of(result.answer)
+            result = self.run(
+                request, arguments, self._render, rejection_response, is_retrying=True
+            )
+        return self.value_of(result.response)
 
     async def call_async(
         self, key: object, arguments: dict[str, Any], caller: object = None
@@ -306,18 +309,18 @@ class OnceFunction:
         arguments = self._field_defaults() | arguments
         with self._explain_renames():
             result = await self.run_async(
-                request, arguments, self._render, refusal_answer, is_retrying=True
+                request, arguments, self._render, rejection_response, is_retrying=True
             )
-        return self.value_of(result.answer)
+        return self.value_of(result.response)
 
     @contextmanager
     def _explain_renames(self) -> Iterator[None]:
         """Add a hint to a ``idempotency_key_reused`` rejection, which a renamed function also causes."""
         try:
             yield
-        except Rejected as refused:
-            if refused.code == RejectionReason.KEY_REUSED:
-                refused.add_note(
+        except Rejected as rejection:
+            if rejection.code == RejectionReason.KEY_REUSED:
+                rejection.add_note(
                     f"The key is bound to the arguments and the function's name, now {self.stable_name}. "
                     "If the function was renamed, keep its old name with @landed.once(name=...)."
                 )
@@ -329,7 +332,7 @@ class OnceFunction:
         Raises:
             ConfigurationError: the value could not be read back on a retry.
         """
-        response = json_answer(returned)
+        response = json_response(returned)
         try:
             self.value_of(response)
         except (ValueError, TypeError) as e:
@@ -511,12 +514,12 @@ def full_name(function: Callable[..., Any]) -> str:
     return f"{module}.{function.__qualname__}"
 
 
-def json_answer(returned: Any) -> StoredResponse:
+def json_response(returned: Any) -> StoredResponse:
     """Convert a return value to the response that is stored for a call without HTTP."""
     return StoredResponse(200, msgspec.json.encode(returned, enc_hook=_dump_model))
 
 
-def refusal_answer(error: Exception) -> StoredResponse | None:
+def rejection_response(error: Exception) -> StoredResponse | None:
     """Convert ``Rejected`` or a final HTTP error (404, 409) to a response. Returns ``None`` otherwise."""
     status = getattr(error, "status_code", None)
     if isinstance(status, int) and is_final(status):
@@ -550,7 +553,7 @@ def _digest(*parts: str) -> str:
     return "\n" + digest_parts(*(part.encode(errors="surrogatepass") for part in parts)).hex()
 
 
-def _turn_name(request: IdempotentRequest) -> bytes:
+def _queue_name(request: IdempotentRequest) -> bytes:
     return key_digest(request.scope, request.key or "")
 
 

@@ -1,4 +1,4 @@
-"""``tombstone`` and ``status``: what a sender in doubt may ask, with answers that stay true."""
+"""Key lookups, tombstones and the published contract, for resolving unknown outcomes."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from landed.effects.contracts import (
     Tombstone,
 )
 from landed.effects.models import Finality
-from landed.idempotency.guard import WAIT_S, StoredResponse, keep_record
+from landed.idempotency.guard import WAIT_S, StoredResponse, insert_key
 from landed.idempotency.locks import acquire_lock, connection_of, is_free
 from landed.idempotency.models import STATUS_OF, RejectionReason, key_digest, keys, scope_digest
 
@@ -36,26 +36,29 @@ if TYPE_CHECKING:
     from sqlalchemy.ext.asyncio import AsyncConnection, AsyncSession
 
 
-# --- ``tombstone`` and ``status``: what a sender in doubt may ask, with answers that stay true.
+# --- Lookups, tombstones and erasure ------------------------------------------------------------
 
 T = TypeVar("T")
 _PAGE: Final = 500
-"""Rows that are held in memory at once."""
+"""The number of rows that are loaded at once."""
 
 
 class KeyState(StrEnum):
-    """What became of a key here."""
+    """The state of an idempotency key."""
 
     COMPLETED = "completed"
     TOMBSTONED = "tombstoned"
     IN_PROGRESS = "in_progress"
-    """A request under it is under way; its outcome is not known yet."""
+    """A request with this key is running, and its outcome is not known yet."""
     ABSENT = "absent"
-    """No request under it has acted, and none is at it. One that is still on its way may act yet."""
+    """No request with this key has completed or is running. A delayed request may still arrive."""
 
 
 class KeyStatus(NamedTuple):
-    """An answer about a key, as of now; strongly consistent. ``response`` is stored with COMPLETED."""
+    """The result of a strongly consistent key lookup.
+
+    ``response`` is set if the state is ``COMPLETED``.
+    """
 
     state: KeyState
     response: StoredResponse | None = None
@@ -87,28 +90,30 @@ def tombstone(
     wait: float = WAIT_S,
     clock: Clock | None = None,
 ) -> KeyStatus | Coroutine[Any, Any, KeyStatus]:
-    """Write a tombstone: after your commit this key can never act (rule K10).
+    """Write a tombstone, so that after your commit no request with this key can run (rule K10).
 
-    Of a guard and a seal on one key at once, one wins; sealing twice is one seal.
+    If a request with the key runs concurrently, exactly one of the two succeeds. Repeating the call
+    is safe.
 
     Returns:
-        TOMBSTONED, or COMPLETED with the stored answer if it acted before.
+        ``TOMBSTONED``, or ``COMPLETED`` with the stored response if a request has already
+        completed.
 
     Raises:
-        IdempotencyError: a request under the key did not end in time (reason IN_PROGRESS).
+        IdempotencyError: A request with this key was still in progress after ``wait`` seconds.
     """
 
-    def _seal(sync: Connection) -> KeyStatus:
+    def _write_tombstone(sync: Connection) -> KeyStatus:
         digest = key_digest(scope, key)
         acquire_lock(sync, digest, wait=wait)
-        found = _recorded(sync, digest)
+        found = _find(sync, digest)
         if found is not None:
             return found
         record = {"key_digest": digest, "scope_digest": scope_digest(scope), "state": "tombstoned"}
-        keep_record(sync, SystemClock() if clock is None else clock, record)
+        insert_key(sync, SystemClock() if clock is None else clock, record)
         return KeyStatus(KeyState.TOMBSTONED)
 
-    return _on(conn, _seal)
+    return _run_on(conn, _write_tombstone)
 
 
 @overload
@@ -120,33 +125,34 @@ def key_status(
 def key_status(
     conn: Connection | Session | AsyncConnection | AsyncSession, *, scope: str, key: str
 ) -> KeyStatus | Coroutine[Any, Any, KeyStatus]:
-    """Say what became of a key (rule K11). Never ``absent`` while a guard on it is open.
+    """Return the state of a key (rule K11).
 
-    Ask in a transaction of its own, and end it at once: while it is open, the key stands still.
+    It is never ``ABSENT`` while a request with the key is running.
+    Use a separate, short transaction, because requests with this key wait until it ends.
     """
 
     def _status(sync: Connection) -> KeyStatus:
         digest = key_digest(scope, key)
         if not is_free(sync, digest):
             return KeyStatus(KeyState.IN_PROGRESS)
-        return _recorded(sync, digest) or KeyStatus(KeyState.ABSENT)
+        return _find(sync, digest) or KeyStatus(KeyState.ABSENT)
 
-    return _on(conn, _status)
+    return _run_on(conn, _status)
 
 
 def erase(conn: Connection, *, older_than_us: int, now_us: int, rows_max: int = 1000) -> int:
-    """Empty answers of what is past its retention, in place (rule K13).
+    """Erase old response bodies and headers (rule K13).
 
-    The rows stay: a repeat still does not act, and is given the stored status without a body.
+    The keys remain, so a retry is still not executed. It receives the stored status without a body.
 
     Args:
-        conn: in a transaction of yours.
-        older_than_us: recorded before this time, microseconds since 1970.
-        now_us: the time of the erasure.
-        rows_max: at most so many; call again until it returns less.
+        conn: A connection in a transaction that you commit.
+        older_than_us: Erase responses stored before this time, in microseconds since 1970.
+        now_us: The current time, which is recorded as the time of erasure.
+        rows_max: The batch size. Call again until the result is smaller.
 
     Returns:
-        How many were erased.
+        The number of erased responses.
     """
     due = (
         select(keys.c.key_digest)
@@ -161,18 +167,20 @@ def erase(conn: Connection, *, older_than_us: int, now_us: int, rows_max: int = 
     return done.rowcount
 
 
-def answers_about(
+def find_responses(
     conn: Connection, sought: re.Pattern[bytes] | None, *, scopes: Collection[str] = ()
 ) -> tuple[list[bytes], int]:
-    """Find the answers that speak of something, or were given to one caller.
+    """Find the stored responses that match a pattern or belong to a caller.
 
     Args:
-        conn: in a transaction that only reads.
-        sought: what finds it in an answer; None: nothing is looked for.
-        scopes: of the caller, as ``guard`` takes them.
+        conn: A connection in a transaction. Nothing is written.
+        sought: The pattern to search for in headers and bodies, or ``None`` to match by scope only.
+        scopes: The caller's scopes, as passed to ``guard``.
 
     Returns:
-        What names them to ``purge_responses``; and how many could not be looked through, for want of a key.
+        The key digests to pass to ``purge_responses``, and the number of responses that could not
+        be
+        searched because their encryption key is missing.
     """
     found: list[bytes] = []
     unreadable = 0
@@ -184,9 +192,9 @@ def answers_about(
             return found, unreadable
         last = rows[-1].key_digest
         for row in rows:
-            kept = (if_readable(row.headers) or b"") + b"\n" + (if_readable(row.body) or b"")
+            stored = (if_readable(row.headers) or b"") + b"\n" + (if_readable(row.body) or b"")
             is_theirs = any(row.scope_digest == scope_digest(scope) for scope in scopes)
-            if is_theirs or (sought is not None and sought.search(kept)):
+            if is_theirs or (sought is not None and sought.search(stored)):
                 found.append(row.key_digest)
             elif isinstance(row.headers, UnreadablePayload) or isinstance(
                 row.body, UnreadablePayload
@@ -195,7 +203,7 @@ def answers_about(
 
 
 def purge_responses(conn: Connection, digests: Sequence[bytes], *, now_us: int) -> int:
-    """Empty these answers, in place (rule K13); returns how many. The rows stay: a repeat still does not act."""
+    """Erase the responses of these keys, and return their number. The keys remain (rule K13)."""
     return sum(
         conn.execute(
             update(keys)
@@ -206,7 +214,7 @@ def purge_responses(conn: Connection, digests: Sequence[bytes], *, now_us: int) 
     )
 
 
-def _recorded(conn: Connection, digest: bytes) -> KeyStatus | None:
+def _find(conn: Connection, digest: bytes) -> KeyStatus | None:
     row = conn.execute(select(keys).where(keys.c.key_digest == digest)).one_or_none()
     if row is None:
         return None
@@ -215,7 +223,7 @@ def _recorded(conn: Connection, digest: bytes) -> KeyStatus | None:
     return KeyStatus(KeyState.COMPLETED, StoredResponse.of_row(row))
 
 
-def _on(
+def _run_on(
     target: Connection | Session | AsyncConnection | AsyncSession,
     work: Callable[[Connection], T],
 ) -> T | Coroutine[Any, Any, T]:
@@ -224,7 +232,7 @@ def _on(
     return target.run_sync(lambda sync: work(connection_of(sync)))
 
 
-# --- What this recipient promises, as a document for senders, and the contract a sender makes of it.
+# --- The published contract ---------------------------------------------------------------------
 
 WELL_KNOWN: Final = "/.well-known/landed-recipient"
 _VERSION: Final = 1
@@ -232,24 +240,27 @@ _VERSION: Final = 1
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Capabilities:
-    """What a service promises to those who send to it. Times are seconds."""
+    """The guarantees that a service publishes to its clients. Times are in seconds."""
 
     key_retention_s: float
-    """How long a repeat is given the first answer whole; after an erasure it still does not act."""
+    """How long a retry receives the full stored response.
+
+    After that, it is still not executed again.
+    """
     success: tuple[int, ...] = (200, 201)
-    """Statuses that mean "done". They are answered after the commit, so success is durable."""
+    """The statuses that indicate success. They are sent only after the commit."""
     rejections: tuple[int, ...] = ()
-    """Statuses that prove that nothing was done and nothing will be, stored under the key."""
+    """The stored statuses that prove that the request had no effect and never will."""
     has_fence: bool = True
     has_tombstone: bool = True
     has_lookup: bool = True
     expiry_tolerance_s: float | None = 5.0
-    """How far our clock may be off; None: deadlines are not enforced."""
+    """The maximum error of the service's clock, or ``None`` if deadlines are not enforced."""
     timeout_s: float = 30.0
 
 
 def describe(capabilities: Capabilities) -> dict[str, Any]:
-    """The document of ``/.well-known/landed-recipient``."""
+    """Return the JSON document that is served at ``/.well-known/landed-recipient``."""
     return {
         "version": _VERSION,
         "key": {"header": "Idempotency-Key", "retention_s": capabilities.key_retention_s},
@@ -269,17 +280,20 @@ def describe(capabilities: Capabilities) -> dict[str, Any]:
 
 
 def contract_from(document: Mapping[str, Any], *, source: str) -> Contract:
-    """Make a sender's contract of such a document (rule K14).
+    """Build a client's contract from a service's published document (rule K14).
 
     Args:
-        document: what ``/.well-known/landed-recipient`` answered.
-        source: where it was read, and when; it becomes part of the contract.
+        document: The parsed response of ``/.well-known/landed-recipient``.
+        source: Where and when the document was fetched. It is recorded in the contract.
 
     Raises:
-        ValueError: a document of another version, or none.
+        ValueError: The document's version is missing or unsupported.
     """
     if document.get("version") != _VERSION:
-        raise ValueError(f"this is no document of version {_VERSION}: {document.get('version')!r}")
+        raise ValueError(
+            f"The document has version {document.get('version')!r}, but only version {_VERSION} "
+            "is supported."
+        )
     statuses = document["statuses"]
     expiry, fence, lookup = document["expiry"], document["fence"], document["lookup"]
     return Contract(
@@ -303,7 +317,7 @@ def contract_from(document: Mapping[str, Any], *, source: str) -> Contract:
             key_conflict=(str(statuses[RejectionReason.KEY_REUSED]),),
             gone=(str(statuses[RejectionReason.TOMBSTONED]),),
         ),
-        # An answer is stored with the change it answers; what was rolled back is not.
+        # A server error is rolled back, and its response is not stored.
         stores_errors=StoredErrors.NONE,
         lookup=None
         if lookup is None

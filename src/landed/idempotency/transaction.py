@@ -52,7 +52,7 @@ class IdempotentRequest(NamedTuple):
 class Result(NamedTuple):
     """The response to a call."""
 
-    answer: StoredResponse
+    response: StoredResponse
     is_replayed: bool
 
 

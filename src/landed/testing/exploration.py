@@ -27,7 +27,7 @@ import msgspec
 from landed._internal.errors import ConfigurationError, LandedError, Rejected, StorageError
 from landed._internal.instrumentation import ignore_event
 from landed.idempotency.key_store import KeyStore
-from landed.idempotency.once import json_answer, refusal_answer
+from landed.idempotency.once import json_response, rejection_response
 from landed.log.aggregates.base import Aggregate, at_version, copy_of, fold, get_pending_events
 from landed.log.aggregates.store import (
     AggregateStore,
@@ -363,12 +363,12 @@ async def _pursue(
 
 async def _ask(call: Call, store: AggregateStore, run: Run) -> bool:
     async def refusal_of(error: Exception) -> Any:
-        return refusal_answer(error)
+        return rejection_response(error)
 
     asked = call.function.direct_request(str(call.number), call.arguments)
     noting: Any = _Noting(store, call.number, run)
     try:
-        await call.function.execute(noting, asked, call.arguments, json_answer, refusal_of)
+        await call.function.execute(noting, asked, call.arguments, json_response, refusal_of)
     except Rejected as refused:
         if refused.code != "temporarily_unavailable":
             raise

@@ -92,11 +92,11 @@ async def aggregate_and_forgotten_return(card: Card) -> dict:
         (forgotten_return, "`return`"),
         (returns_nothing, "`return`"),
         (aggregate_and_forgotten_return, "`return`"),
-        (stream, "return a value"),
-        (stream_of_django, "return a value"),
-        (perhaps_a_stream, "return a value"),
-        (rows_one_by_one, "return a value"),
-        (generator, "return a value"),
+        (stream, "Return a value"),
+        (stream_of_django, "Return a value"),
+        (perhaps_a_stream, "Return a value"),
+        (rows_one_by_one, "Return a value"),
+        (generator, "Return a value"),
         (method, "Decorate a function"),
         (unknown_type, "outside of `if TYPE_CHECKING:`"),
         (session_and_aggregate, "Take only one of them"),
@@ -168,7 +168,7 @@ def test_once_above_a_route_is_found_wherever_its_router_is():
 def test_a_route_that_makes_a_stream_of_the_answer_stops_the_program():
     """Guards against an answer that the first request finds out cannot be kept, since nothing is annotated."""
     with pytest.raises(
-        ConfigurationError, match="take response_class=StreamingResponse off its route"
+        ConfigurationError, match="remove response_class=StreamingResponse from its route"
     ):
 
         @FastAPI().post("/rows", response_class=responses.StreamingResponse)
@@ -193,7 +193,7 @@ async def test_a_program_does_not_start_while_a_router_makes_a_stream_of_the_ans
 
     app.include_router(router)
     with pytest.raises(
-        ConfigurationError, match="take response_class=StreamingResponse off its route"
+        ConfigurationError, match="remove response_class=StreamingResponse from its route"
     ):
         async with shop.lifespan(app):
             pass

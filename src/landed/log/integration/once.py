@@ -75,7 +75,7 @@ class AggregateFunction(OnceFunction):
     """The function's return annotation."""
 
     @property
-    def promised(self) -> Any:
+    def required_type(self) -> Any:
         """The type that the stored response is converted to, or None for an aggregate."""
         is_aggregate = isinstance(self.return_type, type) and issubclass(
             self.return_type, Aggregate
@@ -224,7 +224,7 @@ def _check_expected_version(aggregate: Aggregate, expected: int) -> None:
 
 def aggregates_of(function: Callable[..., Any]) -> dict[str, type[Aggregate]]:
     """Return the function's parameters that are annotated with an aggregate class."""
-    hints = hints_of(function, is_whole=False)
+    hints = hints_of(function, include_extras=False)
     return {
         name: kind
         for name, kind in hints.items()
