@@ -80,8 +80,8 @@ $(VENV)/.measures: $(VENV)/.ready
 	$(INSTALL) -e '.[all,dev,bench]'
 	@touch $@
 
-bench: $(VENV)/.measures ## Ratios measured side by side in one run: a table, and JSON in benchmarks/results
-	$(BIN)/python -m benchmarks
+bench: $(VENV)/.measures ## Compare with other job queues and hand-written code; options: ARGS=--help
+	$(BIN)/python -m benchmarks $(ARGS)
 
 clean: ## Remove what the targets made
 	rm -rf $(VENV) .landed-demo build dist

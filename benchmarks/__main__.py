@@ -1,101 +1,156 @@
-"""``make bench``: every ratio in one run, as a table and as JSON in ``benchmarks/results``.
+"""Measure Landed beside pgqueuer, procrastinate, DBOS and hand-written code on PostgreSQL.
 
-python -m benchmarks                       everything
-python -m benchmarks engine age --quick    some of it, small
-python -m benchmarks growth --big          ten million events
+examples:
+  python -m benchmarks                  run every scenario
+  python -m benchmarks --quick          use small samples and tables
+  python -m benchmarks jobs effects     run two scenarios
+  python -m benchmarks --publish        run everything, then update the README's table and chart
+  python -m benchmarks --load benchmarks/results/latest.json --publish
+                                        publish an earlier run
+  PYTHONPATH=../other/src python -m benchmarks jobs
+                                        measure another checkout of Landed
+
+The run starts its own PostgreSQL in a temporary folder. Set TMPDIR to measure another disk.
+A missed target is reported in the table. The exit status is 1 only if a scenario fails to run.
 """
-
-from __future__ import annotations
 
 import argparse
 import os
+import platform
+import signal
+import subprocess
 import sys
 import tempfile
 import time
-from importlib import import_module
+import traceback
+from importlib.metadata import PackageNotFoundError, version
 from pathlib import Path
-from typing import Any, Final
 
-from benchmarks.report import RESULTS, Plan, Report, machine, save
-from rich.console import Console
+import psutil
+import psycopg
+from benchmarks.harness import Bench
+from benchmarks.report import HERE, Results
+from benchmarks.scenarios import PEERS, SCENARIOS
 
-NAMES: Final = (
-    "layers",
-    "engine",
-    "server",
-    "network",
-    "loop",
-    "once",
-    "age",
-    "memory",
-    "offline",
-    "browser",
-    "todo",
-    "peers",
-    "postgres",
-    "fleet",
-    "jetstream",
-    "explore",
-    "growth",
-)
+import landed
+from tests.support import postgres
+
+# PostgreSQL's defaults, where the test cluster changes them. fsync and synchronous_commit are on.
+SETTINGS = {"shared_buffers": "128MB", "autovacuum_naptime": "1min"}
 
 
 def main() -> None:
-    """Run what was asked for."""
-    options = _parsed()
-    console = Console(width=None if sys.stdout.isatty() else 132)
-    facts = machine()
-    console.print(*(f"{name}: {fact}\n" for name, fact in facts.items()), sep="", highlight=False)
-    report = Report(console)
-    benches: list[Any] = [import_module(f"benchmarks.bench_{name}") for name in options.names]
-    failed: list[str] = []
-    RESULTS.mkdir(exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=RESULTS, prefix="logs-") as folder:
-        plan = Plan(
-            rounds=options.rounds,
-            is_quick=options.quick,
-            is_big=options.big,
-            folder=Path(folder),
-        )
-        try:
-            with report.progress(sum(bench.steps(plan) for bench in benches)):
-                for name, bench in zip(options.names, benches, strict=True):
-                    began = time.monotonic()
-                    try:
-                        bench.run(plan, report)
-                    except Exception:  # noqa: BLE001  # what the others find in half an hour is not lost to it
-                        console.print_exception()
-                        failed.append(name)
-                    console.print(f"{name}: {time.monotonic() - began:.0f} s", highlight=False)
-        except KeyboardInterrupt:
-            console.print("interrupted; what was found so far:")
-    report.show()
-    console.print(f"\nround by round: {save(report, facts)}")
-    load, cores = os.getloadavg()[0], os.cpu_count() or 1
-    if load > cores + 1:
-        console.print(
-            f"a load of {load:.0f} on {cores} cores: others were busy, do not quote these"
-        )
+    options = parse_options()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # clean up as after Ctrl-C
+    if options.load:
+        results, failed = Results.load(options.load), []
+    else:
+        results, failed = run(options)
+        results.save(options.json)
+        print(f"Saved {options.json}\n", file=sys.stderr)
+    print(results.text())
     if failed:
-        sys.exit(f"failed, as told above: {', '.join(failed)}")
+        sys.exit(f"Not measured: {', '.join(failed)}. Any errors are shown above.")
+    if options.publish:
+        results.publish()
+        print(f"Updated README.md, chart.svg and published.json in {HERE}", file=sys.stderr)
 
 
-def _parsed() -> argparse.Namespace:
+def run(options: argparse.Namespace) -> tuple[Results, list[str]]:
+    """Run the selected scenarios. Return the results and the names of those that did not finish."""
+    results = Results(describe_conditions(options))
+    unfinished, started, cpu_before = list(options.names), time.monotonic(), other_cpu_s()
+    with tempfile.TemporaryDirectory(prefix="landed-bench-") as temporary:
+        folder = Path(temporary)
+        folder.chmod(0o755)  # under root, PostgreSQL runs as another user
+        with postgres.cluster(folder, settings=SETTINGS) as cluster:
+            with psycopg.connect(cluster.conninfo()) as db:
+                server_version = db.info.parameter_status("server_version").split()[0]
+            results.conditions["versions"]["PostgreSQL"] = server_version
+            for number, name in enumerate(options.names, 1):
+
+                def progress(
+                    step: str, where: str = f"{number}/{len(options.names)} {name}"
+                ) -> None:
+                    print(f"[{time.monotonic() - started:3.0f} s] {where}: {step}", file=sys.stderr)
+
+                bench = Bench(cluster, folder, options.quick, options.rounds, progress)
+                progress(SCENARIOS[name].__doc__)
+                try:
+                    with bench.cleanup:
+                        results.rows.extend(SCENARIOS[name](bench))
+                    unfinished.remove(name)
+                except KeyboardInterrupt:
+                    break
+                except Exception:  # noqa: BLE001  # the other scenarios are still worth running
+                    traceback.print_exc()
+    capacity_s = (time.monotonic() - started) * results.conditions["cores"]
+    results.conditions["other_cpu"] = round(max(0, other_cpu_s() - cpu_before) / capacity_s, 2)
+    return results, unfinished
+
+
+def other_cpu_s() -> float:
+    """Return the machine's CPU time, less that of this process and its exited children."""
+    machine = psutil.cpu_times()
+    return machine.user + machine.nice + machine.system - sum(os.times()[:4])
+
+
+def describe_conditions(options: argparse.Namespace) -> dict:
+    try:
+        peers = {name: version(name) for name in PEERS}
+    except PackageNotFoundError as e:
+        sys.exit(f"{e.name} is not installed. Run `make bench`, which installs it.")
+    commit = subprocess.run(
+        ["git", "describe", "--always", "--dirty"],
+        cwd=Path(landed.__file__).parent,
+        capture_output=True,
+        text=True,
+        check=False,
+    ).stdout.strip()
+    return {
+        "commit": commit or "unknown",
+        "cores": os.cpu_count(),
+        "rounds": options.rounds,
+        "is_quick": options.quick,
+        "versions": {"Python": platform.python_version(), **peers},
+    }
+
+
+def parse_options() -> argparse.Namespace:
+    summary, _, examples = __doc__.partition("\n\n")
+    scenarios = "".join(f"  {name:12}{run.__doc__}\n" for name, run in SCENARIOS.items())
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks",
-        description=__doc__,
+        description=summary,
+        epilog=f"scenarios:\n{scenarios}\n{examples}",
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(NAMES))
-    parser.add_argument("--quick", action="store_true", help="small sizes: not to be quoted")
-    parser.add_argument("--rounds", type=int, help="of each measurement (3; 2 with --quick)")
-    parser.add_argument("--big", action="store_true", help="ten million events as well")
+    add = parser.add_argument
+    add("names", nargs="*", metavar="SCENARIO", help="default: all")
+    add("--quick", action="store_true", help="use small samples and tables")
+    add("--rounds", type=int, metavar="N", help="measurements per side (default: 3; quick: 2)")
+    add(
+        "--json",
+        type=Path,
+        metavar="FILE",
+        default=HERE / "results/latest.json",
+        help="where to save the results (default: benchmarks/results/latest.json)",
+    )
+    add("--load", type=Path, metavar="FILE", help="show saved results instead of measuring")
+    add("--publish", action="store_true", help="update the table and chart in the README")
     options = parser.parse_args()
-    if unknown := set(options.names) - set(NAMES):
-        parser.error(f"there is no {', '.join(sorted(unknown))}: {', '.join(NAMES)}")
-    options.names = options.names or list(NAMES)
-    if options.rounds is None:
-        options.rounds = 2 if options.quick else 3
+    if unknown := [name for name in options.names if name not in SCENARIOS]:
+        parser.error(f"unknown scenario {unknown[0]}. Choose from: {', '.join(SCENARIOS)}")
+    if options.load and (options.names or options.quick or options.rounds):
+        parser.error("--load measures nothing, so it takes no scenario, --quick or --rounds")
+    if options.publish and options.names:
+        parser.error("--publish replaces the whole table, so it needs every scenario")
+    if options.rounds is not None and options.rounds < 1:
+        parser.error("--rounds must be at least 1")
+    if not options.load and sys.platform != "linux":
+        parser.error("the benchmarks read the CPU clocks of other processes, which needs Linux")
+    options.names = list(dict.fromkeys(options.names or SCENARIOS))
+    options.rounds = options.rounds or (2 if options.quick else 3)
     return options
 
 

@@ -1,209 +1,197 @@
-"""What a benchmark found, how it is shown, and what it was found on."""
+"""Results as JSON, as a table and as a chart."""
 
 from __future__ import annotations
 
-import importlib.util
 import json
-import os
-import platform
-import sqlite3
-import statistics
-import sys
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+import math
+import re
 from dataclasses import asdict, dataclass, field
-from datetime import UTC, datetime
+from html import escape
 from pathlib import Path
-from typing import Final
+from statistics import median
+from typing import Any, NamedTuple
 
-from rich.console import Console
-from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeElapsedColumn
-from rich.table import Table
-
-from landed._internal.clock import SystemClock
-
-_STYLES: Final = {"": "", "met": "", "unclear": "dim", "missed": "yellow"}
-RESULTS: Final = Path(__file__).parent / "results"
+HERE = Path(__file__).parent
+PUBLISHED = HERE / "published.json"
+HEADINGS = ("Measure", "Landed", "Compared with", "Ratio", "CPU ms per task", "Target")
+GENERATED = re.compile(r"(?<=<!-- generated -->\n).*(?=<!-- end generated -->)", re.DOTALL)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Plan:
-    """How much of everything is measured."""
+class Sample(NamedTuple):
+    """One side's result in one round."""
 
-    rounds: int
-    is_quick: bool
-    """Small sizes: to see that it works, not to be quoted."""
-    is_big: bool
-    """Ten million events as well."""
-    folder: Path
-    """Where logs are made; on the disk that is measured."""
+    value: float
+    cpu_ms: float | None = None
+    """CPU time per task of the application and PostgreSQL, if ``value`` is a rate."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Figure:
-    """One line of the table."""
+@dataclass
+class Row:
+    """A comparison of the side ``"Landed"`` with the side ``against``.
 
-    bench: str
-    subject: str
-    rounds: tuple[float, ...]
-    """The figure of each round: two things measured one after the other in that round."""
-    unit: str
-    """"x" for a ratio, "flushes", "MB"; or a plain count."""
-    measured: str
-    """What the ratio is of, in its own units: only fit to be read on this machine."""
-    against: str = ""
-    target: float | None = None
-    is_more_better: bool = True
-
-    @property
-    def value(self) -> float:
-        """The median of the rounds."""
-        return statistics.median(self.rounds)
-
-    @property
-    def aim(self) -> str:
-        """The target, to be read."""
-        if self.target is None:
-            return ""
-        return f"{'at least' if self.is_more_better else 'at most'} {self.target:g}"
-
-    @property
-    def verdict(self) -> str:
-        """Whether the target is met: by every round, by none, or the rounds do not agree."""
-        if self.target is None:
-            return ""
-        met = [
-            one >= self.target if self.is_more_better else one <= self.target for one in self.rounds
-        ]
-        return "met" if all(met) else "unclear" if any(met) else "missed"
-
-
-@dataclass(slots=True)
-class Report:
-    """Figures as they come in, and a bar that shows how far it is."""
-
-    console: Console
-    figures: list[Figure] = field(default_factory=list)
-    _progress: Progress | None = None
-    _task: TaskID | None = None
-
-    @contextmanager
-    def progress(self, steps: int) -> Iterator[None]:
-        """Show a bar while the block runs, unless nobody would see it move."""
-        with Progress(
-            TextColumn("{task.description:36}"),
-            BarColumn(),
-            TimeElapsedColumn(),
-            console=self.console,
-            disable=not self.console.is_terminal,
-        ) as self._progress:
-            self._task = self._progress.add_task("", total=steps)
-            yield
-        self._progress = None
-
-    def doing(self, what: str) -> None:
-        """Say what is measured now."""
-        if self._progress is not None and self._task is not None:
-            self._progress.update(self._task, description=what)
-
-    def step(self) -> None:
-        """One step is done."""
-        if self._progress is not None and self._task is not None:
-            self._progress.advance(self._task)
-
-    def add(self, figure: Figure) -> None:
-        """Keep a figure for the table."""
-        self.figures.append(figure)
-
-    def show(self) -> None:
-        """Print the table."""
-        table = Table(show_edge=False, pad_edge=False, header_style="bold")
-        table.add_column("", min_width=24, max_width=46)
-        for title in ("measured", "against", "ratio", "rounds", "target"):
-            table.add_column(title, justify="right", no_wrap=title != "measured")
-        table.add_column("")
-        previous = self.figures[0].bench if self.figures else ""
-        for figure in self.figures:
-            if figure.bench != previous:
-                table.add_section()
-                previous = figure.bench
-            table.add_row(
-                f"{figure.bench}: {figure.subject}",
-                figure.measured,
-                figure.against,
-                f"{plain(figure.value)} {figure.unit}",
-                f"{plain(min(figure.rounds))} to {plain(max(figure.rounds))}"
-                if len(figure.rounds) > 1
-                else "",
-                figure.aim,
-                figure.verdict,
-                style=_STYLES[figure.verdict],
-            )
-        self.console.print(table)
-
-
-def plain(value: float) -> str:
-    """A figure with the digits that mean something."""
-    return f"{value:,.3f}" if value < 1 else f"{value:,.2f}" if value < 100 else f"{value:,.0f}"
-
-
-def machine() -> dict[str, object]:
-    """What the figures were found on, and how durable every write was."""
-    return {
-        "at": _now().isoformat(timespec="seconds"),
-        "cores": os.cpu_count(),
-        "load_1m_before": round(os.getloadavg()[0], 1),
-        "machine": f"{platform.system()} {platform.release()} {platform.machine()}",
-        "python": f"{platform.python_implementation()} {platform.python_version()}",
-        "sqlite": sqlite3.sqlite_version,
-        "durability": "WAL, synchronous=FULL, fullfsync=ON; every write flushed before its answer",
-        "uvloop": "installed" if importlib.util.find_spec("uvloop") else "not installed",
-        "command": " ".join(["python -m benchmarks", *sys.argv[1:]]),
-    }
-
-
-def _now() -> datetime:
-    return datetime.fromtimestamp(SystemClock().wall_ms() / 1000, UTC)
-
-
-def save(report: Report, facts: Mapping[str, object]) -> Path:
-    """Write everything that was found, round by round, to a file of its own."""
-    RESULTS.mkdir(exist_ok=True)
-    path = RESULTS / f"{_now():%Y%m%d-%H%M%S}.json"
-    figures = [
-        {**asdict(one), "value": one.value, "verdict": one.verdict} for one in report.figures
-    ]
-    facts = {**facts, "load_1m_after": round(os.getloadavg()[0], 1)}
-    path.write_text(json.dumps({**facts, "figures": figures}, indent=2) + "\n", encoding="utf-8")
-    return path
-
-
-def interleaved(
-    rounds: int, subjects: Mapping[str, Callable[[], float]], *, after: Callable[[], None]
-) -> dict[str, list[float]]:
-    """Measure the subjects in turn, round after round; every other round backwards.
-
-    What slows the machine for a while thus slows all of them, and a drift favours none.
+    More is better if ``unit`` is ``"per s"``; otherwise less is better. ``at_least`` and
+    ``at_most`` are targets for the ratio. ``limit`` is a maximum for Landed's own value.
     """
-    found: dict[str, list[float]] = {name: [] for name in subjects}
-    for at in range(rounds):
-        order: Sequence[str] = list(subjects) if at % 2 == 0 else list(subjects)[::-1]
-        for name in order:
-            found[name].append(subjects[name]())
-        after()
-    return found
+
+    title: str
+    unit: str
+    samples: dict[str, list[Sample]]
+    against: str
+    at_least: float | None = None
+    at_most: float | None = None
+    limit: float | None = None
+
+    def __post_init__(self) -> None:
+        sides = ("Landed", self.against)
+        self.samples = {side: [Sample(*one) for one in self.samples[side]] for side in sides}
+
+    def value(self, side: str) -> float:
+        return median(sample.value for sample in self.samples[side])
+
+    @property
+    def ratios(self) -> list[float]:
+        """Landed's value divided by the other side's, for each round."""
+        rounds = zip(self.samples["Landed"], self.samples[self.against], strict=True)
+        return [ours.value / theirs.value for ours, theirs in rounds]
+
+    @property
+    def advantage(self) -> float:
+        """How many times better Landed is; below 1 if it is worse."""
+        return median(self.ratios) ** (1 if self.unit == "per s" else -1)
+
+    def target(self) -> str:
+        ratio = median(self.ratios)
+        if self.limit is not None:
+            target, is_met = f"≤ {self.limit:g} {self.unit}", self.value("Landed") <= self.limit
+        elif self.at_least is not None:
+            target, is_met = f"≥ {self.at_least:g}", ratio >= self.at_least
+        elif self.at_most is not None:
+            target, is_met = f"≤ {self.at_most:g}", ratio <= self.at_most
+        else:
+            return ""
+        return f"{target}: {'met' if is_met else '**missed**'}"
+
+    def cells(self) -> tuple[str, ...]:
+        ratios = self.ratios
+        spread = f" ({number(min(ratios))} to {number(max(ratios))})" if len(ratios) > 1 else ""
+        cpu = [
+            number(median(sample.cpu_ms for sample in samples))
+            for samples in self.samples.values()
+            if samples[0].cpu_ms is not None
+        ]
+        return (
+            self.title,
+            f"{number(self.value('Landed'))} {self.unit}",
+            f"{self.against}: {number(self.value(self.against))}",
+            f"**{number(median(ratios))}**{spread}",
+            " / ".join(cpu),
+            self.target(),
+        )
 
 
-def ratios(found: Sequence[float], base: Sequence[float]) -> tuple[float, ...]:
-    """Round by round, one over the other."""
-    return tuple([one / other for one, other in zip(found, base, strict=True)])
+@dataclass
+class Results:
+    """The rows of one run, and the conditions under which they were measured."""
+
+    conditions: dict[str, Any]
+    rows: list[Row] = field(default_factory=list)
+
+    @classmethod
+    def load(cls, path: Path) -> Results:
+        stored = json.loads(path.read_text(encoding="utf-8"))
+        return cls(stored["conditions"], [Row(**row) for row in stored["rows"]])
+
+    def save(self, path: Path) -> None:
+        rows = ",\n".join(f"  {json.dumps(asdict(row))}" for row in self.rows)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(
+            f'{{"conditions": {json.dumps(self.conditions)},\n "rows": [\n{rows}\n]}}\n',
+            encoding="utf-8",
+        )
+
+    def caption(self) -> str:
+        facts = self.conditions
+        versions = ", ".join(f"{name} {version}" for name, version in facts["versions"].items())
+        caption = f"Commit {facts['commit']}, {facts['cores']} cores, {facts['rounds']} rounds. {versions}."
+        if facts["is_quick"]:
+            caption += " Measured with `--quick`, on small samples."
+        if facts["other_cpu"] > 0.15:
+            caption += (
+                f" Other processes used {facts['other_cpu']:.0%} of the CPU, so rates and delays"
+                " are unreliable."
+            )
+        return caption
+
+    def markdown(self) -> str:
+        lines = [HEADINGS, ("---",) * len(HEADINGS), *(row.cells() for row in self.rows)]
+        table = "".join(f"| {' | '.join(cells)} |\n" for cells in lines)
+        return f"{table}\n{self.caption()}\n"
+
+    def text(self) -> str:
+        lines = [
+            [re.sub(r"[*`]", "", cell) for cell in cells]
+            for cells in (HEADINGS, *(row.cells() for row in self.rows))
+        ]
+        widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
+        lines.insert(1, ["-" * width for width in widths])
+        table = "\n".join("  ".join(map(str.ljust, cells, widths)).rstrip() for cells in lines)
+        return f"{table}\n\n{self.caption()}"
+
+    def publish(self) -> None:
+        """Replace the stored results, the chart and the table in the README."""
+        self.save(PUBLISHED)
+        (HERE / "chart.svg").write_text(self.chart(), encoding="utf-8")
+        readme = HERE / "README.md"
+        updated = GENERATED.sub(lambda _: self.markdown(), readme.read_text(encoding="utf-8"))
+        readme.write_text(updated, encoding="utf-8")
+
+    def chart(self) -> str:
+        """Draw each rate, delay and CPU comparison with another library as a bar, in SVG."""
+        rows = [
+            row for row in self.rows if row.limit is None and not row.against.startswith("Landed")
+        ]
+        width, top, step, middle, reach = 860, 52, 24, 620, 160
+        height = top + step * len(rows) + 12
+        scale = reach / max([math.log(4), *(abs(math.log(row.advantage)) for row in rows)])
+
+        def label(
+            x: float, y: float, text: str, anchor: str = "start", color: str = "#1f2328"
+        ) -> str:
+            return f'<text x="{x:.0f}" y="{y}" text-anchor="{anchor}" fill="{color}">{escape(text)}</text>'
+
+        parts = [
+            f'<rect width="{width}" height="{height}" rx="6" fill="#fff"/>',
+            label(16, 30, "Landed compared with (logarithmic scale)", color="#59636e"),
+            label(middle - 10, 30, "← Landed is worse", "end", "#bc4c00"),
+            label(middle + 10, 30, "Landed is better →", color="#0969da"),
+        ]
+        for index, row in enumerate(rows):
+            y, length = top + step * index, scale * math.log(row.advantage)
+            if index == 0 or row.title != rows[index - 1].title:
+                parts.append(f'<path d="M16 {y - 4}H{width - 16}" stroke="#d1d9e0"/>')
+                parts.append(label(16, y + 13, row.title.replace("`", "")))
+            is_better = length >= 0
+            factor = f"{number(max(row.advantage, 1 / row.advantage))}\N{MULTIPLICATION SIGN}"
+            parts += [
+                label(290, y + 13, row.against, color="#59636e"),
+                (
+                    f'<rect x="{middle + min(length, 0):.1f}" y="{y}" width="{abs(length):.1f}"'
+                    f' height="16" fill="{"#0969da" if is_better else "#bc4c00"}"/>'
+                ),
+                label(middle + length + 6, y + 13, factor)
+                if is_better
+                else label(middle + length - 6, y + 13, factor, "end"),
+            ]
+        parts.append(f'<path d="M{middle} 16V{height - 12}" stroke="#59636e"/>')
+        body = "\n".join(parts)
+        return (
+            f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}"'
+            f' width="{width}" font-family="system-ui, sans-serif" font-size="13">\n{body}\n</svg>\n'
+        )
 
 
-def per_s(rates: Sequence[float]) -> str:
-    """A rate's median, to be read."""
-    return f"{statistics.median(rates):,.0f}/s"
-
-
-def micros(seconds: Sequence[float]) -> str:
-    """A time's median, to be read."""
-    return f"{statistics.median(seconds) * 1e6:,.0f} us"
+def number(value: float) -> str:
+    """Format a value with two or three significant digits."""
+    if value >= 10:
+        return f"{value:,.0f}"
+    return f"{value:.2f}" if value >= 0.1 else f"{value:.2g}"

@@ -117,10 +117,16 @@ class Cluster:
 
 
 @contextmanager
-def cluster(folder: Path | None = None, *, tls: Authority | None = None) -> Iterator[Cluster]:
+def cluster(
+    folder: Path | None = None,
+    *,
+    tls: Authority | None = None,
+    settings: dict[str, str] | None = None,
+) -> Iterator[Cluster]:
     """Start a cluster of its own, in memory or below a folder; stop and remove it at the end.
 
     With ``tls`` it also listens on 127.0.0.1, where it offers TLS and accepts client certificates.
+    ``settings`` override the server settings that the tests use.
     """
     home = Path(tempfile.mkdtemp(prefix="pg-", dir=folder or in_memory()))
     data = home / "data"
@@ -140,8 +146,8 @@ def cluster(folder: Path | None = None, *, tls: Authority | None = None) -> Iter
         )
         port = 5432 if tls is None else _free_port()
         environment["PGPORT"] = str(port)
-        chosen = _SETTINGS if tls is None else {**_SETTINGS, **_tls_settings(tls, home)}
-        settings = [part for name, value in chosen.items() for part in ("-c", f"{name}={value}")]
+        chosen = _SETTINGS | (_tls_settings(tls, home) if tls else {}) | (settings or {})
+        flags = [part for name, value in chosen.items() for part in ("-c", f"{name}={value}")]
         log = (home / "log").open("wb")
         watcher = subprocess.Popen(
             [
@@ -154,7 +160,7 @@ def cluster(folder: Path | None = None, *, tls: Authority | None = None) -> Iter
                 str(data),
                 "-k",
                 str(home),
-                *settings,
+                *flags,
             ],
             stdin=subprocess.PIPE,
             stdout=log,

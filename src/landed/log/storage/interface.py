@@ -278,7 +278,7 @@ def submit_request(engine: Engine, request: Request) -> asyncio.Future[LogRespon
 def submit_all(engine: Engine, requests: Sequence[Request]) -> asyncio.Future[list[LogResponse]]:
     """Submit requests in order and return one future for all their responses, in the same order.
 
-    Creates no task or future per request, so benchmarks can use it to measure an engine.
+    Creates no task or future per request.
     """
     loop = asyncio.get_running_loop()
     future: asyncio.Future[list[LogResponse]] = loop.create_future()

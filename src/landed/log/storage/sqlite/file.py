@@ -112,8 +112,7 @@ WAL_PAGES: Final = 2_000
 """Size of the write-ahead log that triggers a checkpoint (8 MiB).
 
 A checkpoint stalls one commit: 53 ms at this size, 100 ms at 4,000 pages, and 175 to 200 ms at
-16,000. Larger sizes do not improve throughput, because few pages are written twice
-(benchmarks/README.md).
+16,000. Larger sizes do not improve throughput, because few pages are written twice.
 """
 DRIVER_ERRORS: Final = (sqlite3.Error, UnicodeDecodeError)
 """The driver raises ``UnicodeDecodeError`` when SQLite's error message quotes corrupt bytes."""

@@ -1,0 +1,14 @@
+"""Settings and timestamps shared by the applications that the benchmarks start."""
+
+import os
+import time
+
+DATABASE_URL = os.environ["BENCH_DATABASE_URL"]
+ASYNCPG_URL = DATABASE_URL.replace("postgresql:", "postgresql+asyncpg:", 1)
+PROVIDER_URL = os.environ["BENCH_PROVIDER_URL"]
+_MARKS = os.open(os.environ["BENCH_MARKS"], os.O_WRONLY | os.O_APPEND)
+
+
+def mark(event: str, key: int) -> None:
+    """Record the time of an event. The monotonic clock is shared by all processes."""
+    os.write(_MARKS, f"{event} {key} {time.monotonic()}\n".encode())

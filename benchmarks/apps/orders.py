@@ -1,0 +1,82 @@
+"""An idempotent route, with ``@landed.once`` and with a hand-written key table in plain SQL."""
+
+import hashlib
+import json
+from typing import Annotated
+
+from benchmarks.apps.common import ASYNCPG_URL
+from fastapi import Depends, FastAPI, Header, HTTPException, Request, Response
+from pydantic import BaseModel
+from sqlalchemy import text
+from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
+from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
+
+from landed import Landed
+
+sessions = async_sessionmaker(create_async_engine(ASYNCPG_URL))
+
+
+class Base(DeclarativeBase): ...
+
+
+class Order(Base):
+    __tablename__ = "orders"
+    id: Mapped[int] = mapped_column(primary_key=True)
+    email: Mapped[str]
+    state: Mapped[str] = mapped_column(default="new")
+
+
+class NewOrder(BaseModel):
+    email: str
+
+
+async def current_user(x_user: Annotated[str, Header()]) -> str:
+    return x_user
+
+
+User = Annotated[str, Depends(current_user)]
+
+
+async def place_order(db: AsyncSession, new: NewOrder) -> dict:
+    order = Order(email=new.email)
+    db.add(order)
+    await db.flush()
+    return {"id": order.id, "email": order.email}
+
+
+def with_landed() -> FastAPI:
+    app, landed = FastAPI(), Landed("shop", sessions, caller=current_user)
+    landed.install(app)
+
+    @app.post("/orders", status_code=201)
+    @landed.once
+    async def place(new: NewOrder, _user: User, db: AsyncSession) -> dict:
+        return await place_order(db, new)
+
+    return app
+
+
+def hand_written() -> FastAPI:
+    """Stores the response body, but no status, headers or rejections."""
+    app = FastAPI()
+    claim = text("INSERT INTO keys VALUES (:user, :key, :hash) ON CONFLICT DO NOTHING RETURNING 1")
+    read = text("SELECT hash, response FROM keys WHERE caller = :user AND key = :key")
+    store = text("UPDATE keys SET response = :response WHERE caller = :user AND key = :key")
+
+    @app.post("/orders")
+    async def place(
+        new: NewOrder, user: User, request: Request, idempotency_key: Annotated[str, Header()]
+    ) -> Response:
+        digest = hashlib.sha256(await request.body()).digest()
+        row = {"user": user, "key": idempotency_key, "hash": digest}
+        async with sessions.begin() as db:
+            if await db.scalar(claim, row):
+                response = json.dumps(await place_order(db, new))
+                await db.execute(store, row | {"response": response})
+            else:
+                stored_digest, response = (await db.execute(read, row)).one()
+                if stored_digest != digest:
+                    raise HTTPException(422)
+        return Response(response, 201, media_type="application/json")
+
+    return app

@@ -1,0 +1,63 @@
+"""Fill Landed's tables with copies of a real task, without naming a table or a column."""
+
+import re
+
+import psycopg
+from psycopg import sql
+
+TEMPLATE_KEYS = range(7_100_000_000, 8_000_000_000, 100_000_000)
+"""Keys for tasks to copy. Copy number N has the template's key plus N, with as many digits."""
+
+UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+COLUMNS = """
+    SELECT column_name, data_type FROM information_schema.columns
+    WHERE table_schema = 'landed' AND table_name = %s AND is_identity = 'NO'
+      AND is_generated = 'NEVER' AND coalesce(column_default, '') NOT LIKE 'nextval%%'
+"""
+# The value of a column in copy number n, by type. Equal IDs stay equal, so references hold.
+# A bigint above 10^15 is a time in microseconds; the copies precede the template, in order.
+COPIES = {
+    "uuid": "(left({column}::text, 28) || lpad(to_hex(n), 8, '0'))::uuid",
+    "text": "replace({column}, {key}::text, ({key} + n)::text)",
+    "bytea": "decode(replace(encode({column}, 'escape'), {key}::text, ({key} + n)::text), 'escape')",
+    "bigint": "CASE WHEN {column} > 1e15 THEN {column} - {count} + n ELSE {column} END",
+}
+
+
+def copy_task(db: psycopg.Connection, key: int, count: int) -> None:
+    """Insert ``count`` copies of every row that belongs to the task with this key."""
+    tables = [
+        name
+        for (name,) in db.execute("SELECT tablename FROM pg_tables WHERE schemaname = 'landed'")
+    ]
+    rows = [row for table in tables for row in _find_rows(db, table, rf"\m{key}\M").values()]
+    ids = {id for row in rows for id in UUID.findall(row)}
+    if not ids:
+        raise LookupError(f"No row in the schema 'landed' has the key {key} and a UUID.")
+    for table in tables:
+        for position in _find_rows(db, table, "|".join(ids)):
+            columns = db.execute(COLUMNS, [table]).fetchall()
+            values = [
+                sql.SQL(COPIES.get(type, "{column}")).format(
+                    column=sql.Identifier(name), key=key, count=count
+                )
+                for name, type in columns
+            ]
+            db.execute(
+                sql.SQL(
+                    "INSERT INTO {table} ({names}) SELECT {values} FROM {table},"
+                    " generate_series(1, {count}) n WHERE ctid = {position}::tid"
+                ).format(
+                    table=sql.Identifier("landed", table),
+                    names=sql.SQL(", ").join(sql.Identifier(name) for name, _ in columns),
+                    values=sql.SQL(", ").join(values),
+                    count=count,
+                    position=position,
+                )
+            )
+
+
+def _find_rows(db: psycopg.Connection, table: str, pattern: str) -> dict[str, str]:
+    """Return the text of each row that matches a regular expression, by its ``ctid``."""
+    query = sql.SQL("SELECT ctid::text, t::text FROM {} t WHERE t::text ~ %s")
+    return dict(db.execute(query.format(sql.Identifier("landed", table)), [pattern]).fetchall())

@@ -1,0 +1,359 @@
+"""The scenarios. Each yields rows of the results table.
+
+To add one, put its application in ``benchmarks/apps`` and write a function with ``@scenario``:
+deploy each side, warm it up, pass a measuring function to ``bench.interleave``, and yield a
+``Row``. A new library also needs an entry in ``LIBRARIES``. The first line of the function's
+docstring appears in ``--help``.
+"""
+
+import random
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack
+from functools import partial
+from statistics import median
+from uuid import uuid4
+
+from benchmarks.bulk import TEMPLATE_KEYS, copy_task
+from benchmarks.harness import WEBHOOK_SECRET, App, Bench, Request, Server, wait_until
+from benchmarks.report import Row, Sample
+
+from landed.providers import Stripe
+
+Scenario = Callable[[Bench], Iterator[Row]]
+SCENARIOS: dict[str, Scenario] = {}
+PEERS = ("pgqueuer", "procrastinate", "DBOS")
+FACTORIES = {"Landed": "with_landed", "hand-written": "hand_written"}
+
+
+def scenario(function: Scenario) -> Scenario:
+    SCENARIOS[function.__name__] = function
+    return function
+
+
+# --- Checkouts ------------------------------------------------------------------------------------
+
+
+@scenario
+def statements(bench: Bench) -> Iterator[Row]:
+    """SQL statements for one checkout on an idle system, from the webhook to the email."""
+
+    def measure(server: Server) -> Sample:
+        count, before = 4, server.deployment.statements
+        for _ in range(count):
+            run_checkouts(server, 1)
+            time.sleep(0.4)  # the polls that follow a task are part of its cost
+        return Sample((server.deployment.statements - before) / count)
+
+    samples = bench.interleave(start_shops(bench, count_statements=True), measure)
+    yield Row("One checkout on an idle system", "statements", samples, "hand-written", limit=60)
+
+
+@scenario
+def checkouts(bench: Bench) -> Iterator[Row]:
+    """Checkouts per second with 16 webhook senders."""
+    samples = bench.interleave(
+        start_shops(bench), partial(run_checkouts, count=bench.size(250, 80))
+    )
+    yield Row("Checkouts under load", "per s", samples, "hand-written", at_least=0.7)
+
+
+def start_shops(bench: Bench, *, count_statements: bool = False) -> dict[str, Server]:
+    servers = {}
+    for library, factory in FACTORIES.items():
+        deployment = bench.deploy(library, count_statements=count_statements)
+        deployment.start_provider()
+        servers[library] = deployment.start_server(f"checkout:{factory}")
+        run_checkouts(servers[library], 20)
+    return servers
+
+
+def run_checkouts(server: Server, count: int) -> Sample:
+    deployment, stripe = server.deployment, Stripe(secret=WEBHOOK_SECRET)
+    orders = deployment.new_keys(count)
+    deployment.db.execute(
+        "INSERT INTO orders SELECT unnest(%s::int[]), 'ann@example.org', 'new'", [list(orders)]
+    )
+    requests = []
+    for order in orders:
+        padding = {f"field_{number}": uuid4().hex[:20] for number in range(60)}  # 2 kB, as Stripe's
+        checkout = {"client_reference_id": str(order), **padding}
+        headers, body = stripe.sign("checkout.session.completed", checkout, f"evt_{order}")
+        requests.append(Request("/landed/stripe", headers, body))
+    with deployment.meter(count) as meter:
+        server.post(requests, clients=min(count, 16))
+        deployment.wait_for("email.end", orders)
+        deployment.wait_until_finished()
+    return meter.rate()
+
+
+# --- Throughput -----------------------------------------------------------------------------------
+
+
+@scenario
+def jobs(bench: Bench) -> Iterator[Row]:
+    """Jobs per second that each insert a row, and the rate of enqueuing them."""
+    apps = start_queues(bench, "job", PEERS)
+    samples = bench.interleave(apps, lambda app: drain(app, "job", task_count(bench, app)))
+    for peer, target in zip(PEERS, (0.8, 1, 1), strict=True):
+        yield Row("Jobs that write a row", "per s", samples, peer, at_least=target)
+
+    def enqueue(app: App) -> Sample:
+        with app.deployment.meter(bench.size(300, 100)) as meter:
+            app.enqueue("job", meter.count, batch=1)
+        return meter.rate()
+
+    samples = bench.interleave({name: apps[name] for name in ("Landed", "pgqueuer")}, enqueue)
+    yield Row("Enqueue, one job per transaction", "per s", samples, "pgqueuer")
+
+
+@scenario
+def effects(bench: Bench) -> Iterator[Row]:
+    """Effects per second whose function returns at once."""
+    apps = start_queues(bench, "effect", PEERS)
+    samples = bench.interleave(apps, lambda app: drain(app, "effect", task_count(bench, app)))
+    for peer, target in zip(PEERS, (None, 2, 3), strict=True):
+        yield Row("Effects", "per s", samples, peer, at_least=target)
+
+
+@scenario
+def provider(bench: Bench) -> Iterator[Row]:
+    """HTTP calls per second to a provider that takes 200 ms."""
+    apps = start_queues(bench, "call", ["pgqueuer"])
+    samples = bench.interleave(apps, lambda app: drain(app, "call", bench.size(640, 256), ms=200))
+    yield Row("A 200 ms provider, `concurrency=64`", "per s", samples, "pgqueuer", at_least=0.8)
+
+
+def start_queues(bench: Bench, kind: str, peers: Sequence[str]) -> dict[str, App]:
+    apps = {}
+    for library in ("Landed", *peers):
+        bench.progress(f"starting {library}")
+        deployment = bench.deploy(library)
+        if kind == "call":
+            deployment.start_provider()
+        apps[library] = deployment.start_queue(kind)
+        drain(apps[library], kind, 20)
+    return apps
+
+
+def task_count(bench: Bench, app: App) -> int:
+    """Return a number of tasks that keeps the library busy for about a second or two."""
+    return bench.size(1000, 240) // {"procrastinate": 2, "DBOS": 4}.get(app.deployment.library, 1)
+
+
+def drain(app: App, kind: str, count: int, *, ms: int = 0) -> Sample:
+    """Run waiting tasks. The time counts from the first start to the last stored completion."""
+    deployment, keys = app.deployment, app.enqueue(kind, count, ms=ms)
+    app.call("prepare")
+    with deployment.meter(count) as meter:
+        app.call("start")
+        deployment.wait_for(f"{kind}.end", keys)
+        meter.ended = deployment.wait_until_finished()
+        meter.started = min(deployment.wait_for(f"{kind}.start", keys))
+    app.call("stop")
+    return meter.rate()
+
+
+# --- Latency and idle cost ------------------------------------------------------------------------
+
+
+@scenario
+def latency(bench: Bench) -> Iterator[Row]:
+    """Delay from a commit to the start of its job in another process."""
+    with ExitStack() as workers:
+        producers = {}
+        for library in ("Landed", "pgqueuer", "procrastinate"):
+            bench.progress(f"starting {library}")
+            deployment = bench.deploy(library)
+            producers[library] = deployment.start_queue("job")
+            workers.enter_context(deployment.start_queue("job").working())
+            deployment.wait_for("job.end", producers[library].enqueue("job", 20))
+        samples = bench.interleave(producers, partial(start_delay, count=7, pause_s=0.3))
+    yield Row("Start of a job in a separate worker", "ms", samples, "pgqueuer")
+    yield Row("Start of a job in a separate worker", "ms", samples, "procrastinate", at_most=3)
+
+
+@scenario
+def fairness(bench: Bench) -> Iterator[Row]:
+    """Delay of a quick job while 48 jobs of 500 ms are waiting or running."""
+    app = bench.deploy("Landed").start_queue("job", "slow_job")
+
+    def measure(backlog: int) -> Sample:
+        if backlog:
+            app.enqueue("slow_job", backlog, ms=500)
+        sample = start_delay(app, count=7, pause_s=0.2)
+        app.deployment.wait_until_finished()
+        return sample
+
+    with app.working():
+        app.deployment.wait_for("job.end", app.enqueue("job", 20))
+        samples = bench.interleave({"Landed": 48, "Landed, idle": 0}, measure)
+    yield Row("Start of a quick job beside slow ones", "ms", samples, "Landed, idle", at_most=3)
+
+
+def start_delay(app: App, count: int, pause_s: float) -> Sample:
+    """Return the median milliseconds from a job's commit to its start."""
+    keys: list[int] = []
+    for _ in range(count):
+        time.sleep(pause_s * random.uniform(0.5, 1.5))  # out of step with any poll interval
+        keys += app.enqueue("job")
+    started = app.deployment.wait_for("job.start", keys)
+    committed = app.deployment.wait_for("job.enqueued", keys)
+    delay_ms = 1000 * median(
+        start - commit for start, commit in zip(started, committed, strict=True)
+    )
+    # On a busy machine, a job can start before its producer is scheduled to record the commit.
+    return Sample(max(delay_ms, 0.1))
+
+
+@scenario
+def idle(bench: Bench) -> Iterator[Row]:
+    """SQL statements per second of an idle worker with 1 and with 50 functions."""
+    many = ["job", *(f"{('job', 'effect')[number % 2]}_{number}" for number in range(1, 50))]
+    sides = [("Landed", ["job"]), ("Landed", many), ("procrastinate", ["job"])]
+    apps = [bench.deploy(name, count_statements=True).start_queue(*names) for name, names in sides]
+    window_s = bench.size(15, 6)
+    with ExitStack() as workers:
+        for app in apps:
+            workers.enter_context(app.working())
+            app.deployment.wait_for("job.end", app.enqueue("job"))
+        bench.progress(f"counting for {window_s} s")
+        time.sleep(4)  # startup work, and polls that slow down after the last task
+        before = [app.deployment.statements for app in apps]
+        time.sleep(window_s)
+        one, fifty, peer = (
+            [Sample((app.deployment.statements - count) / window_s)]
+            for app, count in zip(apps, before, strict=True)
+        )
+    for title, ours in (("Idle worker, 1 function", one), ("Idle worker, 50 functions", fifty)):
+        samples = {"Landed": ours, "procrastinate": peer}
+        yield Row(title, "statements/s", samples, "procrastinate", limit=3)
+
+
+# --- Large tables ---------------------------------------------------------------------------------
+
+
+@scenario
+def growth(bench: Bench) -> Iterator[Row]:
+    """CPU per job beside 200,000 delayed, 200,000 waiting or 1 million finished jobs."""
+    many, history = bench.size((200_000, 1_000_000), (50_000, 100_000))
+    baseline = "Landed, small tables"
+    small = start_with_jobs(bench)
+
+    def compare(title: str, large: App, measure: Callable[[App], Sample]) -> Row:
+        for app in (large, small):
+            measure(app)  # the first changes after a checkpoint write whole pages
+        samples = bench.interleave({"Landed": large, baseline: small}, measure)
+        return Row(title, "ms CPU", samples, baseline, at_most=1.5)
+
+    singly = partial(cost_of_single_jobs, count=bench.size(30, 15))
+    yield compare(f"A job beside {many:,} delayed", start_with_jobs(bench, delayed=many), singly)
+    yield compare(
+        f"A job beside {history:,} finished", start_with_jobs(bench, finished=history), singly
+    )
+    yield compare(
+        f"A job among {many:,} waiting",
+        start_with_jobs(bench, finished=many // 10, waiting=many),
+        partial(cost_of_waiting_jobs, count=bench.size(300, 100)),
+    )
+
+
+def start_with_jobs(bench: Bench, *, finished: int = 0, delayed: int = 0, waiting: int = 0) -> App:
+    """Start Landed on filled tables. The planner's statistics predate the waiting jobs."""
+    bench.progress(f"inserting {finished + delayed + waiting:,} jobs")
+    app = bench.deploy("Landed").start_queue("job")
+    db, keys = app.deployment.db, iter(TEMPLATE_KEYS)
+
+    def enqueue_template(after_s: int = 0) -> int:
+        key = next(keys)
+        app.call("enqueue", kind="job", first=key, count=1, batch=1, ms=0, after_s=after_s)
+        return key
+
+    # Autovacuum would refresh the statistics, and use CPU, at an arbitrary moment.
+    for (table,) in db.execute("SELECT relid::regclass::text FROM pg_stat_user_tables").fetchall():
+        db.execute(f"ALTER TABLE {table} SET (autovacuum_enabled = off)".encode())
+    finished_key = enqueue_template()
+    drain(app, "job", 20)
+    templates = [(finished_key, finished)]
+    if delayed:
+        templates.append((enqueue_template(after_s=3 * 86_400), delayed))
+    for key, count in templates:
+        copy_task(db, key, count)
+    db.execute("VACUUM ANALYZE")
+    if waiting:
+        copy_task(db, enqueue_template(), waiting)
+    db.execute("CHECKPOINT")
+    return app
+
+
+def cost_of_single_jobs(app: App, count: int) -> Sample:
+    """Return the CPU to enqueue and run one job at a time, which includes a poll for each."""
+    deployment = app.deployment
+    with app.working():
+        deployment.wait_for("job.end", app.enqueue("job"))
+        time.sleep(0.3)  # the worker's startup queries
+        with deployment.meter(count) as meter:
+            for _ in range(count):
+                deployment.wait_for("job.end", app.enqueue("job"))
+                time.sleep(0.03)
+    return meter.cpu()
+
+
+def cost_of_waiting_jobs(app: App, count: int) -> Sample:
+    """Return the CPU per job of a worker that runs until ``count`` jobs have finished."""
+    deployment = app.deployment
+    app.enqueue("job", count)
+    before = len(deployment.marks("job.end"))
+    with deployment.meter(count) as meter:
+        with app.working():
+            wait_until(lambda: len(deployment.marks("job.end")) >= before + count, "the backlog")
+        meter.count = len(deployment.marks("job.end")) - before
+    return meter.cpu()
+
+
+# --- Idempotent routes and the event log ----------------------------------------------------------
+
+
+@scenario
+def once(bench: Bench) -> Iterator[Row]:
+    """CPU per request of an idempotent route with 32 clients."""
+
+    def place_orders(server: Server, count: int) -> Sample:
+        body = b'{"email": "ann@example.org"}'
+        requests = [
+            Request("/orders", {"x-user": f"user{n % 500}", "idempotency-key": str(uuid4())}, body)
+            for n in range(count)
+        ]
+        with server.deployment.meter(count) as meter:
+            server.post(requests, clients=32)
+        return meter.cpu()
+
+    servers = {
+        library: bench.deploy(library).start_server(f"orders:{factory}")
+        for library, factory in FACTORIES.items()
+    }
+    for server in servers.values():
+        place_orders(server, 128)
+    samples = bench.interleave(servers, partial(place_orders, count=bench.size(1000, 320)))
+    yield Row("`@landed.once`, 32 clients", "ms CPU", samples, "hand-written", at_most=1.25)
+
+
+@scenario
+def log(bench: Bench) -> Iterator[Row]:
+    """Appends per second to the event log on PostgreSQL, with 1 and with 64 writers."""
+
+    def append(app: App, writers: int, count: int) -> Sample:
+        with app.deployment.meter(count) as meter:
+            app.call("write", writers=writers, events_each=count // writers)
+        return meter.rate()
+
+    apps = {
+        "Landed": bench.deploy("Landed").start_app("event_log:LandedWriters"),
+        "hand-written": bench.deploy("hand-written").start_app("event_log:TableWriters"),
+    }
+    for app in apps.values():
+        append(app, 64, 256)
+    for title, writers, count in (("1 writer", 1, 512), ("64 writers", 64, 6400)):
+        measure = partial(append, writers=writers, count=bench.size(count, count // 4))
+        samples = bench.interleave(apps, measure)
+        yield Row(f"Event log appends, {title}", "per s", samples, "hand-written")
